@@ -147,7 +147,7 @@ check-lint: install
 # Compares with the commit that the upgrade test uses. A shallow clone lacks it.
 check-proto: generated
 	$(BIN)/buf lint
-	$(BIN)/buf breaking --against ".git#ref=$$(grep -oE '[0-9a-f]{40}' test/process/older-version.ts)"
+	$(BIN)/buf breaking --against ".git#ref=$$(grep -oE '[0-9a-f]{40}' test/support/process/older-version.ts)"
 
 check-workflows:
 	PATH="$$PATH:$(TOOLS)-actionlint/bin" actionlint
@@ -197,7 +197,7 @@ program:
 	$(call prepare,dist/outputs.json)
 
 generated:
-	$(call prepare,src/generated/descriptors.ts)
+	$(call prepare,src/proto/generated/descriptors.ts)
 
 # package.json has the packages that the program needs. The others are in groups, the directories
 # of bin/packages, and `test-packages` installs the group `test`.
@@ -226,14 +226,14 @@ node_modules/.installed-%: node_modules/.installed
 	@$(call npm,install --no-save --workspace bin/packages/$*)
 	@touch $@
 
-src/generated/descriptors.ts: node_modules/.installed buf.gen.yaml bin/generate.js \
-  $(shell find src/proto)
-	@echo "generating code from the schemas in src/proto"
+src/proto/generated/descriptors.ts: node_modules/.installed buf.gen.yaml bin/generate.js \
+  $(shell find src/proto/schemas)
+	@echo "generating code from the schemas in src/proto/schemas"
 	@node bin/generate.js
 
 # Directories are prerequisites too: their time changes when a file is removed.
-dist/outputs.json: src/generated/descriptors.ts package.json tsconfig.json bin/build.js \
-  bin/bundle.js bin/real-timers.js $(shell find src -path src/generated -prune -o -print)
+dist/outputs.json: src/proto/generated/descriptors.ts package.json tsconfig.json bin/build.js \
+  bin/bundle.js bin/real-timers.js $(shell find src -path src/proto/generated -prune -o -print)
 	@echo "building the program"
 	@node bin/build.js
 
@@ -243,7 +243,7 @@ dist/program/licenses.txt: dist/outputs.json node_modules/.installed-library bin
 
 fix: install ## Format the code, fix lint, update the tables of settings; nothing else changes files
 	@$(BIN)/biome check --write
-	@FIX=1 $(NODE_TS) test/server/settings.test.ts
+	@FIX=1 $(NODE_TS) test/unit/server/settings/settings.test.ts
 
 bench: program ## Measure capacity; ONLY=queue,watches,leases,index,join
 	@exec $(NODE_TS) test/bench/bench.ts

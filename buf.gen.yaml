@@ -1,10 +1,10 @@
-# How bin/generate.js makes src/generated from src/proto (docs/adr/0036).
+# How bin/generate.js makes src/proto/generated from src/proto/schemas (docs/adr/0036).
 version: v2
 clean: true
 plugins:
   # Our own messages have the shape of our own types: camel case, numbers, and null for "not set".
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
-    out: src/generated
+    out: src/proto/generated
     strategy: all
     types: [quorate.v1, quorate.peer.v1, quorate.console.v1]
     opt:
@@ -14,7 +14,7 @@ plugins:
         importSuffix=.js,outputServices=generic-definitions,useJsTypeOverride=true,useReadonlyTypes=true,useExactTypes=false,enumsAsLiterals=true,unrecognizedEnum=false,exportCommonSymbols=false
   # The page of the console has the same types, with codecs for JSON.
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
-    out: src/generated/json
+    out: src/proto/generated/json
     strategy: all
     types: [quorate.v1, quorate.console.v1]
     opt:
@@ -23,7 +23,7 @@ plugins:
       - *common
   # The reports that the library returns, without codecs: its declarations may import no package.
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
-    out: src/generated/types
+    out: src/proto/generated/types
     strategy: all
     types:
       - quorate.v1.StatusResponse
@@ -38,7 +38,7 @@ plugins:
       - *common
   # Those of others keep their names. Their clients may use all 64 bits of a number.
   - local: [node, node_modules/ts-proto/protoc-gen-ts_proto]
-    out: src/generated
+    out: src/proto/generated
     strategy: all
     exclude_types: [quorate.v1, quorate.peer.v1, quorate.console.v1]
     opt:

@@ -1,7 +1,7 @@
 # The schemas of all gRPC APIs. `make check` lints them, and looks for changes that break clients.
 version: v2
 modules:
-  - path: src/proto
+  - path: src/proto/schemas
 lint:
   use: [STANDARD]
   except:
@@ -12,13 +12,13 @@ lint:
     - SERVICE_SUFFIX
   # Others have chosen the names in these.
   ignore:
-    - src/proto/etcdserverpb
-    - src/proto/etcdstoragepb
-    - src/proto/grpc
-    - src/proto/v3electionpb
-    - src/proto/v3lockpb
+    - src/proto/schemas/etcdserverpb
+    - src/proto/schemas/etcdstoragepb
+    - src/proto/schemas/grpc
+    - src/proto/schemas/v3electionpb
+    - src/proto/schemas/v3lockpb
 breaking:
   use: [WIRE_JSON]
   # A server talks only to the page that it has served itself.
   ignore:
-    - src/proto/quorate/console
+    - src/proto/schemas/quorate/console

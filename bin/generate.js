@@ -1,5 +1,5 @@
 /**
- * Generates src/generated from the schemas in src/proto: types and codecs (buf.gen.yaml), and the
+ * Generates src/proto/generated from the schemas in src/proto/schemas: types and codecs (buf.gen.yaml), and the
  * descriptors that JSON and gRPC's reflection need.
  */
 
@@ -26,9 +26,9 @@ const shortcuts = [
 ];
 
 buf('generate');
-const files = readdirSync('src/generated', { recursive: true })
+const files = readdirSync('src/proto/generated', { recursive: true })
   .filter((name) => name.endsWith('.ts'))
-  .map((name) => `src/generated/${name}`)
+  .map((name) => `src/proto/generated/${name}`)
   .map((path) => [path, readFileSync(path, 'utf8')]);
 for (const [pattern] of shortcuts) {
   if (files.some(([, generated]) => generated.search(pattern) >= 0)) continue;
@@ -41,7 +41,7 @@ for (const [path, generated] of files) {
 }
 const set = buf('build', '--as-file-descriptor-set', '--exclude-source-info', '-o', '-');
 writeFileSync(
-  'src/generated/descriptors.ts',
+  'src/proto/generated/descriptors.ts',
   `/** The FileDescriptorSet of all schemas, in base64. */\n` +
     `export const descriptorSet: string = '${set.toString('base64')}';\n`,
 );

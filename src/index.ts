@@ -42,7 +42,7 @@ export type * from './client/types/group-shapes.js';
 export type * from './client/types/key-shapes.js';
 export type * from './client/types/top-shapes.js';
 export { asJson, asText } from './client/values.js';
-export type { ServerConfig } from './server/config.js';
+export type { ServerConfig } from './server/settings/config.js';
 export { createServer, type ServerOptions } from './server/embed.js';
 export type { Server } from './server/server.js';
 export type { ServerEnd } from './server/supervisor.js';
@@ -64,4 +64,4 @@ export type {
   SnapshotOnItsWay,
   StreamRecord,
   WhyReport,
-} from './wire/client/client-messages.js';
+} from './proto/client/client-messages.js';

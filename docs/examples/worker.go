@@ -1,6 +1,6 @@
 // A job queue by gRPC. With arguments it adds these jobs; without, it does jobs until none is left.
 //
-// Copy it and src/proto/quorate/v1/quorate.proto into a new directory. Then:
+// Copy it and src/proto/schemas/quorate/v1/quorate.proto into a new directory. Then:
 //
 //	protoc --go_out=. --go-grpc_out=. quorate.proto
 //	go mod init worker && go mod tidy && go build

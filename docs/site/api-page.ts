@@ -14,7 +14,7 @@ import {
 } from '@bufbuild/protobuf';
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
 
-const schema = 'src/proto/quorate/v1/quorate.proto';
+const schema = 'src/proto/schemas/quorate/v1/quorate.proto';
 
 /** Numbers of fields in descriptor.proto. A path of these and of indexes names a declaration. */
 const pathPart = { messages: 4, services: 6, methods: 2, fields: 2, nestedMessages: 3 };

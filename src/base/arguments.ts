@@ -13,8 +13,8 @@
 
 import * as v from 'valibot';
 import { QuorateError } from './errors.js';
-import { nearName } from './near-name.js';
-import { oneLine } from './one-line.js';
+import { nearName } from './text/near-name.js';
+import { oneLine } from './text/one-line.js';
 
 /** Longest quotation of a program's text in an error, bytes. */
 const shownBytesMax = 60;

@@ -2,7 +2,7 @@
  * The record that the first servers sign to create a cluster, and their signatures. These types are
  * here because membership, wire and storage use them.
  *
- * Invariant: equal records have equal bytes (membership/bootstrap/bootstrap-record.ts), and the
+ * Invariant: equal records have equal bytes (cluster/bootstrap/bootstrap-record.ts), and the
  * hash of these bytes is the cluster's id.
  */
 

@@ -2,7 +2,7 @@
  * What the port finds out about a client, for the front ends of all protocols.
  */
 
-import type { ClientMeter } from './activity.js';
+import type { ClientMeter } from './metrics/activity.js';
 
 /** How a client is connected. */
 export interface ClientPath {

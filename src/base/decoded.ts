@@ -1,6 +1,6 @@
 /**
  * The type of a decoded message. The library's declarations use it, so it is apart from
- * grpc/protobuf.ts, which imports a package that programs do not install.
+ * proto/protobuf.ts, which imports a package that programs do not install.
  */
 
 /** A decoded message of `quorate.v1`: an optional field is null if it is not set, never missing. */

@@ -7,7 +7,7 @@
  */
 
 import type { Clock } from './clock.js';
-import { Queue } from './queue.js';
+import { Queue } from './collections/queue.js';
 
 /** Well below the interval of heartbeats. */
 export const busyMillisMax = 10;

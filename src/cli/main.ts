@@ -6,12 +6,12 @@
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
-import { exitCodeFor } from './base/child-command.js';
-import { taken, warn } from './base/context.js';
-import { describeError, type Ending, exitCodeOf, exitCodes } from './base/error-text.js';
-import { runCommandLine } from './base/usage.js';
+import { exitCodeFor } from './common/child-command.js';
+import { taken, warn } from './common/context.js';
+import { describeError, type Ending, exitCodeOf, exitCodes } from './common/error-text.js';
+import { runCommandLine } from './common/usage.js';
 import { buildProgram } from './program.js';
-import { etcdVersionText, withTwoDashes } from './server/etcd.js';
+import { etcdVersionText, withTwoDashes } from './etcd/etcd.js';
 import { originalArguments } from './text/argument-bytes.js';
 
 /** Commands that handle Ctrl-C themselves. */

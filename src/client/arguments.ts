@@ -30,9 +30,9 @@ import {
   streamNameBytesMax,
   topRowsDefault,
 } from '../base/limits.js';
-import { addressBytesMax } from '../encoding/address-list.js';
-import { nameBytesMax } from '../encoding/text-limits.js';
-import type { Consistency, PrefixPosition } from '../wire/client/client-messages.js';
+import { addressBytesMax } from '../base/encoding/address-list.js';
+import { nameBytesMax } from '../base/encoding/text-limits.js';
+import type { Consistency, PrefixPosition } from '../proto/client/client-messages.js';
 import {
   actions,
   amount,

@@ -5,13 +5,13 @@
 import { QuorateError } from '../base/errors.js';
 import { Rng } from '../base/rng.js';
 import { readableMessage } from '../base/tls-errors.js';
-import { parseSecret } from '../network/network-secret.js';
-import { backgroundClock } from '../network/node-clock.js';
-import type { ClientDialer } from '../network/transport.js';
-import type { Login } from '../wire/client/client-messages.js';
+import { parseSecret } from '../transport/network/network-secret.js';
+import { backgroundClock } from '../base/node-clock.js';
+import type { ClientDialer } from '../transport/transport.js';
+import type { Login } from '../proto/client/client-messages.js';
 import { type Client, createClient } from './client.js';
 import { ClientCore, type ClientDeps } from './core.js';
-import { createClientDialer } from './link/client-dialer.js';
+import { createClientDialer } from './connection/client-dialer.js';
 import {
   type ClientSettings,
   type ConnectOptions,

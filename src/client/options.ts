@@ -17,8 +17,8 @@ import {
 } from '../base/arguments.js';
 import { QuorateError } from '../base/errors.js';
 import { loginBytesMax } from '../base/limits.js';
-import { formatAddress, parseTypedAddress } from '../encoding/addresses.js';
-import type { ClientDialer } from '../network/transport.js';
+import { formatAddress, parseTypedAddress } from '../base/encoding/addresses.js';
+import type { ClientDialer } from '../transport/transport.js';
 import { signal } from './arguments.js';
 import { defaultTargets } from './default-targets.js';
 

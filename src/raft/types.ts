@@ -74,14 +74,14 @@ export interface Entry {
   readonly index: Index;
   readonly term: Term;
   readonly kind: EntryKind;
-  /** When it was proposed by the clocks of the cluster (replica/time/cluster-clock), milliseconds
+  /** When it was proposed by the clocks of the cluster (replica/leases/cluster-clock), milliseconds
    * since 1970. For people: no decision depends on it. */
   readonly timeMillis: number;
   /** The command's bytes for `command`; empty for the other kinds. */
   data: Uint8Array;
   /** Present for `configuration` alone. */
   readonly configuration: Configuration | null;
-  /** The entry's bytes on the wire and on disk (wire/log/entry-codec); null until it is encoded. */
+  /** The entry's bytes on the wire and on disk (storage/codecs/entry-codec); null until it is encoded. */
   encoded: Uint8Array | null;
 }
 

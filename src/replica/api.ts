@@ -8,12 +8,12 @@
 import type { GroupName, GroupState, RangeResult, StreamState, TxnResult } from '../base/data.js';
 import type { ErrorInfo } from '../base/errors.js';
 import type { LeaseId } from '../base/lease-id.js';
-import type { Usage } from '../base/usage.js';
-import type { AuthView } from '../machine/commands/auth-commands.js';
-import type { Reply } from '../machine/commands/commands.js';
-import type { RangeOp, TxnOp } from '../machine/commands/key-commands.js';
-import type { Machine } from '../machine/machine.js';
-import type { ZnodeView } from '../machine/znodes/znodes.js';
+import type { Usage } from '../base/metrics/usage.js';
+import type { AuthView } from '../state/commands/auth-commands.js';
+import type { Reply } from '../state/commands/commands.js';
+import type { RangeOp, TxnOp } from '../state/commands/key-commands.js';
+import type { Machine } from '../state/machine.js';
+import type { ZnodeView } from '../state/zookeeper/znodes.js';
 import type { Entry, Index, MemberId, Term } from '../raft/types.js';
 import type {
   ClusterStatus,
@@ -27,13 +27,13 @@ import type {
   StreamRecord,
   WatchRequest,
   WatchRow,
-} from '../wire/client/client-messages.js';
+} from '../proto/client/client-messages.js';
 import type {
   OperatorMethod,
   OperatorRequest,
   OperatorResponse,
-} from '../wire/client/operator-methods.js';
-import type { TransferPosition } from '../wire/peer/transfer-position.js';
+} from '../proto/client/operator-methods.js';
+import type { TransferPosition } from '../transport/messages/transfer-position.js';
 
 /** The requested value, or the error. */
 export type Outcome<T> =
@@ -236,7 +236,7 @@ export interface ReplicaApi {
   /** The first message to a client. */
   serverHello(): ServerHello;
   /**
-   * Writes an encoded command (wire/log/command-codec) to the log, here or through the leader.
+   * Writes an encoded command (state/commands/command-codec) to the log, here or through the leader.
    * Answers with the machine's reply once this server has applied the entry. A reply of kind
    * `rejected` comes from the machine. After an error the command may have been applied or not: the
    * error code says whether it may be retried (base/errors). If this server cannot apply the entry
@@ -311,7 +311,7 @@ export interface ReplicaApi {
     answer: (outcome: Outcome<LeasesListed>) => void,
     isWanted?: IsWanted,
   ): void;
-  /** The next frame of a backup (wire/peer/transfer-codec): first the offer, then the content.
+  /** The next frame of a backup (transport/messages/transfer-codec): first the offer, then the content.
    * `consistency` applies to the first request, which fixes the content. */
   backup(
     asked: BackupAsked,

@@ -1,9 +1,9 @@
 /**
- * The data directory as a replica writes it: server/directory/data-directory.ts implements it, and
+ * The data directory as a replica writes it: server/data-directory/data-directory.ts implements it, and
  * simulators have their own. When a callback reports success, the data is durable.
  */
 
-import type { PeerAddresses } from '../encoding/address-list.js';
+import type { PeerAddresses } from '../base/encoding/address-list.js';
 import type { LogBase, Membership } from '../raft/types.js';
 import type { DiskError } from '../storage/disk/disk.js';
 import type { LogStore, RecoveredLog, Scrub } from '../storage/log/log-store.js';

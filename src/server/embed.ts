@@ -7,7 +7,7 @@ import * as v from 'valibot';
 import { callback, having, optionsOf, take, text } from '../base/arguments.js';
 import { QuorateError } from '../base/errors.js';
 import { type Log, silentLog } from '../base/log.js';
-import type { ServerConfig } from './config.js';
+import type { ServerConfig } from './settings/config.js';
 import type { Server } from './server.js';
 
 /** Settings of an embedded server: those of docs/reference/configuration.md, in camel case. Times
@@ -69,7 +69,7 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
   const own = ownOptions({ log, onFatal, secret, signal });
   // Loaded only here: most programs are clients, and a server is ten times the code.
   const [{ readConfig, withAbsolutePaths }, { startServer }] = await Promise.all([
-    import('./config.js'),
+    import('./settings/config.js'),
     import('./server.js'),
   ]);
   const read = readConfig({ flags: {}, environment: {}, options: settings, secret: own.secret });

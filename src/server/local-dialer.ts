@@ -6,11 +6,11 @@
 import { randomUUID } from 'node:crypto';
 import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
-import { createClientDialer } from '../client/link/client-dialer.js';
-import { localStreams } from '../network/local-stream.js';
-import type { NetworkSecret } from '../network/network-secret.js';
-import { backgroundClock as clock } from '../network/node-clock.js';
-import type { ClientDialer } from '../network/transport.js';
+import { createClientDialer } from '../client/connection/client-dialer.js';
+import { localStreams } from '../transport/network/local-stream.js';
+import type { NetworkSecret } from '../transport/network/network-secret.js';
+import { backgroundClock as clock } from '../base/node-clock.js';
+import type { ClientDialer } from '../transport/transport.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import type { Supervisor } from './supervisor.js';
 

@@ -2,20 +2,20 @@
  * Requests the status of another server, as a client does.
  */
 
-import { createClientDialer } from '../client/link/client-dialer.js';
-import { type Address, formatAddress, isWildcardHost } from '../encoding/addresses.js';
-import { BatchRequest, StatusResponse } from '../generated/quorate/v1/quorate.js';
-import { encode } from '../grpc/protobuf.js';
-import { nodeClock } from '../network/node-clock.js';
+import { createClientDialer } from '../client/connection/client-dialer.js';
+import { type Address, formatAddress, isWildcardHost } from '../base/encoding/addresses.js';
+import { BatchRequest, StatusResponse } from '../proto/generated/quorate/v1/quorate.js';
+import { encode } from '../proto/protobuf.js';
+import { nodeClock } from '../base/node-clock.js';
 import {
   batchResponseOf,
   callOf,
   methods,
   responseOf,
   statusOf as statusIn,
-} from '../wire/client/api.js';
-import type { ClusterStatus } from '../wire/client/client-messages.js';
-import type { ServerConfig } from './config.js';
+} from '../proto/client/api.js';
+import type { ClusterStatus } from '../proto/client/client-messages.js';
+import type { ServerConfig } from './settings/config.js';
 
 /** Time limit for the answer of one server, milliseconds. */
 const answerMillisMax = 2000;

@@ -9,9 +9,9 @@
  * everything set aside is so on disk.
  */
 
-import type { UsageSource } from '../base/usage.js';
-import type { ClientStream } from '../network/transport.js';
-import type { ClusterStatus } from '../wire/client/client-messages.js';
+import type { UsageSource } from '../base/metrics/usage.js';
+import type { ClientStream } from '../transport/transport.js';
+import type { ClusterStatus } from '../proto/client/client-messages.js';
 
 /** What a run has learned for the next one. */
 export interface RunHints {

@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { Scene } from '../demo/scene.js';
 import { Network, whyNoLab } from '../lab/network.js';
-import type { Host } from '../process/servers.js';
+import type { Host } from '../support/process/servers.js';
 import { type MeasurementId, measurements } from './compare-measurements.js';
 import type { Trial } from './compare-plan.js';
 import { everyContender } from './contenders.js';

@@ -2,8 +2,8 @@
  * The attacks of floods.ts. None of them makes a valid request.
  */
 
-import { frame, frameFlag, frameType, headerBlock, preface, u32 } from '../front/http2-frames.js';
-import { helloFrame } from '../zookeeper/zk-client.js';
+import { frame, frameFlag, frameType, headerBlock, preface, u32 } from '../support/api/http2-frames.js';
+import { helloFrame } from '../support/zookeeper/zk-client.js';
 
 /** What each connection of an attack sends. */
 export interface Attack {

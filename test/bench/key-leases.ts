@@ -5,7 +5,7 @@
  */
 
 import type { Client } from '../../src/client/client.js';
-import type { Servers } from '../process/servers.js';
+import type { Servers } from '../support/process/servers.js';
 import { cpuSeconds } from './process-cost.js';
 
 /** Leases that are renewed by one call: as many as a command holds. */

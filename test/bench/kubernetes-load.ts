@@ -7,7 +7,7 @@
 
 import { randomFillSync } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
-import { within } from '../process/servers.js';
+import { within } from '../support/process/servers.js';
 import { directoryKey } from './load-client.js';
 import { OpenLoop, type Operate } from './loops.js';
 import { called } from './peers/etcd-client.js';

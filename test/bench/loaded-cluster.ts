@@ -4,7 +4,7 @@
  */
 
 import type { Scene } from '../demo/scene.js';
-import type { Host } from '../process/servers.js';
+import type { Host } from '../support/process/servers.js';
 import { LoadProcess } from './load-process.js';
 import { type Cluster, type Contender, lookFor } from './peers/cluster.js';
 import { measurePoint, type Point, recordBytes, type Sample, spread } from './points.js';

@@ -11,7 +11,7 @@
 import { mkdirSync, readdirSync } from 'node:fs';
 import * as path from 'node:path';
 import { play, type Scene } from '../demo/scene.js';
-import type { ServerProcess } from '../process/servers.js';
+import type { ServerProcess } from '../support/process/servers.js';
 import { markdown } from './compare-report.js';
 import { addProfile, type Spent } from './cpu-profile.js';
 import type { LoadOrder } from './load-messages.js';

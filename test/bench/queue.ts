@@ -9,7 +9,7 @@ import { table } from '../../src/cli/text/table.js';
 import type { Client } from '../../src/client/client.js';
 import type { JobHandler } from '../../src/client/types/group-shapes.js';
 import { counted } from '../demo/teller.js';
-import { type Servers, within } from '../process/servers.js';
+import { type Servers, within } from '../support/process/servers.js';
 import { cpuSeconds } from './process-cost.js';
 
 const workersMax = 8;

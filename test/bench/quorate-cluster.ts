@@ -5,14 +5,14 @@
 
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import {
   type Host,
   type ServerProcess,
   Servers,
   type StartOptions,
   statusAt,
-} from '../process/servers.js';
+} from '../support/process/servers.js';
 import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
 import { connectQuorate, secret } from './quorate-client.js';
 

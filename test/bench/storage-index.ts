@@ -6,9 +6,9 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { ApplyMeta } from '../../src/machine/commands/commands.js';
-import { Machine } from '../../src/machine/machine.js';
-import { base } from '../storage/wal-fixture.js';
+import type { ApplyMeta } from '../../src/state/commands/commands.js';
+import { Machine } from '../../src/state/machine.js';
+import { base } from '../support/storage/wal-fixture.js';
 import { recordBytes } from './points.js';
 
 /** A way to write. */

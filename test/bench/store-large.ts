@@ -7,7 +7,7 @@ import { randomInt } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { statusAt } from '../process/servers.js';
+import { statusAt } from '../support/process/servers.js';
 import { directoryKey } from './load-client.js';
 import { Peak } from './process-cost.js';
 import { secret } from './quorate-client.js';

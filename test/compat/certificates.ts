@@ -5,7 +5,7 @@
 
 import { resolve } from 'node:path';
 import * as assert from 'uvu/assert';
-import { etcdProgram } from '../etcd/etcd-programs.js';
+import { etcdProgram } from '../support/etcd/etcd-programs.js';
 import { configMaps, startApiServer } from './kubernetes.js';
 import type { Check } from './stage.js';
 import { outputOf, runProgram } from './suite.js';

@@ -5,7 +5,7 @@
 
 import { Resolver } from 'node:dns/promises';
 import { writeFileSync } from 'node:fs';
-import { freePort } from '../process/free-port.js';
+import { freePort } from '../support/process/free-port.js';
 import type { Check } from './stage.js';
 
 /** Not 127.0.0.1: there `freePort` holds the UDP port. */

@@ -8,8 +8,8 @@ import * as assert from 'uvu/assert';
 import type { Cluster, Contender } from '../bench/peers/cluster.js';
 import { etcd } from '../bench/peers/etcd-cluster.js';
 import { quorate } from '../bench/quorate-cluster.js';
-import { etcdProgram } from '../etcd/etcd-programs.js';
-import { within } from '../process/servers.js';
+import { etcdProgram } from '../support/etcd/etcd-programs.js';
+import { within } from '../support/process/servers.js';
 import type { Check, Stage } from './stage.js';
 import { outputOf, runProgram } from './suite.js';
 

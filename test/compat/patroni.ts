@@ -7,7 +7,7 @@ import { execFile } from 'node:child_process';
 import * as fs from 'node:fs';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import * as assert from 'uvu/assert';
-import { freePort } from '../process/free-port.js';
+import { freePort } from '../support/process/free-port.js';
 import type { Check, Stage } from './stage.js';
 import { ask } from './zookeeper/programs.js';
 

@@ -5,7 +5,7 @@
 
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
-import { etcdProgram } from '../etcd/etcd-programs.js';
+import { etcdProgram } from '../support/etcd/etcd-programs.js';
 import { flakyTests } from './flaky.js';
 import { pythonLibraries as libraries, type PythonSuite, pytest } from './pytest.js';
 import type { Check, Stage } from './stage.js';

@@ -2,7 +2,7 @@
  * Traefik watches its routes in keys, and sees a new one after a failover.
  */
 
-import { freePort } from '../process/free-port.js';
+import { freePort } from '../support/process/free-port.js';
 import type { Check } from './stage.js';
 
 export const traefik: Check = {

@@ -5,13 +5,13 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { probeMulticast } from '../../src/admin/doctor/multicast.js';
+import { probeMulticast } from '../../src/tools/doctor/multicast.js';
 import {
   type ServerProcess,
   type Servers,
   type StartOptions,
   statusAt,
-} from '../process/servers.js';
+} from '../support/process/servers.js';
 import type { Scene } from './scene.js';
 
 const bootstrapMembers = ['server1', 'server2', 'server3'];

@@ -6,7 +6,7 @@
  * held.
  */
 
-import type { ServerProcess, Servers, StartOptions } from '../process/servers.js';
+import type { ServerProcess, Servers, StartOptions } from '../support/process/servers.js';
 import { bootstrapTogether, flagsOfAll } from './assembling.js';
 import { returnWiped, swapDead } from './healing.js';
 import { play, type Scene } from './scene.js';

@@ -6,7 +6,7 @@
  */
 
 import { table } from '../../src/cli/text/table.js';
-import type { Servers } from '../process/servers.js';
+import type { Servers } from '../support/process/servers.js';
 import { play, type Scene } from './scene.js';
 import { counted } from './teller.js';
 import { differenceOf, electionAfter, ownRecords } from './witness.js';

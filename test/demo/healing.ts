@@ -5,8 +5,8 @@
 
 import * as fs from 'node:fs';
 import { availableParallelism, loadavg } from 'node:os';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
-import type { ServerProcess, Servers, StartOptions } from '../process/servers.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
+import type { ServerProcess, Servers, StartOptions } from '../support/process/servers.js';
 import type { Scene } from './scene.js';
 import { counted } from './teller.js';
 import { differenceOf, ownRecords } from './witness.js';

@@ -5,7 +5,7 @@
  */
 
 import * as fs from 'node:fs';
-import { type ServerProcess, Servers, within } from '../process/servers.js';
+import { type ServerProcess, Servers, within } from '../support/process/servers.js';
 import { Reporter } from './teller.js';
 
 /** Every signal that ends a run, with the exit code that shells expect. */

@@ -8,7 +8,7 @@
 
 import { table } from '../../src/cli/text/table.js';
 import type { Client } from '../../src/client/client.js';
-import type { Servers } from '../process/servers.js';
+import type { Servers } from '../support/process/servers.js';
 import { askPaused, ways } from './paused-leader.js';
 import { play, type Scene } from './scene.js';
 

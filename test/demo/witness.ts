@@ -5,7 +5,7 @@
 
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import type { LogLine, ServerProcess, Servers } from '../process/servers.js';
+import type { LogLine, ServerProcess, Servers } from '../support/process/servers.js';
 
 /** An election that was won. */
 export interface Election {

@@ -5,12 +5,12 @@
 
 import { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
-import { BatchRequest } from '../../src/generated/quorate/v1/quorate.js';
-import { encode } from '../../src/grpc/protobuf.js';
-import { clientProtocol, clientTls, offerOf } from '../../src/network/client-encryption.js';
-import { RandomRequests } from '../zookeeper/random-requests.js';
-import { helloFrame } from '../zookeeper/zk-client.js';
-import { type Request, sized, encodeRequest as zkFrame } from '../zookeeper/zk-codec.js';
+import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.js';
+import { encode } from '../../src/proto/protobuf.js';
+import { clientProtocol, clientTls, offerOf } from '../../src/transport/network/client-encryption.js';
+import { RandomRequests } from '../support/zookeeper/random-requests.js';
+import { helloFrame } from '../support/zookeeper/zk-client.js';
+import { type Request, sized, encodeRequest as zkFrame } from '../support/zookeeper/zk-codec.js';
 import { type Chance, joined } from './chance.js';
 import { batched, http2Start, requestBytes } from './http-inputs.js';
 

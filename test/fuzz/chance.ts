@@ -4,7 +4,7 @@
  */
 
 import { Rng } from '../../src/base/rng.js';
-import { changed } from '../wire/fuzz.js';
+import { changed } from '../support/codecs/fuzz.js';
 
 /** Texts that parsers treat specially. */
 const words = [

@@ -5,14 +5,14 @@
 
 import { gzipSync } from 'node:zlib';
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
-import type { Backend } from '../../src/api/base/api.js';
+import type { Backend } from '../../src/api/common/api.js';
 import { calls } from '../../src/console/backend/console-front.js';
-import { descriptors } from '../../src/grpc/descriptors.js';
-import type { Method } from '../../src/grpc/methods.js';
-import type { MessageType } from '../../src/grpc/protobuf.js';
-import { bytesOf, jsonOf as messageJson } from '../../src/listener/http/json-messages.js';
-import type { ServerConfig } from '../../src/server/config.js';
-import { apisOf } from '../../src/server/http-settings.js';
+import { descriptors } from '../../src/proto/descriptors.js';
+import type { Method } from '../../src/api/grpc/methods.js';
+import type { MessageType } from '../../src/proto/protobuf.js';
+import { bytesOf, jsonOf as messageJson } from '../../src/api/http/json-messages.js';
+import type { ServerConfig } from '../../src/server/settings/config.js';
+import { apisOf } from '../../src/server/settings/http-settings.js';
 import {
   frame,
   frameFlag,
@@ -21,7 +21,7 @@ import {
   payloadBytesMax,
   preface,
   u32,
-} from '../front/http2-frames.js';
+} from '../support/api/http2-frames.js';
 import { type Chance, joined } from './chance.js';
 
 /** Stands for any object. Only the descriptions of the methods are used. */

@@ -6,9 +6,9 @@
 import { createRequire } from 'node:module';
 import type { PeerInfo } from '@libp2p/interface';
 import { mdns } from '@libp2p/mdns';
-import { parseAddress } from '../../src/encoding/addresses.js';
-import { Sightings, serviceTag } from '../../src/p2p/discovery/mdns.js';
-import { quietLogger } from '../../src/p2p/patches/quiet-logger.js';
+import { parseAddress } from '../../src/base/encoding/addresses.js';
+import { Sightings, serviceTag } from '../../src/transport/libp2p/mdns.js';
+import { quietLogger } from '../../src/transport/libp2p/patches/quiet-logger.js';
 import { type Chance, joined } from './chance.js';
 
 /** The parser that the package uses. */

@@ -3,13 +3,13 @@
  * yet in the DNS. Servers and clients find each other without further settings.
  */
 
-// soak only: test/transport covers the choice of addresses
+// soak only: test/unit/transport covers the choice of addresses
 // time limit: 600 s
 
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
-import { eventually } from '../process/eventually.js';
-import type { LogLine } from '../process/servers.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
+import { eventually } from '../support/process/eventually.js';
+import type { LogLine } from '../support/process/servers.js';
 import { ipv6, testWith, tool } from '../requirements.js';
 import { type Hosts, onHosts } from './hosts.js';
 import { labRequirements } from './lab-requirements.js';

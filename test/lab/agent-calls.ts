@@ -4,7 +4,7 @@
  * Each call has one answer.
  */
 
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import type { StreamOperation } from '../sim/checkers/stream-history.js';
 
 /** A load: clients append to one stream at a constant rate, despite faults, and read its end. */

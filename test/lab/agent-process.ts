@@ -5,7 +5,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { within } from '../process/servers.js';
+import { within } from '../support/process/servers.js';
 import type { AgentAnswer, AgentCalls } from './agent-calls.js';
 
 const program = fileURLToPath(new URL('./agent.ts', import.meta.url));

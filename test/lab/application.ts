@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
-import { within } from '../process/servers.js';
+import { within } from '../support/process/servers.js';
 import { nowMicros } from './agent-calls.js';
 import type { Lab } from './lab.js';
 

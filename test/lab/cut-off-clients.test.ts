@@ -9,8 +9,8 @@
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
-import { eventually } from '../process/eventually.js';
-import { within } from '../process/servers.js';
+import { eventually } from '../support/process/eventually.js';
+import { within } from '../support/process/servers.js';
 import { testWith, tool } from '../requirements.js';
 import { type Hosts, onHosts } from './hosts.js';
 import { labRequirements } from './lab-requirements.js';

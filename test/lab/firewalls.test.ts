@@ -9,7 +9,7 @@
 
 import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
-import { Running } from '../process/running.js';
+import { Running } from '../support/process/running.js';
 import { testWith } from '../requirements.js';
 import { Application } from './application.js';
 import { inLab, type Lab } from './lab.js';

@@ -9,7 +9,7 @@
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { ServerProcess } from '../process/servers.js';
+import { ServerProcess } from '../support/process/servers.js';
 import { namespaces, testWith, tool } from '../requirements.js';
 import { inLab, type Lab } from './lab.js';
 import { assertRecords } from './lab-records.js';

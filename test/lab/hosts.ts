@@ -6,8 +6,8 @@
 
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { Running } from '../process/running.js';
-import { ServerProcess, within } from '../process/servers.js';
+import { Running } from '../support/process/running.js';
+import { ServerProcess, within } from '../support/process/servers.js';
 import { inLab, type Lab } from './lab.js';
 import { plainEnvironment, program } from './lab-server.js';
 import { runTool } from './system-tool.js';

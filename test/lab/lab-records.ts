@@ -3,7 +3,7 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import type { Lab } from './lab.js';
 
 /** Asserts that clients read exactly these records, and that each running server has them too after

@@ -11,7 +11,7 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { type LogLine, within } from '../process/servers.js';
+import { type LogLine, within } from '../support/process/servers.js';
 import type { Network } from './network.js';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));

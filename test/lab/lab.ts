@@ -5,8 +5,8 @@
 
 import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
-import { within } from '../process/servers.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
+import { within } from '../support/process/servers.js';
 import { AgentProcess } from './agent-process.js';
 import { removeDisks, thawDisks } from './disks.js';
 import { LabServer, type LabStart, plainEnvironment, program } from './lab-server.js';

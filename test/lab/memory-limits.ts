@@ -4,7 +4,7 @@
  */
 
 import * as fs from 'node:fs';
-import { mebibyte } from '../../src/base/units.js';
+import { mebibyte } from '../../src/base/text/units.js';
 import { type Requirement, succeeds } from '../requirements.js';
 
 /** Where the lab creates its groups, and the names of their files. */

@@ -3,12 +3,12 @@
  * another server on each host, and neither servers nor clients may end up in the wrong cluster.
  */
 
-// soak only: wire/beyond-host and client/clusters check these rules without a network
+// soak only: proto/client/beyond-host and client/clusters check these rules without a network
 // time limit: 400 s
 
 import { dirname } from 'node:path';
 import * as assert from 'uvu/assert';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import { testWith } from '../requirements.js';
 import { Application } from './application.js';
 import { inLab, type Lab } from './lab.js';

@@ -9,7 +9,7 @@
 
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { within } from '../process/servers.js';
+import { within } from '../support/process/servers.js';
 import { inside, newLabName, pidsInside, removeNamespace, removeStale } from './namespaces.js';
 import { hardwareAddress, packetFilter } from './packet-filter.js';
 import { runTool } from './system-tool.js';

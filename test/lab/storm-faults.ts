@@ -5,7 +5,7 @@
  */
 
 import type { Rng } from '../../src/base/rng.js';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import type { Lab } from './lab.js';
 import type { LabServer } from './lab-server.js';
 

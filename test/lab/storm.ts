@@ -4,7 +4,7 @@
  * of every trial.
  */
 
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import { nowMicros } from './agent-calls.js';
 import type { Lab } from './lab.js';
 import {

@@ -4,7 +4,7 @@
  * of the policy are the defaults. The clients are beside the servers of zone a.
  */
 
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import type { Lab } from './lab.js';
 import type { LabServer } from './lab-server.js';
 

@@ -9,7 +9,7 @@
  */
 
 import * as os from 'node:os';
-import type { ClusterStatus } from '../../src/wire/client/client-messages.js';
+import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import { nowMicros } from './agent-calls.js';
 import { type Busy, busySince, busyText } from './busy.js';
 import { Disk } from './disks.js';

@@ -6,7 +6,7 @@
  */
 
 import type { LogBase, MemberChange, MemberId } from '../../src/raft/types.js';
-import { bootstrapMembers } from '../raft/checker.js';
+import { bootstrapMembers } from '../unit/raft/checker.js';
 import { Automata, type LocalState, type Prefix, prefixAt, type SentMessage } from './automata.js';
 import {
   commitFault,

@@ -5,7 +5,7 @@
  * STATES=n and SECONDS=n bound each world.
  */
 
-import { bootstrapMembers } from '../raft/checker.js';
+import { bootstrapMembers } from '../unit/raft/checker.js';
 import { Exploration, type Findings } from './explore.js';
 import { ModelServer } from './model-server.js';
 import { unknownFields } from './plain-core.js';

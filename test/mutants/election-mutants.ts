@@ -11,7 +11,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: "  state.sendPersisted({\n    type: 'voteReply',",
     to: "  state.sendNow({\n    type: 'voteReply',",
-    killer: { file: 'raft/election.test.ts', test: 'trap 30' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'trap 30' },
     why: 'a crash between answer and disk lets a server vote twice in a term',
   },
   {
@@ -20,7 +20,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/state.ts',
     from: '    this.vote = vote;\n    this.#hardStateDirty = true;',
     to: '    this.vote = vote;',
-    killer: { file: 'raft/traps.test.ts', test: 'trap 30' },
+    killer: { file: 'unit/raft/traps.test.ts', test: 'trap 30' },
     why: 'a vote is never stored, so a restarted server votes again in the same term',
   },
   {
@@ -29,7 +29,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: '  reply(state, request, free && upToDate);',
     to: '  reply(state, request, upToDate);',
-    killer: { file: 'raft/election.test.ts', test: 'who gets a vote' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'who gets a vote' },
     why: 'a server votes for two candidates in one term, and both can become leader',
   },
   {
@@ -37,7 +37,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: 'const upToDate = log.isUpToDate(request.lastIndex, request.lastTerm);',
     to: 'const upToDate = true;',
-    killer: { file: 'raft/election.test.ts', test: 'who gets a vote' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'who gets a vote' },
     why: 'a leader without the committed entries is elected',
   },
   {
@@ -45,7 +45,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/replication/log.ts',
     from: 'lastTerm > this.#lastTerm || (lastTerm === this.#lastTerm && lastIndex >= this.#lastIndex)',
     to: 'lastIndex >= this.#lastIndex',
-    killer: { file: 'raft/log.test.ts', test: 'which log is more up to date' },
+    killer: { file: 'unit/raft/log.test.ts', test: 'which log is more up to date' },
     why: 'a candidate with a long log of an old term is elected, and lacks committed entries',
   },
   {
@@ -54,7 +54,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: 'request.term > state.term && upToDate',
     to: 'request.term > state.term',
-    killer: { file: 'raft/election.test.ts', test: 'who gets a vote' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'who gets a vote' },
     why: 'a candidate whose log is behind passes the pre-vote, and deposes leaders',
   },
   {
@@ -63,7 +63,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: 'term: granted ? request.term : state.term,',
     to: 'term: request.term,',
-    killer: { file: 'raft/scenarios.test.ts', test: 'trap 24' },
+    killer: { file: 'unit/raft/scenarios.test.ts', test: 'trap 24' },
     why: 'the server with the longest log never learns the term, so nobody is elected',
   },
   {
@@ -72,7 +72,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/configuration/quorum.ts',
     from: 'if (vote === true) granted++;',
     to: 'if (vote !== false) granted++;',
-    killer: { file: 'raft/election.test.ts', test: 'trap 27' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'trap 27' },
     why: 'an isolated server elects itself',
   },
   {
@@ -81,7 +81,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: "} else if (state.role !== 'candidate' || message.term !== state.term) {",
     to: "} else if (state.role !== 'candidate') {",
-    killer: { file: 'raft/traps.test.ts', test: 'trap 25' },
+    killer: { file: 'unit/raft/traps.test.ts', test: 'trap 25' },
     why: 'votes of an earlier term elect a candidate that has no majority',
   },
   {
@@ -90,7 +90,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/state.ts',
     from: 'if (isVoter(log.configuration, self)) return true;',
     to: 'return true;',
-    killer: { file: 'raft/election.test.ts', test: 'trap 5' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'trap 5' },
     why: 'a learner becomes leader',
   },
   {
@@ -99,7 +99,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/state.ts',
     from: 'return log.configurationIndex > this.commit && isVoter(log.previousConfiguration, self);',
     to: 'return isVoter(log.previousConfiguration, self);',
-    killer: { file: 'raft/election.test.ts', test: 'who campaigns' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'who campaigns' },
     why: 'a removed leader campaigns for ever',
   },
   {
@@ -108,7 +108,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: 'if (!state.knowsItself || request.term',
     to: 'if (!state.isPromotable || request.term',
-    killer: { file: 'raft/scenarios.test.ts', test: 'trap 4' },
+    killer: { file: 'unit/raft/scenarios.test.ts', test: 'trap 4' },
     why: 'a learner that has not heard of its promotion blocks every election',
   },
   {
@@ -117,7 +117,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/state.ts',
     from: 'return this.log.configurationIndex >= this.joinIndex;',
     to: 'return true;',
-    killer: { file: 'raft/scenarios.test.ts', test: 'trap 23' },
+    killer: { file: 'unit/raft/scenarios.test.ts', test: 'trap 23' },
     why: 'a server votes by a configuration from before it was a member',
   },
   {
@@ -126,7 +126,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: 'if (request.transfer || state.leader === noMember || state.leader === request.from) return false;',
     to: 'return false;',
-    killer: { file: 'raft/election.test.ts', test: 'trap 28' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'trap 28' },
     why: 'a server that was cut off deposes a healthy leader when it comes back',
   },
   {
@@ -135,7 +135,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/election/election.ts',
     from: "state.role === 'leader' ||\n    state.now - state.leaderContactTick < state.timeouts.leaderStickinessTicks",
     to: 'true',
-    killer: { file: 'raft/traps.test.ts', test: 'trap 31' },
+    killer: { file: 'unit/raft/traps.test.ts', test: 'trap 31' },
     why: 'nobody is ever elected after the first leader has died',
   },
   {
@@ -143,7 +143,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/state.ts',
     from: '    if (this.isNeeded) return true;\n',
     to: '',
-    killer: { file: 'raft/election.test.ts', test: 'a learner stands for a candidate' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'a learner stands for a candidate' },
     why: 'no leader is elected if only a learner has the newest log',
   },
   {
@@ -152,7 +152,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/state.ts',
     from: 'new Rng((init.seed % 0x1_0000_0000_0000) + init.self * 0x9e37_79b9)',
     to: 'new Rng(init.seed)',
-    killer: { file: 'raft/election.test.ts', test: 'trap 29' },
+    killer: { file: 'unit/raft/election.test.ts', test: 'trap 29' },
     why: 'two servers campaign at the same moment for ever',
   },
   {
@@ -161,7 +161,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/configuration/quorum.ts',
     from: 'return Math.floor(voters / 2) + 1;',
     to: 'return Math.ceil(voters / 2);',
-    killer: { file: 'raft/quorum.test.ts', test: 'trap 15' },
+    killer: { file: 'unit/raft/quorum.test.ts', test: 'trap 15' },
     why: 'two of four voters elect a leader, and the other two elect another',
   },
   {
@@ -170,7 +170,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/configuration/quorum.ts',
     from: 'const outgoing = halfVote(configuration.votersOutgoing, votes);',
     to: "const outgoing: VoteResult = 'won';",
-    killer: { file: 'raft/scenarios.test.ts', test: 'trap 20' },
+    killer: { file: 'unit/raft/scenarios.test.ts', test: 'trap 20' },
     why: 'the old and the new voters of a joint configuration each elect a leader',
   },
   {
@@ -179,7 +179,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/core.ts',
     from: '    if (!known) return false;\n',
     to: '',
-    killer: { file: 'raft/leader.test.ts', test: 'deposes nobody' },
+    killer: { file: 'unit/raft/leader.test.ts', test: 'deposes nobody' },
     why: 'a removed server with a high term deposes every leader',
   },
   {
@@ -188,7 +188,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/replication/leader.ts',
     from: 'if (now - contactTick >= resignTicks) {',
     to: 'if (Number.isNaN(contactTick)) {',
-    killer: { file: 'raft/leader.test.ts', test: 'hears no quorum' },
+    killer: { file: 'unit/raft/leader.test.ts', test: 'hears no quorum' },
     why: 'a leader without a majority never resigns, and its clients wait for ever',
   },
   {

@@ -11,7 +11,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/follower.ts',
     from: 'function replyAppend(state: CoreState, append: Append, index: Index): void {\n  state.sendPersisted({',
     to: 'function replyAppend(state: CoreState, append: Append, index: Index): void {\n  state.sendNow({',
-    killer: { file: 'raft/follower.test.ts', test: 'an answer waits for the disk' },
+    killer: { file: 'unit/raft/follower.test.ts', test: 'an answer waits for the disk' },
     why: 'a follower acknowledges entries before they are on disk, and a power cut loses them',
   },
   {
@@ -20,7 +20,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/leading.ts',
     from: '(id === self ? log.persisted :',
     to: '(id === self ? log.lastIndex :',
-    killer: { file: 'raft/leader.test.ts', test: 'trap 38' },
+    killer: { file: 'unit/raft/leader.test.ts', test: 'trap 38' },
     why: 'an entry is committed that only one disk has',
   },
   {
@@ -29,7 +29,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/commit.ts',
     from: 'if (index <= state.commit || log.termAt(index) !== state.term) return;',
     to: 'if (index <= state.commit) return;',
-    killer: { file: 'raft/scenarios.test.ts', test: 'figure-8' },
+    killer: { file: 'unit/raft/scenarios.test.ts', test: 'figure-8' },
     why: 'a committed entry is overwritten (Figure 8 of the Raft paper)',
   },
   {
@@ -37,7 +37,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/leader.ts',
     from: 'if (progress.isDeferred) replicateNow(state, leading, progress);',
     to: 'if (progress.isDeferred) replicate(state, leading, progress);',
-    killer: { file: 'raft/leader.test.ts', test: 'a thrifty leader sends to its last quorum' },
+    killer: { file: 'unit/raft/leader.test.ts', test: 'a thrifty leader sends to its last quorum' },
     why: 'one failed follower stops all writes of five servers',
   },
   {
@@ -45,7 +45,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/follower.ts',
     from: 'if (prevIndex >= state.commit && log.termAt(prevIndex) !== append.prevTerm) {',
     to: 'if (prevIndex >= state.commit && log.termAt(prevIndex) === null) {',
-    killer: { file: 'raft/follower.test.ts', test: 'appends are taken where they fit' },
+    killer: { file: 'unit/raft/follower.test.ts', test: 'appends are taken where they fit' },
     why: 'a follower appends behind an entry that differs from that of the leader',
   },
   {
@@ -53,7 +53,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/follower.ts',
     from: 'state.commitTo(Math.min(append.commit, prevIndex + entries.length));',
     to: 'state.commitTo(Math.min(append.commit, log.lastIndex));',
-    killer: { file: 'raft/follower.test.ts', test: 'never passes what this append has proved' },
+    killer: { file: 'unit/raft/follower.test.ts', test: 'never passes what this append has proved' },
     why: 'a follower applies entries that the leader never had',
   },
   {
@@ -62,7 +62,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/replication.ts',
     from: 'const commit = Math.min(progress.match, state.commit);',
     to: 'const commit = state.commit;',
-    killer: { file: 'raft/leader.test.ts', test: 'heartbeats never tell a commit beyond' },
+    killer: { file: 'unit/raft/leader.test.ts', test: 'heartbeats never tell a commit beyond' },
     why: 'a follower applies entries that it does not share with the leader',
   },
   {
@@ -70,7 +70,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/follower.ts',
     from: 'if (log.termAt(entry.index) !== entry.term) break;',
     to: 'break;',
-    killer: { file: 'raft/follower.test.ts', test: 'what was appended twice' },
+    killer: { file: 'unit/raft/follower.test.ts', test: 'what was appended twice' },
     why: 'a delayed append cuts entries that were acknowledged',
   },
   {
@@ -78,7 +78,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/follower.ts',
     from: 'const matched = Math.max(prevIndex + entries.length, state.commit);',
     to: 'const matched = log.lastIndex;',
-    killer: { file: 'raft/follower.test.ts', test: 'appends are taken where they fit' },
+    killer: { file: 'unit/raft/follower.test.ts', test: 'appends are taken where they fit' },
     why: 'a follower acknowledges entries that the leader does not have',
   },
   {
@@ -87,7 +87,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/log.ts',
     from: 'for (const write of this.#writes) reached = Math.min(reached, write.cutFrom - 1);',
     to: '',
-    killer: { file: 'raft/log.test.ts', test: 'trap 39' },
+    killer: { file: 'unit/raft/log.test.ts', test: 'trap 39' },
     why: 'entries count as durable although a pending write will truncate them',
   },
   {
@@ -96,7 +96,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/replication.ts',
     from: 'if (lastIndex < progress.match) {',
     to: 'if (lastIndex < 0) {',
-    killer: { file: 'raft/scenarios.test.ts', test: 'follower-lost-data' },
+    killer: { file: 'unit/raft/scenarios.test.ts', test: 'follower-lost-data' },
     why: 'a follower that lost its log never gets it again in an idle cluster',
   },
   {
@@ -105,7 +105,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/progress.ts',
     from: '    this.match = 0;\n    this.forgottenSequence',
     to: '    this.forgottenSequence',
-    killer: { file: 'raft/progress.test.ts', test: 'trap 43' },
+    killer: { file: 'unit/raft/progress.test.ts', test: 'trap 43' },
     why: 'a follower that has lost an entry still counts for its majority',
   },
   {
@@ -114,7 +114,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/configuration/quorum.ts',
     from: '(sorted[at - 1] as number) < value',
     to: '(sorted[at - 1] as number) > value',
-    killer: { file: 'raft/quorum.test.ts', test: 'trap 16' },
+    killer: { file: 'unit/raft/quorum.test.ts', test: 'trap 16' },
     why: 'the commit index advances without a majority',
   },
   {
@@ -123,7 +123,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/configuration/quorum.ts',
     from: 'if (configuration.votersOutgoing.length === 0) return incoming;',
     to: 'return incoming;',
-    killer: { file: 'raft/traps.test.ts', test: 'trap 36' },
+    killer: { file: 'unit/raft/traps.test.ts', test: 'trap 36' },
     why: 'the new voters of a joint configuration commit and confirm reads alone',
   },
   {
@@ -131,7 +131,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/follower.ts',
     from: 'if (state.log.termAt(known.index) === known.term) state.commitTo(known.index);',
     to: 'if (known.index <= state.log.lastIndex) state.commitTo(known.index);',
-    killer: { file: 'raft/follower.test.ts', test: 'what another member has applied' },
+    killer: { file: 'unit/raft/follower.test.ts', test: 'what another member has applied' },
     why: 'an entry that another leader overwrote is applied',
   },
   {
@@ -140,7 +140,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/replica/consensus/driver.ts',
     from: "return this.#send(effect.message, effect.after === 'now' ? 0 : this.#issued);",
     to: 'return this.#send(effect.message, 0);',
-    killer: { file: 'replica/driver.test.ts', test: 'trap 30' },
+    killer: { file: 'unit/replica/consensus/driver.test.ts', test: 'trap 30' },
     why: 'votes and acknowledgements are sent before they are on disk',
   },
   {
@@ -149,7 +149,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/replica/consensus/applier.ts',
     from: "      return 'not applied';\n",
     to: '      machine.applyNoop(meta);\n      this.#stopped = false;\n      return null;\n',
-    killer: { file: 'replica/applier.test.ts', test: 'trap 46' },
+    killer: { file: 'unit/replica/consensus/applier.test.ts', test: 'trap 46' },
     why: 'an old server skips an unknown entry, and its state differs from the others',
   },
   {
@@ -158,16 +158,16 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/replica/consensus/applier.ts',
     from: '    if (version <= newestVersion) return;\n',
     to: '    if (version <= newestVersion + 9) return;\n',
-    killer: { file: 'replica/applier.test.ts', test: 'trap 46: a server ends before' },
+    killer: { file: 'unit/replica/consensus/applier.test.ts', test: 'trap 46: a server ends before' },
     why: 'a downgraded server applies new entries by old rules, and its state differs',
   },
   {
     name: 'version-raised-without-all',
     traps: [46],
-    file: 'src/membership/planner/versions.ts',
+    file: 'src/cluster/planner/versions.ts',
     from: '  const common = Math.min(...known);\n',
     to: '  const common = known.toSorted((a, b) => b - a)[known.length >> 1] as number;\n',
-    killer: { file: 'replica/version-gate.test.ts', test: 'trap 46' },
+    killer: { file: 'unit/cluster/planner/version-gate.test.ts', test: 'trap 46' },
     why: 'a new machine version stops the members that are not upgraded yet',
   },
   {
@@ -175,7 +175,7 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/replica/consensus/requests.ts',
     from: 'decoded instanceof WireError',
     to: 'false',
-    killer: { file: 'replica/requests.test.ts', test: 'cannot be decoded' },
+    killer: { file: 'unit/replica/consensus/requests.test.ts', test: 'cannot be decoded' },
     why: 'one malformed request gets into the log, and stops every server',
   },
 ];

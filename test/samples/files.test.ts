@@ -1,7 +1,7 @@
 /**
  * This build starts on the data directory of each release, and restores its backups. The directory
  * is that of a killed server, so a part of its state is only in the log. The codecs' tests read the
- * samples of messages (wire/codec-suite.ts).
+ * samples of messages (support/codecs/codec-suite.ts).
  */
 
 // soak only: it starts three servers for each release. Run it after a change of a format
@@ -11,8 +11,8 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
-import { quorate } from '../process/commands.js';
-import { type ServerProcess, Servers } from '../process/servers.js';
+import { quorate } from '../support/process/commands.js';
+import { type ServerProcess, Servers } from '../support/process/servers.js';
 import { testWith, tool } from '../requirements.js';
 import { isAddingSamples, newSample, samplesNamed } from './releases.js';
 

@@ -4,7 +4,7 @@
  * answers, every member has applied the same entries and has the same state.
  */
 
-import type { Machine } from '../../src/machine/machine.js';
+import type { Machine } from '../../src/state/machine.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { checkRecords } from './checkers/record-checker.js';
 import type { TrackedMember } from './checkers/tracked-member.js';

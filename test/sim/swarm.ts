@@ -15,8 +15,8 @@
  */
 
 import type { Rng } from '../../src/base/rng.js';
-import type { KeySizes } from '../../src/machine/keys/key-values.js';
-import { defaultPolicy, type MembershipPolicy } from '../../src/membership/planner/policy.js';
+import type { KeySizes } from '../../src/state/keys/key-values.js';
+import { defaultPolicy, type MembershipPolicy } from '../../src/cluster/planner/policy.js';
 import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.js';
 import type { NetworkHabits } from './env/network.js';
 import type { DiskHabits } from './env/sim-disk.js';
@@ -71,7 +71,7 @@ export const bootstrapClass = 'together';
 export const streamsClass = 'streams';
 
 /** Not a fault: servers send their run in the handshake. A restarted server then waits until the
- * connections of its previous run have ended (src/p2p/peers/copy-detector.ts). */
+ * connections of its previous run have ended (src/transport/libp2p/connections/copy-detector.ts). */
 export const livesClass = 'lives';
 
 /** Not a fault: clients have leases. */

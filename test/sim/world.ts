@@ -6,8 +6,8 @@
 
 import type { Log } from '../../src/base/log.js';
 import { Rng } from '../../src/base/rng.js';
-import { usualSizes } from '../../src/machine/keys/key-values.js';
-import { type MachineVersions, machineVersions } from '../../src/machine/versions.js';
+import { usualSizes } from '../../src/state/keys/key-values.js';
+import { type MachineVersions, machineVersions } from '../../src/state/versions.js';
 import { BootstrapChecker } from './checkers/bootstrap-checker.js';
 import { Checkers } from './checkers/checkers.js';
 import { ClientChecker } from './checkers/client-checker.js';
@@ -60,7 +60,7 @@ const markOfEvent: ReadonlyMap<string, Mark> = new Map([
   ['log segments cleaned', 'log segments cleaned'],
 ]);
 
-/** Reasons for which a leader hands over, in the words of src/membership/planner/leadership.ts. */
+/** Reasons for which a leader hands over, in the words of src/cluster/planner/leadership.ts. */
 const marksOfTransfers: readonly (readonly [string, Mark])[] = [
   ['has a full disk', 'leader handed over for its full disk'],
   ['has a slow disk', 'leader handed over for its slow disk'],

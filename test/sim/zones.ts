@@ -5,8 +5,8 @@
  */
 
 import type { Rng } from '../../src/base/rng.js';
-import type { MembershipPolicy } from '../../src/membership/planner/policy.js';
-import type { ServerRole } from '../../src/wire/peer/member-record.js';
+import type { MembershipPolicy } from '../../src/cluster/planner/policy.js';
+import type { ServerRole } from '../../src/transport/messages/member-record.js';
 
 /** Maximum number of servers of a drawn world. */
 export const serversMax = 9;

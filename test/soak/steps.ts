@@ -102,7 +102,7 @@ export function stepsOf(commit: string): readonly Step[] {
     })),
     { name: 'packages', command: 'make check-package release' },
     { name: 'executable', command: 'make executable && dist/executable/quorate --version' },
-    { name: 'chart', command: `${node} test/deploy/kubernetes.ts` },
+    { name: 'chart', command: `${node} test/integration/deploy/kubernetes.ts` },
     { name: 'kubernetes', command: 'make bench-store ONLY=kubernetes SYSTEMS=quorate ROUNDS=1' },
     { name: 'containers', command: `${node} test/demo/compose-test.ts`, isPortable: true },
     ...worldsOf(commit),

@@ -1,13 +1,13 @@
 /**
  * Shows the client of a batch that its server is slow, not dead, with as few messages as possible.
- * The other end is client/link/progress.ts. Source: docs/adr/0039.
+ * The other end is client/connection/progress.ts. Source: docs/adr/0039.
  *
  * An overloaded server announces in each message how long it may now be silent. Otherwise it would
  * spend its time on keepalives for the thousands of clients in its queue.
  */
 
 import { progressBytes } from '../../base/limits.js';
-import type { BatchResponse } from '../../generated/quorate/v1/quorate.js';
+import type { BatchResponse } from '../../proto/generated/quorate/v1/quorate.js';
 
 /** What the client waits for: a result, only what it follows or watches, or nothing. */
 export type Expectation = 'result' | 'event' | 'nothing';

@@ -3,8 +3,8 @@
  * watches of one key do, share one result.
  */
 
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Writable } from '../../grpc/protobuf.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { Writable } from '../../proto/protobuf.js';
 
 /** What a result takes besides its response, bytes. */
 const resultBytes = 64;

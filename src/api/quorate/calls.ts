@@ -5,18 +5,18 @@
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { idempotencyMillisDefault, idempotencyTextBytesMax } from '../../base/limits.js';
-import { isOneLine } from '../../base/one-line.js';
-import { utf8Length } from '../../base/utf8.js';
-import type { Fence, QuorateDefinition } from '../../generated/quorate/v1/quorate.js';
-import { catchFailure, type GrpcError, GrpcFailure, statusCode } from '../../grpc/grpc-status.js';
-import type { Call } from '../../grpc/methods.js';
-import type { Decoded, Writable } from '../../grpc/protobuf.js';
-import { needOf, once, type UntaggedCommand } from '../../machine/commands/built-commands.js';
-import type { Reply } from '../../machine/commands/commands.js';
-import type { Claim, WriteOp } from '../../machine/commands/key-commands.js';
-import type { Consistency } from '../../wire/client/client-messages.js';
-import { type Backend, orFailWith } from '../base/api.js';
-import { type Handler, type HandlerOf, type RequestOf, sessionOf } from '../base/guarded-calls.js';
+import { isOneLine } from '../../base/text/one-line.js';
+import { utf8Length } from '../../base/text/utf8.js';
+import type { Fence, QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.js';
+import { catchFailure, type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
+import type { Call } from '../grpc/methods.js';
+import type { Decoded, Writable } from '../../proto/protobuf.js';
+import { needOf, once, type UntaggedCommand } from '../../state/commands/built-commands.js';
+import type { Reply } from '../../state/commands/commands.js';
+import type { Claim, WriteOp } from '../../state/commands/key-commands.js';
+import type { Consistency } from '../../proto/client/client-messages.js';
+import { type Backend, orFailWith } from '../common/api.js';
+import { type Handler, type HandlerOf, type RequestOf, sessionOf } from '../auth/guarded-calls.js';
 
 /** While this many bytes wait for a client that follows or watches, nothing more is read for it. */
 export const queuedBytesMax = 256 * 1024;

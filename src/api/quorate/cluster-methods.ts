@@ -2,19 +2,19 @@
  * The methods about the cluster itself, for operators.
  */
 
-import { joinBytes } from '../../base/join-bytes.js';
-import { type Call, whileOpen } from '../../grpc/methods.js';
-import { action, toChangeMembers, toWrite } from '../../machine/commands/auth-commands.js';
-import { noKeys } from '../../machine/commands/built-commands.js';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { type Call, whileOpen } from '../grpc/methods.js';
+import { action, toChangeMembers, toWrite } from '../../state/commands/auth-commands.js';
+import { noKeys } from '../../state/commands/built-commands.js';
 import type { LogRead } from '../../replica/api.js';
 import type {
   OperatorMethod,
   OperatorRequest,
   OperatorResponse,
-} from '../../wire/client/operator-methods.js';
-import { encodeEntry } from '../../wire/log/entry-codec.js';
-import { type Backend, statusFor } from '../base/api.js';
-import { principalOf } from '../base/guarded-calls.js';
+} from '../../proto/client/operator-methods.js';
+import { encodeEntry } from '../../storage/codecs/entry-codec.js';
+import { type Backend, statusFor } from '../common/api.js';
+import { principalOf } from '../auth/guarded-calls.js';
 import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from './calls.js';
 
 /** Returns a link to the console; null: it is off. @param hasToken it logs in as root */

@@ -6,12 +6,12 @@
  * pumped later: after another one has read, or when its client has.
  */
 
-import { Reservation } from '../../base/client-memory.js';
+import { Reservation } from '../admission/client-memory.js';
 import { type ErrorInfo, readNotWanted } from '../../base/errors.js';
 import type { Permit, Semaphore } from '../../base/semaphore.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { type Call, isFull } from '../../grpc/methods.js';
-import type { Decoded } from '../../grpc/protobuf.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import { type Call, isFull } from '../grpc/methods.js';
+import type { Decoded } from '../../proto/protobuf.js';
 import type {
   Outcome,
   PrefixCursor,

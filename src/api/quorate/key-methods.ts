@@ -6,10 +6,10 @@ import { assert } from '../../base/assert.js';
 import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { whileOpen } from '../../grpc/methods.js';
-import type { Decoded, Writable } from '../../grpc/protobuf.js';
-import { toRead } from '../../machine/commands/auth-commands.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import { whileOpen } from '../grpc/methods.js';
+import type { Decoded, Writable } from '../../proto/protobuf.js';
+import { toRead } from '../../state/commands/auth-commands.js';
 import {
   conditional,
   fenced,
@@ -17,12 +17,12 @@ import {
   keyAfter,
   needOf,
   resultOf,
-} from '../../machine/commands/built-commands.js';
-import { compareBytes } from '../../machine/commands/byte-order.js';
-import type { Reply } from '../../machine/commands/commands.js';
-import { isReadOnly, type RangeOp, sequentialKey } from '../../machine/commands/key-commands.js';
+} from '../../state/commands/built-commands.js';
+import { compareBytes } from '../../state/commands/byte-order.js';
+import type { Reply } from '../../state/commands/commands.js';
+import { isReadOnly, type RangeOp, sequentialKey } from '../../state/commands/key-commands.js';
 import type { KeysRead } from '../../replica/api.js';
-import type { Backend } from '../base/api.js';
+import type { Backend } from '../common/api.js';
 import {
   badRequest,
   claimOf,

@@ -7,29 +7,29 @@
  * queue agree on it. Source: the recipes of ZooKeeper; docs/adr/0021.
  */
 
-import { byteText } from '../../base/byte-text.js';
+import { byteText } from '../../base/text/byte-text.js';
 import type { Timer } from '../../base/clock.js';
 import type { KeyRange, KeyResult, KeyValue } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { keyBytesMax, lockHoldersMax, lockNameBytesMax } from '../../base/limits.js';
-import { isOneLine } from '../../base/one-line.js';
-import { utf8Bytes, utf8Length } from '../../base/utf8.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { type Call, whileOpen } from '../../grpc/methods.js';
-import type { Decoded } from '../../grpc/protobuf.js';
-import { type Need, toRead, toWrite } from '../../machine/commands/auth-commands.js';
-import { fenced, fenceLost, prefixEnd, wholeRange } from '../../machine/commands/built-commands.js';
-import type { Reply } from '../../machine/commands/commands.js';
+import { isOneLine } from '../../base/text/one-line.js';
+import { utf8Bytes, utf8Length } from '../../base/text/utf8.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import { type Call, whileOpen } from '../grpc/methods.js';
+import type { Decoded } from '../../proto/protobuf.js';
+import { type Need, toRead, toWrite } from '../../state/commands/auth-commands.js';
+import { fenced, fenceLost, prefixEnd, wholeRange } from '../../state/commands/built-commands.js';
+import type { Reply } from '../../state/commands/commands.js';
 import {
   type Claim,
   type Compare,
   type KeyOp,
   sequentialKey,
   type TxnOp,
-} from '../../machine/commands/key-commands.js';
-import { type Backend, replyOf } from '../base/api.js';
-import { checkWhileWaiting, sessionOf } from '../base/guarded-calls.js';
+} from '../../state/commands/key-commands.js';
+import { type Backend, replyOf } from '../common/api.js';
+import { checkWhileWaiting, sessionOf } from '../auth/guarded-calls.js';
 import {
   etcdQueueOf,
   etcdSuffixOf,
@@ -37,8 +37,8 @@ import {
   LockTurn,
   mayBeQueued,
   type QueueEntry,
-} from '../base/lock-turn.js';
-import { type Leader, observeLeader, readLeader } from '../base/queue-leader.js';
+} from '../common/lock-turn.js';
+import { type Leader, observeLeader, readLeader } from '../common/queue-leader.js';
 import {
   badRequest,
   claimOf,

@@ -5,8 +5,8 @@
  * most. Whoever asks must have checked the permission of its client: the members do not.
  */
 
-import { WireError } from '../../encoding/wire-error.js';
-import type { MissingServer } from '../../generated/quorate/v1/quorate.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import type { MissingServer } from '../../proto/generated/quorate/v1/quorate.js';
 import {
   type Decoded,
   decodeCopying,
@@ -14,7 +14,7 @@ import {
   type MessageType,
   ProtobufError,
   type Writable,
-} from '../../grpc/protobuf.js';
+} from '../../proto/protobuf.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
 
 /** The name and the messages of such a call. */

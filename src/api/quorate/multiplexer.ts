@@ -8,14 +8,14 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { type Account, smallMessageBytes } from '../../base/client-memory.js';
+import { type Account, smallMessageBytes } from '../admission/client-memory.js';
 import { type ErrorInfo, queuedTooLong } from '../../base/errors.js';
 import { loginBytesMax, readMillisMax } from '../../base/limits.js';
 import { busyMillisMax } from '../../base/pacer.js';
-import { Queue } from '../../base/queue.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { catchFailure } from '../../grpc/grpc-status.js';
-import { type Call, type ClientPath, isFull, type MessageReceiver } from '../../grpc/methods.js';
+import { Queue } from '../../base/collections/queue.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import { catchFailure } from '../../proto/grpc/grpc-status.js';
+import { type Call, type ClientPath, isFull, type MessageReceiver } from '../grpc/methods.js';
 import {
   type Decoded,
   decodedBytes,
@@ -23,14 +23,14 @@ import {
   encode,
   type MessageType,
   type Writable,
-} from '../../grpc/protobuf.js';
-import { forOperators, withPriority } from '../../wire/client/priority.js';
-import { addressesForRemote, errorForRemote } from '../../wire/client/remote-view.js';
-import type { Backend } from '../base/api.js';
-import { Principal } from '../base/authorizer.js';
-import type { ClientLimit } from '../base/client-limit.js';
-import { isSameKey } from '../base/logins.js';
-import type { RedirectedClient } from '../base/redirects.js';
+} from '../../proto/protobuf.js';
+import { forOperators, withPriority } from '../../proto/client/priority.js';
+import { addressesForRemote, errorForRemote } from '../../proto/client/remote-view.js';
+import type { Backend } from '../common/api.js';
+import { Principal } from '../auth/authorizer.js';
+import type { ClientLimit } from '../admission/client-limit.js';
+import { isSameKey } from '../auth/logins.js';
+import type { RedirectedClient } from '../common/redirects.js';
 import { BatchKeepalives } from './batch-keepalives.js';
 import { reserveCall, type WaitingCall, WaitingCalls } from './batch-memory.js';
 import { BatchResults, type Result } from './batch-results.js';

@@ -6,9 +6,9 @@
 import { unreachable } from '../../base/assert.js';
 import type { KeyRange, KeyResult, KeyValue, TxnResult } from '../../base/data.js';
 import { leaseIdOf64 } from '../../base/lease-id.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../grpc/protobuf.js';
-import { prefixEnd } from '../../machine/commands/built-commands.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { Decoded, Writable } from '../../proto/protobuf.js';
+import { prefixEnd } from '../../state/commands/built-commands.js';
 import type {
   AddOp,
   AppendOp,
@@ -18,7 +18,7 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../machine/commands/key-commands.js';
+} from '../../state/commands/key-commands.js';
 import { badRequest, claimOf, failure, oneOf } from './calls.js';
 
 /** The stream of requests that name none. */

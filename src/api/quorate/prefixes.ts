@@ -3,8 +3,8 @@
  * worth a row in a list. A name without a slash at its end stands only for itself.
  */
 
-import { nameBytesKept } from '../../base/activity.js';
-import { type ByteText, byteText } from '../../base/byte-text.js';
+import { nameBytesKept } from '../../base/metrics/activity.js';
+import { type ByteText, byteText } from '../../base/text/byte-text.js';
 
 /** A prefix has at most this many slashes. Kubernetes' keys have up to five. */
 const depthMax = 8;

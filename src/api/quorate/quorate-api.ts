@@ -1,5 +1,5 @@
 /**
- * Quorate's own service (src/proto/quorate), with gRPC's services for health checks and
+ * Quorate's own service (src/proto/schemas/quorate), with gRPC's services for health checks and
  * reflection. As JSON, the path of a method is its name: `GrantLease` is `/v1/grant-lease`.
  */
 
@@ -7,13 +7,13 @@ import { frameBytesMax, recordBytesMaxDefault } from '../../base/limits.js';
 import {
   HealthDefinition,
   HealthCheckResponse_ServingStatus as health,
-} from '../../generated/grpc/health/v1/health.js';
-import { QuorateDefinition } from '../../generated/quorate/v1/quorate.js';
-import { statusCode } from '../../grpc/grpc-status.js';
-import type { Service } from '../../grpc/methods.js';
-import { reflectionServices } from '../../grpc/reflection.js';
-import { type Api, type Backend, whyNotServing } from '../base/api.js';
-import { type Handlers, serviceOf } from '../base/guarded-calls.js';
+} from '../../proto/generated/grpc/health/v1/health.js';
+import { QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.js';
+import { statusCode } from '../../proto/grpc/grpc-status.js';
+import type { Service } from '../grpc/methods.js';
+import { reflectionServices } from '../grpc/reflection.js';
+import { type Api, type Backend, whyNotServing } from '../common/api.js';
+import { type Handlers, serviceOf } from '../auth/guarded-calls.js';
 import { grpcError, type Methods, malformed } from './calls.js';
 import { type ConsoleLink, clusterMethods } from './cluster-methods.js';
 import { groupMethods } from './group-methods.js';

@@ -8,24 +8,24 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { GrpcFailure } from '../../grpc/grpc-status.js';
-import type { ClientPath } from '../../grpc/methods.js';
-import { decodeRequest, encode, ProtobufError } from '../../grpc/protobuf.js';
-import { mainRangeOf } from '../../machine/commands/auth-commands.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
+import type { ClientPath } from '../grpc/methods.js';
+import { decodeRequest, encode, ProtobufError } from '../../proto/protobuf.js';
+import { mainRangeOf } from '../../state/commands/auth-commands.js';
 import {
   needOf,
   noKeys,
   type UntaggedCommand,
   withTag,
-} from '../../machine/commands/built-commands.js';
-import type { Command, Reply } from '../../machine/commands/commands.js';
+} from '../../state/commands/built-commands.js';
+import type { Command, Reply } from '../../state/commands/commands.js';
 import type { CommandOutcome } from '../../replica/api.js';
-import { encodeCommand } from '../../wire/log/command-codec.js';
-import { type Backend, replyOf } from '../base/api.js';
-import type { Principal } from '../base/authorizer.js';
-import { principalOf } from '../base/guarded-calls.js';
-import { checkedEncoding, notAdmitted, withoutRejection } from '../base/server-session.js';
+import { encodeCommand } from '../../state/commands/command-codec.js';
+import { type Backend, replyOf } from '../common/api.js';
+import type { Principal } from '../auth/authorizer.js';
+import { principalOf } from '../auth/guarded-calls.js';
+import { checkedEncoding, notAdmitted, withoutRejection } from '../common/server-session.js';
 import { type BatchMethod, causeOf } from './batched-call.js';
 import { badRequest, failure, type Methods, orFail, type Write } from './calls.js';
 

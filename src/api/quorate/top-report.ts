@@ -1,17 +1,17 @@
 /**
- * Makes one server's part of the response to Top, from what it has counted (base/activity.ts).
+ * Makes one server's part of the response to Top, from what it has counted (base/metrics/activity.ts).
  *
  * Invariant: it fits into a message between servers, whatever the clients do.
  */
 
-import type { Activity, ClientMeter, Counts, KeptRequest } from '../../base/activity.js';
-import { byteText, textBytes } from '../../base/byte-text.js';
+import type { Activity, ClientMeter, Counts, KeptRequest } from '../../base/metrics/activity.js';
+import { byteText, textBytes } from '../../base/text/byte-text.js';
 import { topRowsMax } from '../../base/limits.js';
 import type {
   TopResponse_BusyPrefix as BusyPrefix,
   TopResponse_Client as Client,
   TopResponse,
-} from '../../generated/quorate/v1/quorate.js';
+} from '../../proto/generated/quorate/v1/quorate.js';
 import { heaviest, prefixesOf } from './prefixes.js';
 
 /** Longer names of users are cut, characters. */

@@ -4,10 +4,10 @@
  * Invariant: the work for one response does not depend on the number of keys.
  */
 
-import { type ByteText, byteText } from '../../base/byte-text.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { type Need, toRead } from '../../machine/commands/auth-commands.js';
-import { prefixEnd } from '../../machine/commands/built-commands.js';
+import { type ByteText, byteText } from '../../base/text/byte-text.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import { type Need, toRead } from '../../state/commands/auth-commands.js';
+import { prefixEnd } from '../../state/commands/built-commands.js';
 import { type BrowsingDeps, browsing, nameOf, rowsMax, type View } from './browsing.js';
 import { badRequest, type Methods } from './calls.js';
 import { Slices } from './slices.js';

@@ -3,10 +3,10 @@
  */
 
 import { loginBytesMax, passwordBytesMax } from '../../base/limits.js';
-import { utf8Length } from '../../base/utf8.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import { whileOpen } from '../../grpc/methods.js';
-import type { Decoded } from '../../grpc/protobuf.js';
+import { utf8Length } from '../../base/text/utf8.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import { whileOpen } from '../grpc/methods.js';
+import type { Decoded } from '../../proto/protobuf.js';
 import {
   type AuthChange,
   authErrorMessages,
@@ -14,10 +14,10 @@ import {
   isPasswordHash,
   type NameRange,
   spaces,
-} from '../../machine/commands/auth-commands.js';
-import type { Backend } from '../base/api.js';
-import { wrongPassword } from '../base/authorizer.js';
-import type { LoginResult } from '../base/logins.js';
+} from '../../state/commands/auth-commands.js';
+import type { Backend } from '../common/api.js';
+import { wrongPassword } from '../auth/authorizer.js';
+import type { LoginResult } from '../auth/logins.js';
 import {
   badRequest,
   expect,

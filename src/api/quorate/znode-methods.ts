@@ -5,16 +5,16 @@
  * finds only the names that they could list.
  */
 
-import { type ByteText, textBytes, utf8Text } from '../../base/byte-text.js';
-import { decodeUtf8 } from '../../base/utf8.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Decoded } from '../../grpc/protobuf.js';
-import type { Reply } from '../../machine/commands/commands.js';
-import type { ZnodeEdit } from '../../machine/commands/znode-commands.js';
-import { allows, permission } from '../../machine/znodes/acl.js';
-import { childrenSpan, deeperSpan, stemOf, type Znode } from '../../machine/znodes/znode.js';
-import { isValidPath, parentOf } from '../../machine/znodes/znode-path.js';
-import { sessionOf } from '../base/guarded-calls.js';
+import { type ByteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { Decoded } from '../../proto/protobuf.js';
+import type { Reply } from '../../state/commands/commands.js';
+import type { ZnodeEdit } from '../../state/zookeeper/znode-commands.js';
+import { allows, permission } from '../../state/zookeeper/acl.js';
+import { childrenSpan, deeperSpan, stemOf, type Znode } from '../../state/zookeeper/znode.js';
+import { isValidPath, parentOf } from '../../state/zookeeper/znode-path.js';
+import { sessionOf } from '../auth/guarded-calls.js';
 import { type BrowsingDeps, browsing, nameOf, rowsMax, View } from './browsing.js';
 import { expect, failure, type Methods, orFail, replyWith } from './calls.js';
 

@@ -5,11 +5,11 @@
 
 import { CommandError } from '../../base/errors.js';
 import { memberReference } from '../../base/member-reference.js';
-import { printable } from '../../base/one-line.js';
-import { kind } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../base/context.js';
-import { exitCodes, UsageError } from '../base/error-text.js';
+import { printable } from '../../base/text/one-line.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../common/context.js';
+import { exitCodes, UsageError } from '../common/error-text.js';
 import { forceNewCluster } from './force-new-cluster.js';
 import { history, memberName, plan, why } from './operator-commands.js';
 import { membersText, statusText } from './status-text.js';

@@ -2,8 +2,8 @@
  * `quorate console`: prints the link to the web console of a server.
  */
 
-import { command } from '../base/command.js';
-import { anyCluster, print, printJson } from '../base/context.js';
+import { command } from '../common/command.js';
+import { anyCluster, print, printJson } from '../common/context.js';
 
 /** The command `console`. */
 export const consoleLink = command({

@@ -10,14 +10,14 @@ import type {
   RebuildReport,
   RebuiltCluster,
   SurvivorDirectory,
-} from '../../admin/force-new-cluster.js';
+} from '../../tools/backup/force-new-cluster.js';
 import { CommandError, QuorateError } from '../../base/errors.js';
-import { printable } from '../../base/one-line.js';
-import { kind } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { type CommandContext, credentialsOf, namedTargets, print } from '../base/context.js';
-import type { GlobalOptions } from '../base/global-options.js';
-import { withProgress } from '../base/progress.js';
+import { printable } from '../../base/text/one-line.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { type CommandContext, credentialsOf, namedTargets, print } from '../common/context.js';
+import type { GlobalOptions } from '../common/global-options.js';
+import { withProgress } from '../common/progress.js';
 import { labelled } from '../text/folded.js';
 
 /** Time limit for each server when --timeout is not set, milliseconds. */
@@ -42,7 +42,7 @@ space of up to three times the data. The old data is kept in a subdirectory.`,
     'members force-new-cluster --data data/server3 -t 10.0.0.4:5555 --yes',
   ],
   async run({ data, yes }, context) {
-    const { openSurvivor } = await import('../../admin/force-new-cluster.js');
+    const { openSurvivor } = await import('../../tools/backup/force-new-cluster.js');
     const survivor = await withProgress('verified', (update) => {
       let done = 0;
       const onProgress = (bytes: number): void => {

@@ -4,12 +4,12 @@
  */
 
 import { CommandError } from '../../base/errors.js';
-import { printable } from '../../base/one-line.js';
+import { printable } from '../../base/text/one-line.js';
 import type { Client } from '../../client/client.js';
-import { kind } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { type CommandContext, print, printJson } from '../base/context.js';
-import { UsageError } from '../base/error-text.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { type CommandContext, print, printJson } from '../common/context.js';
+import { UsageError } from '../common/error-text.js';
 import { labelled } from '../text/folded.js';
 import { table } from '../text/table.js';
 import { failures } from './status-text.js';

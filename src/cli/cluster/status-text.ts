@@ -4,7 +4,7 @@
 
 import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
 import { backupAlarm, secondClusterWarning } from '../../base/cluster-advice.js';
-import { printable } from '../../base/one-line.js';
+import { printable } from '../../base/text/one-line.js';
 import { toleranceText } from '../../base/tolerance-text.js';
 import type { Client } from '../../client/client.js';
 import { counted, cut, folded } from '../text/folded.js';

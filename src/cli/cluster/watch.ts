@@ -7,11 +7,11 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { printable } from '../../base/one-line.js';
+import { printable } from '../../base/text/one-line.js';
 import type { Client } from '../../client/client.js';
 import type { CallOptions } from '../../client/types/calls.js';
-import { anyCluster, type CommandContext, taken, warn } from '../base/context.js';
-import { describeError } from '../base/error-text.js';
+import { anyCluster, type CommandContext, taken, warn } from '../common/context.js';
+import { describeError } from '../common/error-text.js';
 import {
   failures,
   type Member,

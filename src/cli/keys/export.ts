@@ -4,12 +4,12 @@
  * Invariants: all lines are of one revision. A file gets its name only when it is complete.
  */
 
-import { formatKeyLine } from '../../base/key-lines.js';
-import { kind } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { taken } from '../base/context.js';
-import { withProgress } from '../base/progress.js';
-import { validateOutputFile } from '../directory/standard-streams.js';
+import { formatKeyLine } from '../../base/text/key-lines.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { taken } from '../common/context.js';
+import { withProgress } from '../common/progress.js';
+import { validateOutputFile } from '../backup/standard-streams.js';
 import { counted } from '../text/folded.js';
 import { base64 } from '../text/printable.js';
 import { listedKeys, listedKeysOf } from './key-choice.js';
@@ -67,6 +67,6 @@ async function printAll(chunks: AsyncIterable<Uint8Array>): Promise<void> {
 }
 
 async function saveAll(parts: AsyncIterable<Uint8Array>, file: string): Promise<void> {
-  const { saveFile } = await import('../../admin/save-file.js');
+  const { saveFile } = await import('../../tools/backup/save-file.js');
   await saveFile(file, { parts, check: () => {} });
 }

@@ -7,18 +7,18 @@
 
 import { createReadStream, statSync } from 'node:fs';
 import { CommandError, hasCode } from '../../base/errors.js';
-import { type KeyLine, parseKeyLine } from '../../base/key-lines.js';
+import { type KeyLine, parseKeyLine } from '../../base/text/key-lines.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
-import { mebibyte } from '../../base/units.js';
-import { decodeUtf8 } from '../../base/utf8.js';
+import { mebibyte } from '../../base/text/units.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { Client } from '../../client/client.js';
 import type { KeyAction } from '../../client/types/key-shapes.js';
-import { heldFence, kind } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import type { CommandContext } from '../base/context.js';
-import { oneOf, type Values } from '../base/parameters.js';
-import { withProgress } from '../base/progress.js';
+import { heldFence, kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import type { CommandContext } from '../common/context.js';
+import { oneOf, type Values } from '../common/parameters.js';
+import { withProgress } from '../common/progress.js';
 import { counted } from '../text/folded.js';
 import { type Input, lines, redirectedInput } from '../text/input.js';
 import { base64 } from '../text/printable.js';

@@ -5,9 +5,9 @@
 
 import { InvalidArgumentError } from 'commander';
 import type { Keys } from '../../client/types/key-shapes.js';
-import { defined, emptyText, kind } from '../base/arguments.js';
-import { UsageError } from '../base/error-text.js';
-import { type Kind, kindOf, type Values } from '../base/parameters.js';
+import { defined, emptyText, kind } from '../common/arguments.js';
+import { UsageError } from '../common/error-text.js';
+import { type Kind, kindOf, type Values } from '../common/parameters.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { keyOf, shownKey } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';

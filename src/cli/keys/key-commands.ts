@@ -5,7 +5,7 @@
 import { CommandError } from '../../base/errors.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
-import { decodeUtf8 } from '../../base/utf8.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
 import type {
   KeyEvent,
   RangeRead,
@@ -20,12 +20,12 @@ import {
   idempotency,
   kind,
   readLeaseId,
-} from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { type CommandContext, print, printJson, taken, warn } from '../base/context.js';
-import { UsageError } from '../base/error-text.js';
-import { withOutageNotice } from '../base/outage-notice.js';
-import { oneOf } from '../base/parameters.js';
+} from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { type CommandContext, print, printJson, taken, warn } from '../common/context.js';
+import { UsageError } from '../common/error-text.js';
+import { withOutageNotice } from '../common/outage-notice.js';
+import { oneOf } from '../common/parameters.js';
 import { counted } from '../text/folded.js';
 import { dataOptions, fileBytes, givenData } from '../text/input.js';
 import { shownData, shownKey } from '../text/notation.js';

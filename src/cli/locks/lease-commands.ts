@@ -5,9 +5,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { CommandError } from '../../base/errors.js';
 import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
-import { consistencyOf, freshness, kind } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { print, printJson, taken } from '../base/context.js';
+import { consistencyOf, freshness, kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { print, printJson, taken } from '../common/context.js';
 import { counted } from '../text/folded.js';
 import { shownKey } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';

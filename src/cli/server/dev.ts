@@ -2,8 +2,8 @@
  * `quorate dev`: runs a cluster on this machine for trying things out.
  */
 
-import { kind } from '../base/arguments.js';
-import { command } from '../base/command.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
 import { killLeader } from './kill-leader.js';
 
 export const dev = command({

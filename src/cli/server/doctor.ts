@@ -4,11 +4,11 @@
  */
 
 import { CommandError } from '../../base/errors.js';
-import { printable } from '../../base/one-line.js';
-import { settings } from '../../server/settings.js';
-import { kind, readName } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { namedTargets } from '../base/context.js';
+import { printable } from '../../base/text/one-line.js';
+import { settings } from '../../server/settings/settings.js';
+import { kind, readName } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { namedTargets } from '../common/context.js';
 import { counted, folded } from '../text/folded.js';
 import { givenFlags, optionOf } from './start.js';
 
@@ -36,7 +36,7 @@ export const doctor = command({
     }
   },
   async run(_given, { options, report }, parser) {
-    const { examine } = await import('../../admin/doctor/doctor.js');
+    const { examine } = await import('../../tools/doctor/doctor.js');
     let problems = 0;
     const addresses = await namedTargets(options);
     for await (const found of examine(givenFlags(parser), addresses)) {

@@ -9,9 +9,9 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { CommandError } from '../../base/errors.js';
-import { printable } from '../../base/one-line.js';
-import { command } from '../base/command.js';
-import { type CommandContext, print } from '../base/context.js';
+import { printable } from '../../base/text/one-line.js';
+import { command } from '../common/command.js';
+import { type CommandContext, print } from '../common/context.js';
 
 /** What each process has open, by its id: paths, and TCP connections as `HOST:PORT->HOST:PORT`. */
 export type OpenFiles = ReadonlyMap<number, readonly string[]>;

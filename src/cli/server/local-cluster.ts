@@ -14,8 +14,8 @@ import { CommandError } from '../../base/errors.js';
 import { defaultTargets, localTargets } from '../../client/default-targets.js';
 import { ownProgram } from '../../server/own-program.js';
 import { checkPort } from '../../server/process/port-check.js';
-import { print, secretOf } from '../base/context.js';
-import { UsageError } from '../base/error-text.js';
+import { print, secretOf } from '../common/context.js';
+import { UsageError } from '../common/error-text.js';
 
 const host = '127.0.0.1';
 const portDefault = 5555;

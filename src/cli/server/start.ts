@@ -1,14 +1,14 @@
 /**
- * `quorate start`: the options of a server. They are passed on as written; server/config.ts checks
+ * `quorate start`: the options of a server. They are passed on as written; server/settings/config.ts checks
  * them together with the configuration file and the environment.
  */
 
 import { type Command, Option } from 'commander';
-import { type Setting, settingGroups, settingName, withoutLinks } from '../../server/settings.js';
-import { kind } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { UsageError } from '../base/error-text.js';
-import type { GlobalOptions } from '../base/global-options.js';
+import { type Setting, settingGroups, settingName, withoutLinks } from '../../server/settings/settings.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { UsageError } from '../common/error-text.js';
+import type { GlobalOptions } from '../common/global-options.js';
 
 export const start = command({
   description: 'start a server, which creates a cluster or joins one',

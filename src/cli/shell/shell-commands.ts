@@ -7,16 +7,16 @@
 
 import type { Command } from 'commander';
 import { CommandError, QuorateError } from '../../base/errors.js';
-import { printable } from '../../base/one-line.js';
+import { printable } from '../../base/text/one-line.js';
 import type { Lock } from '../../client/calls/lock-calls.js';
 import type { Client } from '../../client/client.js';
-import { heldFence, readName, readTargets } from '../base/arguments.js';
-import { print, type ShellSide, taken } from '../base/context.js';
-import { describeError, type Ending, exitCodes, UsageError } from '../base/error-text.js';
-import type { GlobalOptions } from '../base/global-options.js';
-import { unlessAborted } from '../base/interruptible.js';
-import { runCommandLine, suggest } from '../base/usage.js';
-import { streamOption } from '../records/read.js';
+import { heldFence, readName, readTargets } from '../common/arguments.js';
+import { print, type ShellSide, taken } from '../common/context.js';
+import { describeError, type Ending, exitCodes, UsageError } from '../common/error-text.js';
+import type { GlobalOptions } from '../common/global-options.js';
+import { unlessAborted } from '../common/interruptible.js';
+import { runCommandLine, suggest } from '../common/usage.js';
+import { streamOption } from '../streams/read.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
 import { terminalText } from '../text/printable.js';

@@ -3,7 +3,7 @@
  * variables, patterns or pipes.
  */
 
-import { UsageError } from '../base/error-text.js';
+import { UsageError } from '../common/error-text.js';
 
 /** The contents of '…', of "…", an escaped character, plain text, spaces, an unclosed quote. */
 const parts = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\]+)|(\s+)|(.)/gs;

@@ -7,8 +7,8 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { decodeUtf8 } from '../../base/utf8.js';
-import { UsageError } from '../base/error-text.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
+import { UsageError } from '../common/error-text.js';
 
 const surrogateBase = 0xdc00;
 

@@ -7,10 +7,10 @@
 import { createReadStream, fstatSync } from 'node:fs';
 import { CommandError } from '../../base/errors.js';
 import { commandBytesMax } from '../../base/limits.js';
-import { type DataArgument, kind } from '../base/arguments.js';
-import type { CommandContext } from '../base/context.js';
-import { UsageError } from '../base/error-text.js';
-import type { Values } from '../base/parameters.js';
+import { type DataArgument, kind } from '../common/arguments.js';
+import type { CommandContext } from '../common/context.js';
+import { UsageError } from '../common/error-text.js';
+import type { Values } from '../common/parameters.js';
 import { argumentBytes, textOfBytes } from './argument-bytes.js';
 import { dataOf } from './notation.js';
 

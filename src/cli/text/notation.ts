@@ -8,9 +8,9 @@
  * `dataOf` return these bytes.
  */
 
-import { printable } from '../../base/one-line.js';
-import { decodeUtf8 } from '../../base/utf8.js';
-import { UsageError } from '../base/error-text.js';
+import { printable } from '../../base/text/one-line.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
+import { UsageError } from '../common/error-text.js';
 import { argumentBytes } from './argument-bytes.js';
 
 const mark = 'base64:';

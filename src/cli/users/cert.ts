@@ -4,13 +4,13 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import { printable } from '../../base/one-line.js';
-import { kind } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { print, printJson, secretOf } from '../base/context.js';
-import { UsageError } from '../base/error-text.js';
-import type { GlobalOptions } from '../base/global-options.js';
-import { kindOf } from '../base/parameters.js';
+import { printable } from '../../base/text/one-line.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { print, printJson, secretOf } from '../common/context.js';
+import { UsageError } from '../common/error-text.js';
+import type { GlobalOptions } from '../common/global-options.js';
+import { kindOf } from '../common/parameters.js';
 
 const daysMax = 36_500;
 

@@ -5,22 +5,22 @@
 
 import { CommandError, hasCode } from '../../base/errors.js';
 import { passwordBytesMax } from '../../base/limits.js';
-import { printable } from '../../base/one-line.js';
-import { decodeUtf8 } from '../../base/utf8.js';
+import { printable } from '../../base/text/one-line.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { Client } from '../../client/client.js';
-import { spaces } from '../../machine/commands/auth-commands.js';
+import { spaces } from '../../state/commands/auth-commands.js';
 import {
   type Names,
   namesOfRange,
   permissionKinds,
   rangeOfNames,
   validateNames,
-} from '../../machine/commands/permission-names.js';
-import { kind, readSize } from '../base/arguments.js';
-import { command } from '../base/command.js';
-import { type CommandContext, credentialsOf, print, printJson } from '../base/context.js';
-import { UsageError } from '../base/error-text.js';
-import { kindOf, oneOf, type Values } from '../base/parameters.js';
+} from '../../state/commands/permission-names.js';
+import { kind, readSize } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { type CommandContext, credentialsOf, print, printJson } from '../common/context.js';
+import { UsageError } from '../common/error-text.js';
+import { kindOf, oneOf, type Values } from '../common/parameters.js';
 import { fileBytes } from '../text/input.js';
 import { keyOf, shownKey } from '../text/notation.js';
 import { table } from '../text/table.js';

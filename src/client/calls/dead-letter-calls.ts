@@ -6,7 +6,7 @@
 
 import type { GroupName } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
-import type { StreamRecord } from '../../wire/client/client-messages.js';
+import type { StreamRecord } from '../../proto/client/client-messages.js';
 import { takes } from '../arguments.js';
 import type { CallOptions } from '../types/calls.js';
 import type {

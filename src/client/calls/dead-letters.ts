@@ -7,8 +7,8 @@
 import type { GroupName } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { streamNameBytesMax } from '../../base/limits.js';
-import { oneLine } from '../../base/one-line.js';
-import { utf8Bytes, utf8Length } from '../../base/utf8.js';
+import { oneLine } from '../../base/text/one-line.js';
+import { utf8Bytes, utf8Length } from '../../base/text/utf8.js';
 import type { Job, JobFailure } from '../types/group-shapes.js';
 import type { Op } from './key-ops.js';
 

@@ -7,7 +7,7 @@ import type { Clock } from '../../base/clock.js';
 import type { GroupState } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { counterMax, leaseTtlMillisDefault } from '../../base/limits.js';
-import { callOf, methods } from '../../wire/client/api.js';
+import { callOf, methods } from '../../proto/client/api.js';
 import { takes } from '../arguments.js';
 import { AbortWatch, FirstAbort, until } from '../support/abort.js';
 import { recordOf } from '../support/messages.js';

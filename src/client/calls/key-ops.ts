@@ -21,8 +21,8 @@ import {
 import { QuorateError } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
 import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../base/limits.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Writable } from '../../grpc/protobuf.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { Writable } from '../../proto/protobuf.js';
 import { key, line, ownBytes, prefix, streamName } from '../support/bytes.js';
 import type { AppendOpOptions, Data, Fence, LeaseGranted, ZnodeFence } from '../types/calls.js';
 import type {

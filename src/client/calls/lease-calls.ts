@@ -5,7 +5,7 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
-import { methods } from '../../wire/client/api.js';
+import { methods } from '../../proto/client/api.js';
 import { takes } from '../arguments.js';
 import type {
   CallOptions,

@@ -4,7 +4,7 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import { decodeUtf8 } from '../../base/utf8.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { LiveMap, Watch, WatchedRevision } from '../types/key-shapes.js';
 
 /** Resolves with the map when it has the current values. */

@@ -4,8 +4,8 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import { utf8Bytes } from '../../base/utf8.js';
-import { methods } from '../../wire/client/api.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
+import { methods } from '../../proto/client/api.js';
 import { leadershipTakes, takes } from '../arguments.js';
 import { untilClosed } from '../readers/reader.js';
 import { holderOf, leaderOf } from '../support/messages.js';

@@ -7,10 +7,10 @@
  */
 
 import { hasCode, QuorateError } from '../../base/errors.js';
-import { utf8Bytes } from '../../base/utf8.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Writable } from '../../grpc/protobuf.js';
-import { callOf, methods } from '../../wire/client/api.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { Writable } from '../../proto/protobuf.js';
+import { callOf, methods } from '../../proto/client/api.js';
 import type { ClientCore } from '../core.js';
 import { AbortWatch, abortReason, FirstAbort } from '../support/abort.js';
 import type { Leader } from '../types/calls.js';

@@ -3,10 +3,10 @@
  * repeated without harm, so each is repeated until it is answered.
  */
 
-import { WireError } from '../../encoding/wire-error.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../grpc/protobuf.js';
-import { methods, statusOf } from '../../wire/client/api.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { Decoded, Writable } from '../../proto/protobuf.js';
+import { methods, statusOf } from '../../proto/client/api.js';
 import type {
   ClusterStatus,
   HistoryRow,
@@ -14,16 +14,16 @@ import type {
   PlanReport,
   PolicyReport,
   WhyReport,
-} from '../../wire/client/client-messages.js';
-import { decodeEntries } from '../../wire/log/entry-codec.js';
-import { decodeTransfer } from '../../wire/peer/transfer-codec.js';
-import type { TransferMessage } from '../../wire/peer/transfer-messages.js';
+} from '../../proto/client/client-messages.js';
+import { decodeEntries } from '../../storage/codecs/entry-codec.js';
+import { decodeTransfer } from '../../transport/messages/transfer-codec.js';
+import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
 import {
   isLastPart,
   positionAfter,
   type TransferPart,
   type TransferPosition,
-} from '../../wire/peer/transfer-position.js';
+} from '../../transport/messages/transfer-position.js';
 import { takes } from '../arguments.js';
 import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.js';
 import type { DisconnectOptions, TopOptions, TopReport } from '../types/top-shapes.js';

@@ -5,7 +5,7 @@
  */
 
 import { afterEvents, type Timer } from '../../base/clock.js';
-import { methods } from '../../wire/client/api.js';
+import { methods } from '../../proto/client/api.js';
 import type { ClientCore } from '../core.js';
 import { Caller } from './caller.js';
 

@@ -8,13 +8,13 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import { callOf, type EncodedCall, methods, responseOf } from '../../wire/client/api.js';
+import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
 import type {
   FollowOrigin,
   PrefixPosition,
   StreamRecord,
-} from '../../wire/client/client-messages.js';
-import type { ClusterMove } from '../link/cluster-binding.js';
+} from '../../proto/client/client-messages.js';
+import type { ClusterMove } from '../connection/cluster-binding.js';
 import { leaderOf, recordOf } from '../support/messages.js';
 import type { Leader, PrefixRecord, StreamFollow } from '../types/calls.js';
 import { Reader, type ReaderDeps, Readers } from './reader.js';

@@ -11,11 +11,11 @@
 
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
-import { Queue } from '../../base/queue.js';
+import { Queue } from '../../base/collections/queue.js';
 import type { Rng } from '../../base/rng.js';
-import type { EncodedCall } from '../../wire/client/api.js';
-import type { Link, Receiver, Reply } from '../link/link.js';
-import { isFinalForReader, nextStep } from '../link/routing.js';
+import type { EncodedCall } from '../../proto/client/api.js';
+import type { Link, Receiver, Reply } from '../connection/link.js';
+import { isFinalForReader, nextStep } from '../connection/routing.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
 
 /** Most bytes that are on their way to a reader or wait for its program. One response may exceed

@@ -10,12 +10,12 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
-import type * as v1 from '../../generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../grpc/protobuf.js';
-import { callOf, type EncodedCall, methods, responseOf } from '../../wire/client/api.js';
-import type { ClusterMove } from '../link/cluster-binding.js';
-import type { Requests } from '../link/requests.js';
-import type { Session } from '../link/session.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { Decoded, Writable } from '../../proto/protobuf.js';
+import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
+import type { ClusterMove } from '../connection/cluster-binding.js';
+import type { Requests } from '../connection/requests.js';
+import type { Session } from '../connection/session.js';
 import { keyValueOf } from '../support/messages.js';
 import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.js';
 import { Reader, type ReaderDeps, Readers } from './reader.js';

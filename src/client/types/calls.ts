@@ -10,7 +10,7 @@ import type {
   LeaseStatus as LeaseReport,
   NamedStream,
   StreamRecord,
-} from '../../wire/client/client-messages.js';
+} from '../../proto/client/client-messages.js';
 
 /** Bytes, or text that is sent as UTF-8. A program may reuse its buffer as soon as the call has
  * returned. */

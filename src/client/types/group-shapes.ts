@@ -2,7 +2,7 @@
  * Options and results of the calls about consumer groups: plain shapes, part of the public API.
  */
 
-import type { StreamRecord } from '../../wire/client/client-messages.js';
+import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type { CallOptions } from './calls.js';
 import type { KeyAction } from './key-shapes.js';
 

@@ -5,7 +5,7 @@
 
 import type { KeyResult, KeyValue, SortTarget } from '../../base/data.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { Consistency } from '../../wire/client/client-messages.js';
+import type { Consistency } from '../../proto/client/client-messages.js';
 import type {
   AppendOpOptions,
   CallOptions,

@@ -3,7 +3,7 @@
  * 5 to 10 seconds. The results extend messages of quorate.proto, which describes their fields.
  */
 
-import type * as v1 from '../../generated/types/quorate/v1/quorate.js';
+import type * as v1 from '../../proto/generated/types/quorate/v1/quorate.js';
 import type { CallOptions } from './calls.js';
 
 /** Options of `top`. */

@@ -2,8 +2,8 @@
  * Answers the console's own queries about the servers, the users and the past of a key.
  */
 
-import { statusFor } from '../../api/base/api.js';
-import type { Handlers } from '../../api/base/guarded-calls.js';
+import { statusFor } from '../../api/common/api.js';
+import type { Handlers } from '../../api/auth/guarded-calls.js';
 import { type BrowsingDeps, browsing, nameOf, rowsMax } from '../../api/quorate/browsing.js';
 import type { MemberAnswers } from '../../api/quorate/member-calls.js';
 import type {
@@ -13,8 +13,8 @@ import type {
   TimelineRequest,
   TimelineResponse,
   Versions_Version,
-} from '../../generated/quorate/console/v1/console.js';
-import { authReport } from '../../machine/commands/auth-commands.js';
+} from '../../proto/generated/quorate/console/v1/console.js';
+import { authReport } from '../../state/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { clusterLoad, type LoadHistory } from './load-history.js';
 import { clusterEvents } from './timeline.js';

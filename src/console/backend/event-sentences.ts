@@ -2,12 +2,12 @@
  * Turns an event of the log into sentences for the timeline. Most messages of the log are sentences
  * already, and some of their fields are prose. The tables here have the rest.
  *
- * Invariant: no field is shown with its name. test/console/timeline.test.ts finds each event that
+ * Invariant: no field is shown with its name. test/integration/console/timeline.test.ts finds each event that
  * the source logs, and fails if it has no sentence.
  */
 
 import type { LogFields } from '../../base/log.js';
-import { formatDuration, formatSize, mebibyte } from '../../base/units.js';
+import { formatDuration, formatSize, mebibyte } from '../../base/text/units.js';
 
 /** A message that begins like this is a sentence, and is shown as it is. */
 const sentenceStart = /^(?:an?|the|this|there|another|all|only|two|\w+ (?:is|are|may|finds)) /;

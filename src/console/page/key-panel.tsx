@@ -4,7 +4,7 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { textBytes } from '../../base/byte-text.js';
+import { textBytes } from '../../base/text/byte-text.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import {
   Accordion,

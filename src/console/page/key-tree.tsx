@@ -4,7 +4,7 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { textBytes } from '../../base/byte-text.js';
+import { textBytes } from '../../base/text/byte-text.js';
 import { Answer, Button, Empty, Problem } from './parts.js';
 import { hrefWith } from './route.js';
 import { type Failure, type ResponseOf, useLive } from './server.js';

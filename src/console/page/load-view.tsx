@@ -5,7 +5,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import Plotter from 'uplot';
-import type { LoadSample } from '../../generated/json/quorate/console/v1/console.js';
+import type { LoadSample } from '../../proto/generated/json/quorate/console/v1/console.js';
 import { Answer, Card, Choice, Empty, Headline, MissingServers } from './parts.js';
 import { go, useRoute } from './route.js';
 import { useLive, useShown } from './server.js';

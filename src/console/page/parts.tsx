@@ -4,8 +4,8 @@
 
 import type { ComponentChildren, ComponentProps, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { utf8Text } from '../../base/byte-text.js';
-import type { MissingServer } from '../../generated/json/quorate/v1/quorate.js';
+import { utf8Text } from '../../base/text/byte-text.js';
+import type { MissingServer } from '../../proto/generated/json/quorate/v1/quorate.js';
 import { go, hrefWith, type Params, useRoute } from './route.js';
 import { type Failure, type Live, Shown, useLive } from './server.js';
 import { sentence, textOf } from './text.js';

@@ -4,14 +4,14 @@
  */
 
 import { useLayoutEffect, useReducer } from 'preact/hooks';
-import { byteText } from '../../base/byte-text.js';
+import { byteText } from '../../base/text/byte-text.js';
 import {
   ConsoleDefinition,
   type Query,
   Update,
-} from '../../generated/json/quorate/console/v1/console.js';
-import { QuorateDefinition } from '../../generated/json/quorate/v1/quorate.js';
-import type { Writable } from '../../grpc/protobuf.js';
+} from '../../proto/generated/json/quorate/console/v1/console.js';
+import { QuorateDefinition } from '../../proto/generated/json/quorate/v1/quorate.js';
+import type { Writable } from '../../proto/protobuf.js';
 
 const methods = { ...QuorateDefinition.methods, ...ConsoleDefinition.methods };
 

@@ -4,7 +4,7 @@
  * Invariant: a write changes a key only if the key is still as the operator saw it.
  */
 
-import { textBytes } from '../../base/byte-text.js';
+import { textBytes } from '../../base/text/byte-text.js';
 import { call, type RequestOf } from './server.js';
 
 /** The two trees of a cluster. */

@@ -3,7 +3,7 @@
  */
 
 import type { VNode } from 'preact';
-import { utf8Text } from '../../base/byte-text.js';
+import { utf8Text } from '../../base/text/byte-text.js';
 import {
   Accordion,
   Answer,

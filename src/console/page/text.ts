@@ -2,9 +2,9 @@
  * Turns bytes, numbers and times into text for people. Bytes are strings with one character each.
  */
 
-import { textBytes } from '../../base/byte-text.js';
-import { decodeUtf8 } from '../../base/utf8.js';
-import type { RevisionTime } from '../../generated/json/quorate/console/v1/console.js';
+import { textBytes } from '../../base/text/byte-text.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
+import type { RevisionTime } from '../../proto/generated/json/quorate/console/v1/console.js';
 import type { Space } from './stored.js';
 
 /** The text in some bytes; null: they are not UTF-8. */

@@ -4,14 +4,14 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { byteText, textBytes, utf8Text } from '../../base/byte-text.js';
+import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
 import {
   type Names,
   namesOfRange,
   permissionKinds,
   rangeOfNames,
   validateNames,
-} from '../../machine/commands/permission-names.js';
+} from '../../state/commands/permission-names.js';
 import {
   Answer,
   Card,

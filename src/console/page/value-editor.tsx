@@ -6,7 +6,7 @@
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { utf8Text } from '../../base/byte-text.js';
+import { utf8Text } from '../../base/text/byte-text.js';
 import { Button, Confirm, Field, Opens } from './parts.js';
 import { go } from './route.js';
 import { type Pair, type Space, write } from './stored.js';

@@ -7,7 +7,7 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { firstIndex } from '../../base/search.js';
+import { firstIndex } from '../../base/collections/search.js';
 import type {
   Configuration,
   ConfigurationAt,

@@ -2,28 +2,28 @@
  * A checkpoint: the state of a machine between two entries, as one batch of its store. The batch
  * has the changed rows, the parts of the state that live on the heap, and a header.
  *
- *   C number   a chunk of the heap parts' rows (wire/log/state-codec.ts)
+ *   C number   a chunk of the heap parts' rows (state/snapshot/state-codec.ts)
  *   D          a digest of these chunks, so that a missing or an old one is noticed
- *   H          cluster, last entry, time and version (wire/log/snapshot-codec.ts)
+ *   H          cluster, last entry, time and version (storage/codecs/snapshot-codec.ts)
  *
  * Invariant: a store with a header holds exactly the state at that entry.
  */
 
 import type { ReadableStore } from '../../base/store.js';
 import { type RowChanges, type RowReader, StoreDamageError } from '../../base/store.js';
-import { decodeUtf8, utf8Bytes } from '../../base/utf8.js';
-import { compareBytes } from '../../machine/commands/byte-order.js';
-import type { Machine } from '../../machine/machine.js';
-import { MachineRestoring } from '../../machine/restoring.js';
-import { StateDigest } from '../../machine/snapshot/state-digest.js';
-import { type RowBatch, Rows, rowsIn } from '../../machine/store/rows.js';
-import { numberKey, withPrefix } from '../../machine/store/tables.js';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
+import { compareBytes } from '../../state/commands/byte-order.js';
+import type { Machine } from '../../state/machine.js';
+import { MachineRestoring } from '../../state/restoring.js';
+import { StateDigest } from '../../state/snapshot/state-digest.js';
+import { type RowBatch, Rows, rowsIn } from '../../state/store/rows.js';
+import { numberKey, withPrefix } from '../../state/store/tables.js';
 import {
   decodeSnapshotHeader,
   encodeSnapshotHeader,
   type SnapshotHeader,
-} from '../../wire/log/snapshot-codec.js';
-import { decodeRows, StateChunks } from '../../wire/log/state-codec.js';
+} from '../../storage/codecs/snapshot-codec.js';
+import { decodeRows, StateChunks } from '../../state/snapshot/state-codec.js';
 
 const chunkPrefix = 'C';
 const digestKey = 'D';

@@ -9,10 +9,10 @@
  */
 
 import { type Store, StoreDamageError } from '../../base/store.js';
-import { WireError } from '../../encoding/wire-error.js';
-import { Machine, MachineParts } from '../../machine/machine.js';
-import { StateRowError } from '../../machine/snapshot/state-rows.js';
-import { Rows } from '../../machine/store/rows.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import { Machine, MachineParts } from '../../state/machine.js';
+import { StateRowError } from '../../state/snapshot/state-rows.js';
+import { Rows } from '../../state/store/rows.js';
 import type { DiskError, Done } from '../../storage/disk/disk.js';
 import {
   misfit,

@@ -4,7 +4,7 @@
 
 import type { Log } from '../../base/log.js';
 import { noMember } from '../../raft/types.js';
-import type { Peers } from '../peers.js';
+import type { Peers } from '../links/peers.js';
 import type { CoreNote } from './driver.js';
 
 /** Events logged at debug level: intermediate steps, and what every failover causes. */

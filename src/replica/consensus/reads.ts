@@ -10,7 +10,7 @@
 import { assert } from '../../base/assert.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { readMillisMax } from '../../base/limits.js';
-import type { Tracer } from '../../base/tracer.js';
+import type { Tracer } from '../../base/metrics/tracer.js';
 import type { Index } from '../../raft/types.js';
 import type { PartDeps } from '../part-deps.js';
 import type { RejectedRequest } from './driver.js';

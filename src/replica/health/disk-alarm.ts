@@ -17,7 +17,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { DiskFitness } from '../../base/problems.js';
-import type { Machine } from '../../machine/machine.js';
+import type { Machine } from '../../state/machine.js';
 import { isVoter } from '../../raft/configuration/quorum.js';
 import type { Message } from '../../raft/messages.js';
 import { entryBytes } from '../../raft/replication/log.js';

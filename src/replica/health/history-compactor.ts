@@ -6,9 +6,9 @@
  * Invariant: while there is space, or the history is a small part of the data, it compacts nothing.
  */
 
-import { mebibyte } from '../../base/units.js';
-import type { Machine } from '../../machine/machine.js';
-import { encodeCommand } from '../../wire/log/command-codec.js';
+import { mebibyte } from '../../base/text/units.js';
+import type { Machine } from '../../state/machine.js';
+import { encodeCommand } from '../../state/commands/command-codec.js';
 import type { PartDeps } from '../part-deps.js';
 
 /** Space is short when less is left than this share of the history. So history alone fills two

@@ -1,7 +1,7 @@
 /**
  * Checks that all members have the same state. Regularly the leader writes a `checkState` command
  * to the log. Each member hashes its state at that entry and publishes the hash in its signed
- * record. Then each compares its own hash with the others' (membership/gossip/state-comparison). A
+ * record. Then each compares its own hash with the others' (replica/health/state-comparison). A
  * member that differs from a majority stops using its state and joins again with that of the
  * others.
  *
@@ -11,21 +11,21 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import { ViewEndedError } from '../../base/store.js';
-import type { FrozenKeys } from '../../machine/keys/frozen-keys.js';
-import type { Machine } from '../../machine/machine.js';
-import { canonicalRows } from '../../machine/snapshot/canonical-rows.js';
-import { StateDigest } from '../../machine/snapshot/state-digest.js';
-import type { FrozenState } from '../../machine/snapshot/state-rows.js';
+import type { FrozenKeys } from '../../state/keys/frozen-keys.js';
+import type { Machine } from '../../state/machine.js';
+import { canonicalRows } from '../../state/snapshot/canonical-rows.js';
+import { StateDigest } from '../../state/snapshot/state-digest.js';
+import type { FrozenState } from '../../state/snapshot/state-rows.js';
 import {
   comparedMembersOf,
   compareStates,
   type StateVerdict,
-} from '../../membership/gossip/state-comparison.js';
+} from './state-comparison.js';
 import type { Index } from '../../raft/types.js';
-import { encodeCommand } from '../../wire/log/command-codec.js';
-import { logBaseToJson } from '../../wire/log/configuration-codec.js';
-import { StateChunks } from '../../wire/log/state-codec.js';
-import type { RecordSource, StateHash } from '../../wire/peer/member-record.js';
+import { encodeCommand } from '../../state/commands/command-codec.js';
+import { logBaseToJson } from '../../storage/codecs/configuration-codec.js';
+import { StateChunks } from '../../state/snapshot/state-codec.js';
+import type { RecordSource, StateHash } from '../../transport/messages/member-record.js';
 import type { PartDeps } from '../part-deps.js';
 
 /** How often the hashes of the others are read, milliseconds. */

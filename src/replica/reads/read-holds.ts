@@ -8,8 +8,8 @@
  * Invariant: every hold ends, after a limited time or when the disk needs its space.
  */
 
-import { mebibyte } from '../../base/units.js';
-import type { KeyStoreView } from '../../machine/keys/key-values.js';
+import { mebibyte } from '../../base/text/units.js';
+import type { KeyStoreView } from '../../state/keys/key-values.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
 import type { PartDeps } from '../part-deps.js';

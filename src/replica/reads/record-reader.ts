@@ -8,16 +8,16 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { joinBytes, trimBuffer } from '../../base/join-bytes.js';
-import type { RecordPosition } from '../../machine/commands/commands.js';
-import type { Machine } from '../../machine/machine.js';
-import { validateSameStream } from '../../machine/streams/stream-validation.js';
+import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.js';
+import type { RecordPosition } from '../../state/commands/commands.js';
+import type { Machine } from '../../state/machine.js';
+import { validateSameStream } from '../../state/streams/stream-validation.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Entry, Index } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
-import type { ReadRange, StreamRecord } from '../../wire/client/client-messages.js';
-import { recordsIn } from '../../wire/log/command-codec.js';
+import type { ReadRange, StreamRecord } from '../../proto/client/client-messages.js';
+import { recordsIn } from '../../state/commands/command-codec.js';
 import type { Outcome, RecordsRead } from '../api.js';
 import { isStoreError } from '../checkpoints/guarded-store.js';
 import { type LongRead, storeFailed } from './long-read.js';
@@ -261,7 +261,7 @@ type EntryRead = readonly [error: DiskError | null, entry: Entry | null];
 /**
  * Finds the first available record of a given time or later. Times rise along the log, except where
  * a clock was corrected. So this searches the intervals that may contain the record
- * (machine/streams/time-index), each by bisection: times never fall within an interval.
+ * (state/streams/time-index), each by bisection: times never fall within an interval.
  */
 function* searchTime(
   source: RecordSource,

@@ -3,8 +3,8 @@
  * changes of watched keys, and changes of users and roles.
  */
 
-import type { AuthState } from '../../machine/commands/auth-commands.js';
-import type { Machine } from '../../machine/machine.js';
+import type { AuthState } from '../../state/commands/auth-commands.js';
+import type { Machine } from '../../state/machine.js';
 import type { ClientWatches, ReplicaApi, WatchListener } from '../api.js';
 import type { LocalReadsDeps } from '../reads/local-reads.js';
 import { StreamChanges } from '../reads/stream-changes.js';

@@ -14,8 +14,8 @@ import {
   compactedAway,
   type KeyStoreView,
   validateHistory,
-} from '../../machine/keys/key-values.js';
-import type { WatchRequest } from '../../wire/client/client-messages.js';
+} from '../../state/keys/key-values.js';
+import type { WatchRequest } from '../../proto/client/client-messages.js';
 import type { ClientWatches, WatchListener } from '../api.js';
 import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.js';
 

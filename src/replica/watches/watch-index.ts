@@ -5,7 +5,7 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { type ByteText, hashedCharsMax } from '../../base/byte-text.js';
+import { type ByteText, hashedCharsMax } from '../../base/text/byte-text.js';
 import { Rng } from '../../base/rng.js';
 
 /** The keys of one watch. */

@@ -11,9 +11,9 @@ import { createSecureContext } from 'node:tls';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { readableMessage } from '../../base/tls-errors.js';
-import type { Certificates } from '../../listener/connections/http-access.js';
-import { backgroundClock } from '../../network/node-clock.js';
-import type { ServerConfig } from '../config.js';
+import type { Certificates } from '../../transport/port/http-access.js';
+import { backgroundClock } from '../../base/node-clock.js';
+import type { ServerConfig } from '../settings/config.js';
 import { readInTime, watchFiles } from './watched-files.js';
 
 /** Reads the certificates; null: there are none. @throws QuorateError if they cannot be used */

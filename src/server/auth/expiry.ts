@@ -9,7 +9,7 @@ import { TLSSocket } from 'node:tls';
 import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import { type Certificates, certificateOf } from '../../listener/connections/http-access.js';
+import { type Certificates, certificateOf } from '../../transport/port/http-access.js';
 
 /** The files are read at most this often for a status, milliseconds. */
 const lookMillis = 5000;

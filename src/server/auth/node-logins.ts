@@ -5,9 +5,9 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import type { Claims, LoginOptions } from '../../api/base/logins.js';
+import type { Claims, LoginOptions } from '../../api/auth/logins.js';
 import { tokenKeyBytes } from '../../base/limits.js';
-import type { ServerConfig } from '../config.js';
+import type { ServerConfig } from '../settings/config.js';
 import { BcryptThread } from './bcrypt-thread.js';
 import { Passwords, type PasswordsDeps } from './passwords.js';
 

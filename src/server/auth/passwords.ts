@@ -9,12 +9,12 @@
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import type { Attempt } from '../../api/base/logins.js';
+import type { Attempt } from '../../api/auth/logins.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Rate } from '../../base/token-bucket.js';
-import { FairQueue } from '../../listener/connections/fair-queue.js';
+import { FairQueue } from '../../transport/port/fair-queue.js';
 import type { Outcome } from '../../replica/api.js';
 import type { BcryptThread } from './bcrypt-thread.js';
 

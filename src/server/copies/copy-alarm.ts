@@ -3,7 +3,7 @@
  * were created from one image. Each of the two may have voted or acknowledged entries without the
  * other. There are two ways to find out:
  *
- *  - Other members are linked with both, and report it (p2p/peers/copy-detector.ts).
+ *  - Other members are linked with both, and report it (transport/libp2p/connections/copy-detector.ts).
  *  - A cluster of one has no other member. But a server may answer a dial with this server's own
  *    key. That may be this server itself, under another name or behind a port mapping. So the alarm
  *    requests its status, as a client, and compares run ids.
@@ -14,8 +14,8 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import type { CopyNotice, PeerId } from '../../network/transport.js';
-import type { ClusterStatus } from '../../wire/client/client-messages.js';
+import type { CopyNotice, PeerId } from '../../transport/transport.js';
+import type { ClusterStatus } from '../../proto/client/client-messages.js';
 
 /** Time limit for an answer, milliseconds. */
 const answerMillisMax = 2000;

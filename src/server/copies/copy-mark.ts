@@ -12,7 +12,7 @@ import * as fs from 'node:fs';
 import * as v from 'valibot';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import { parseJson } from '../../encoding/schemas.js';
+import { parseJson } from '../../base/encoding/schemas.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
 
 const markSchema = v.object({ incarnation: v.string(), reason: v.string() });

@@ -4,8 +4,8 @@
  */
 
 import type { Log } from '../../base/log.js';
-import { hostOf, isLoopbackHost } from '../../encoding/addresses.js';
-import type { NetworkSecret } from '../../network/network-secret.js';
+import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
+import type { NetworkSecret } from '../../transport/network/network-secret.js';
 import type { ReplicaApi } from '../../replica/api.js';
 
 interface Exposed {

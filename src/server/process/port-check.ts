@@ -7,7 +7,7 @@
  */
 
 import * as net from 'node:net';
-import { listenError } from '../../network/listen-error.js';
+import { listenError } from '../../transport/network/listen-error.js';
 
 /**
  * Listens for a moment.

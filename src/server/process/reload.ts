@@ -5,9 +5,9 @@
  */
 
 import type { Log } from '../../base/log.js';
-import { NetworkSecret } from '../../network/network-secret.js';
-import type { ConfigResult, ServerConfig } from '../config.js';
-import { settingName } from '../settings.js';
+import { NetworkSecret } from '../../transport/network/network-secret.js';
+import type { ConfigResult, ServerConfig } from '../settings/config.js';
+import { settingName } from '../settings/settings.js';
 
 /** Applies a setting, for each that can change. If a function throws or rejects, the old value is
  * kept. */

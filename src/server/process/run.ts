@@ -7,9 +7,9 @@
 import { isatty } from 'node:tty';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import { backgroundClock } from '../../network/node-clock.js';
+import { backgroundClock } from '../../base/node-clock.js';
 import { readInTime } from '../auth/watched-files.js';
-import { finishMillisMax } from '../backups/commands.js';
+import { finishMillisMax } from '../backup/commands.js';
 import {
   type ConfigResult,
   type ConfigSources,
@@ -17,8 +17,8 @@ import {
   type RawConfig,
   readConfig,
   type ServerConfig,
-} from '../config.js';
-import { memoryBudget } from '../memory-budget.js';
+} from '../settings/config.js';
+import { memoryBudget } from '../settings/memory-budget.js';
 import { type Server, type StartedServer, startServer } from '../server.js';
 import { wantsTraces } from '../traces/trace-settings.js';
 import { limitHeapGrowth } from './heap-growth.js';

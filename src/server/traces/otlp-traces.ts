@@ -19,9 +19,9 @@ import {
   type SpanExporter,
 } from '@opentelemetry/sdk-trace-base';
 import type { Log } from '../../base/log.js';
-import type { Tracer } from '../../base/tracer.js';
-import { nodeClock } from '../../network/node-clock.js';
-import type { ServerConfig } from '../config.js';
+import type { Tracer } from '../../base/metrics/tracer.js';
+import { nodeClock } from '../../base/node-clock.js';
+import type { ServerConfig } from '../settings/config.js';
 import { programVersion } from '../program-version.js';
 import { SpanTracer } from './span-tracer.js';
 

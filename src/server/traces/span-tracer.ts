@@ -10,7 +10,7 @@
 import * as otel from '@opentelemetry/api';
 import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import type { Clock } from '../../base/clock.js';
-import type { MethodName, RequestTrace, Tracer } from '../../base/tracer.js';
+import type { MethodName, RequestTrace, Tracer } from '../../base/metrics/tracer.js';
 
 /** Most traces each second: that many of its own, and that many which clients have begun. With four
  * spans each, the library's queue of 2,048 spans lasts for a collector that takes two seconds. */

@@ -5,7 +5,7 @@
  */
 
 import type { Log } from '../../base/log.js';
-import type { ServerConfig } from '../config.js';
+import type { ServerConfig } from '../settings/config.js';
 import type { Traces } from './otlp-traces.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -6,7 +6,7 @@
  */
 
 import * as fs from 'node:fs';
-import { lengthOf } from '../../base/join-bytes.js';
+import { lengthOf } from '../../base/encoding/join-bytes.js';
 import type { Disk, DiskError, DiskFile, Done, OpenOptions, ResultDone } from './disk.js';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = fs.constants;

@@ -6,7 +6,7 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { firstIndex } from '../../base/search.js';
+import { firstIndex } from '../../base/collections/search.js';
 import type { Index } from '../../raft/types.js';
 import { type Disk, type DiskError, inSequence, type ResultDone, stepsOf } from '../disk/disk.js';
 import type { ArchivedSegment } from '../segments/manifest.js';

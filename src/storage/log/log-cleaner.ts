@@ -13,7 +13,7 @@
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import type { Meters } from '../../base/meters.js';
+import type { Meters } from '../../base/metrics/meters.js';
 import type { Index, LogBase } from '../../raft/types.js';
 import { type Checksum, type Disk, type DiskError, type Done, isOutOfSpace } from '../disk/disk.js';
 import {

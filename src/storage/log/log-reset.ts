@@ -9,7 +9,7 @@
  * this. Nothing is appended before `begins` is cleared.
  */
 
-import { joinBytes } from '../../base/join-bytes.js';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
 import type { HardState, LogBase } from '../../raft/types.js';
 import {
   type Checksum,

@@ -5,9 +5,9 @@
  * docs/design/storage.md.
  */
 
-import { WireError } from '../../encoding/wire-error.js';
+import { WireError } from '../../base/encoding/wire-error.js';
 import type { ConfigurationAt, HardState, LogBase, TermRun } from '../../raft/types.js';
-import { decodeEntries } from '../../wire/log/entry-codec.js';
+import { decodeEntries } from '../codecs/entry-codec.js';
 import { type Checksum, type DiskError, damageError } from '../disk/disk.js';
 import { batchHeaderBytes, decodeSections, readBatchHeader } from '../segments/batch.js';
 import { damageAdvice, type Manifest } from '../segments/manifest.js';

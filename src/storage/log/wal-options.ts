@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import type { Meters } from '../../base/meters.js';
+import type { Meters } from '../../base/metrics/meters.js';
 import type { Checksum, Disk, DiskError } from '../disk/disk.js';
 import { segmentBytesMaxDefault } from './log-store.js';
 

@@ -14,7 +14,7 @@ import { assert } from '../../base/assert.js';
 import type { Timer } from '../../base/clock.js';
 import { frameBytesMax } from '../../base/limits.js';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
-import { encodeEntries } from '../../wire/log/entry-codec.js';
+import { encodeEntries } from '../codecs/entry-codec.js';
 import type { DiskError, DiskFile } from '../disk/disk.js';
 import { batchOverheadBytes, WriteBuilder } from '../segments/batch.js';
 import type { Manifest } from '../segments/manifest.js';

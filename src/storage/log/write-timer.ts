@@ -7,7 +7,7 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import type { Histogram } from '../../base/meters.js';
+import type { Histogram } from '../../base/metrics/meters.js';
 import type { WriteTimes } from './log-store.js';
 
 /** The interval between ticks, milliseconds. A good disk has finished before the first. */

@@ -12,13 +12,13 @@
  */
 
 import { frameBytesMax } from '../../base/limits.js';
-import { ByteReader } from '../../encoding/byte-reader.js';
-import { ByteWriter } from '../../encoding/byte-writer.js';
-import { encode, type Format, record, u32, u64, type ValueOf } from '../../encoding/format.js';
-import { WireError } from '../../encoding/wire-error.js';
+import { ByteReader } from '../../base/encoding/byte-reader.js';
+import { ByteWriter } from '../../base/encoding/byte-writer.js';
+import { encode, type Format, record, u32, u64, type ValueOf } from '../../base/encoding/format.js';
+import { WireError } from '../../base/encoding/wire-error.js';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
-import { decodeEntries } from '../../wire/log/entry-codec.js';
-import { baseFormat } from '../../wire/log/snapshot-codec.js';
+import { decodeEntries } from '../codecs/entry-codec.js';
+import { baseFormat } from '../codecs/snapshot-codec.js';
 import type { Checksum } from '../disk/disk.js';
 import { encodeSegmentHeader, type LogOwner, sectorBytes } from './segment-header.js';
 

@@ -10,9 +10,9 @@
  */
 
 import * as v from 'valibot';
-import { counter, list, positive, type Schema } from '../../encoding/schemas.js';
+import { counter, list, positive, type Schema } from '../../base/encoding/schemas.js';
 import type { HardState, LogBase } from '../../raft/types.js';
-import { logBase } from '../../wire/log/configuration-codec.js';
+import { logBase } from '../codecs/configuration-codec.js';
 import {
   type CheckedDirectory,
   type CheckedDone,

@@ -9,10 +9,10 @@
  * last 4.
  */
 
-import { ByteReader } from '../../encoding/byte-reader.js';
-import { ByteWriter } from '../../encoding/byte-writer.js';
-import { record, text, u32, u64, type ValueOf } from '../../encoding/format.js';
-import { WireError } from '../../encoding/wire-error.js';
+import { ByteReader } from '../../base/encoding/byte-reader.js';
+import { ByteWriter } from '../../base/encoding/byte-writer.js';
+import { record, text, u32, u64, type ValueOf } from '../../base/encoding/format.js';
+import { WireError } from '../../base/encoding/wire-error.js';
 import type { Checksum } from '../disk/disk.js';
 
 /**

@@ -6,7 +6,7 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { firstIndex } from '../../base/search.js';
+import { firstIndex } from '../../base/collections/search.js';
 import type { Index } from '../../raft/types.js';
 
 /** The batches of one segment whose entries are still in the log, in order. */

@@ -13,7 +13,7 @@
  * the bad one was never acknowledged: it is torn, and may be cut. Source: docs/design/storage.md.
  */
 
-import { joinBytes } from '../../base/join-bytes.js';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
 import type { Index } from '../../raft/types.js';
 import {
   type Checksum,

@@ -11,7 +11,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { Entry, Index } from '../../raft/types.js';
-import { encodeEntries } from '../../wire/log/entry-codec.js';
+import { encodeEntries } from '../codecs/entry-codec.js';
 import type { CheckedDirectory } from '../disk/checked-file.js';
 import type { DiskError, DiskFile, Done } from '../disk/disk.js';
 import { WriteBuilder } from '../segments/batch.js';

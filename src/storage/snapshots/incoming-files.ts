@@ -9,11 +9,11 @@
  */
 
 import * as v from 'valibot';
-import { lengthOf } from '../../base/join-bytes.js';
+import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { frameBytesMax } from '../../base/limits.js';
-import { counter, label, type Schema } from '../../encoding/schemas.js';
+import { counter, label, type Schema } from '../../base/encoding/schemas.js';
 import type { Entry, Index } from '../../raft/types.js';
-import { logBase } from '../../wire/log/configuration-codec.js';
+import { logBase } from '../codecs/configuration-codec.js';
 import {
   type CheckedDirectory,
   type CheckedDone,

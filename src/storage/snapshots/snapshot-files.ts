@@ -7,7 +7,7 @@
 
 import type { Log } from '../../base/log.js';
 import type { Index } from '../../raft/types.js';
-import type { SnapshotHeader } from '../../wire/log/snapshot-codec.js';
+import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
 import { type DiskError, type Done, inSequence, type Step, stepsOf } from '../disk/disk.js';
 import { createFile } from '../segments/segment-files.js';
 import { dropIncoming } from './incoming-files.js';

@@ -4,10 +4,10 @@
  * about the others. Memory: one frame, and what is read ahead.
  */
 
-import { decode } from '../../encoding/format.js';
-import { WireError } from '../../encoding/wire-error.js';
-import { decodeSnapshotHeader, type SnapshotHeader } from '../../wire/log/snapshot-codec.js';
-import { decodeRows } from '../../wire/log/state-codec.js';
+import { decode } from '../../base/encoding/format.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import { decodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.js';
+import { decodeRows } from '../../state/snapshot/state-codec.js';
 import {
   type Checksum,
   type Disk,

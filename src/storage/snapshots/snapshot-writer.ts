@@ -2,8 +2,8 @@
  * Encodes a snapshot file (snapshot-format.ts), and writes it to the disk.
  */
 
-import { encode } from '../../encoding/format.js';
-import { encodeSnapshotHeader, type SnapshotHeader } from '../../wire/log/snapshot-codec.js';
+import { encode } from '../../base/encoding/format.js';
+import { encodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.js';
 import type { Checksum, DiskFile, Step } from '../disk/disk.js';
 import { FrameChain, frameKind, snapshotCounts, snapshotFile } from './snapshot-format.js';
 import type { ChunkSource } from './snapshot-store.js';

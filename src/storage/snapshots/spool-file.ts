@@ -5,7 +5,7 @@
  * Invariant: its operations run one after the other, so the file is never closed under one.
  */
 
-import { lengthOf } from '../../base/join-bytes.js';
+import { lengthOf } from '../../base/encoding/join-bytes.js';
 import type { Disk, DiskError, DiskFile, Done, Step } from '../disk/disk.js';
 import type { Spool } from './snapshot-store.js';
 

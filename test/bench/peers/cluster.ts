@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { type Host, within } from '../../process/servers.js';
+import { type Host, within } from '../../support/process/servers.js';
 import type { Connect, System } from '../load-client.js';
 import type { LoadOrder } from '../load-messages.js';
 

@@ -9,9 +9,9 @@ import { execFile, execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { promisify } from 'node:util';
-import { etcdProgram } from '../../etcd/etcd-programs.js';
-import { freePort } from '../../process/free-port.js';
-import { type Host, loopback } from '../../process/servers.js';
+import { etcdProgram } from '../../support/etcd/etcd-programs.js';
+import { freePort } from '../../support/process/free-port.js';
+import { type Host, loopback } from '../../support/process/servers.js';
 import {
   type Cluster,
   type ClusterServer,

@@ -8,7 +8,7 @@ import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { createConnection } from 'node:net';
 import * as path from 'node:path';
-import { freePort } from '../../process/free-port.js';
+import { freePort } from '../../support/process/free-port.js';
 import {
   type Cluster,
   type ClusterServer,

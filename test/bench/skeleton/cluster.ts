@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePort } from '../../process/free-port.js';
+import { freePort } from '../../support/process/free-port.js';
 import {
   type Cluster,
   type ClusterServer,

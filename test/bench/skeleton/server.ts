@@ -10,7 +10,7 @@
 import { createServer, type Socket } from 'node:net';
 import * as path from 'node:path';
 import type { Entry } from '../../../src/raft/types.js';
-import { decodeEntries, encodeEntry } from '../../../src/wire/log/entry-codec.js';
+import { decodeEntries, encodeEntry } from '../../../src/storage/codecs/entry-codec.js';
 import { dial, TurnSocket } from '../peers/turn-socket.js';
 import { indexPayload, readFrames, writeFrame } from './frames.js';
 import { SkeletonLog } from './log.js';

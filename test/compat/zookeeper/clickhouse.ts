@@ -6,7 +6,7 @@
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { freePort } from '../../process/free-port.js';
+import { freePort } from '../../support/process/free-port.js';
 import type { Check, Stage } from '../stage.js';
 import { sources } from './programs.js';
 

@@ -4,7 +4,7 @@
  */
 
 import { join, resolve } from 'node:path';
-import { freePort } from '../../process/free-port.js';
+import { freePort } from '../../support/process/free-port.js';
 import { flakyTests } from '../flaky.js';
 import { pytest, pythonLibraries } from '../pytest.js';
 import type { Check } from '../stage.js';

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { promisify } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
 import * as assert from 'uvu/assert';
-import { within } from '../../process/servers.js';
+import { within } from '../../support/process/servers.js';
 import type { Check } from '../stage.js';
 import { ask } from './programs.js';
 

@@ -4,9 +4,9 @@
 
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import type { Answer } from '../../zookeeper/zk-client.js';
-import { ZkClient } from '../../zookeeper/zk-client.js';
-import type { Request } from '../../zookeeper/zk-codec.js';
+import type { Answer } from '../../support/zookeeper/zk-client.js';
+import { ZkClient } from '../../support/zookeeper/zk-client.js';
+import type { Request } from '../../support/zookeeper/zk-codec.js';
 import type { Stage } from '../stage.js';
 
 /** Where bin/install-tools.sh puts the sources of these clients. */

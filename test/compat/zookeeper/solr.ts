@@ -7,8 +7,8 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { freePort } from '../../process/free-port.js';
-import { askWord } from '../../zookeeper/zk-client.js';
+import { freePort } from '../../support/process/free-port.js';
+import { askWord } from '../../support/zookeeper/zk-client.js';
 import type { Check, Stage } from '../stage.js';
 
 /** It has its own directory, because it brings a newer Java. */

@@ -4,7 +4,7 @@
  */
 
 import * as assert from 'uvu/assert';
-import { lightJava, RealZooKeeper, zooKeeperJar } from '../../zookeeper/real-zookeeper.js';
+import { lightJava, RealZooKeeper, zooKeeperJar } from '../../support/zookeeper/real-zookeeper.js';
 import type { Check } from '../stage.js';
 import { runProgram } from '../suite.js';
 

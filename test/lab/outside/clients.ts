@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { go, goEnvironment } from '../../compat/go-programs.js';
 import { outputOf } from '../../compat/suite.js';
-import { within } from '../../process/servers.js';
+import { within } from '../../support/process/servers.js';
 import { findPython } from '../../requirements.js';
 import type { Lab } from '../lab.js';
 import type { Entry } from './history.js';

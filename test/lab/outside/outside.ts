@@ -9,10 +9,10 @@
 
 import { join } from 'node:path';
 import { Rng } from '../../../src/base/rng.js';
-import { mebibyte } from '../../../src/base/units.js';
-import type { ClusterStatus } from '../../../src/wire/client/client-messages.js';
+import { mebibyte } from '../../../src/base/text/units.js';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { go } from '../../compat/go-programs.js';
-import { buildOlderVersion, history } from '../../process/older-version.js';
+import { buildOlderVersion, history } from '../../support/process/older-version.js';
 import { faketime, findPython, type Requirement, succeeds, tool } from '../../requirements.js';
 import type { Lab } from '../lab.js';
 import { diskRequirements } from '../lab-requirements.js';

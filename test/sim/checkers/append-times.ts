@@ -2,7 +2,7 @@
  * Records when leaders append entries, in true time, for the checkers of time.
  */
 
-import type { ApplyMeta } from '../../../src/machine/commands/commands.js';
+import type { ApplyMeta } from '../../../src/state/commands/commands.js';
 import type { Entry, Index, Term } from '../../../src/raft/types.js';
 import type { FastestClock } from './fastest-clock.js';
 

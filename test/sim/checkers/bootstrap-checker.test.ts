@@ -14,7 +14,7 @@ import {
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../src/membership/bootstrap/bootstrap-record.js';
+} from '../../../src/cluster/bootstrap/bootstrap-record.js';
 import type { Membership } from '../../../src/raft/types.js';
 import { simSigner } from '../env/sim-signer.js';
 import { BootstrapChecker, sha256 } from './bootstrap-checker.js';

@@ -13,9 +13,9 @@ import {
   bootstrapBase,
   clusterIdOf,
   type Hash,
-} from '../../../src/membership/bootstrap/bootstrap-record.js';
+} from '../../../src/cluster/bootstrap/bootstrap-record.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
-import type { ControlMessage } from '../../../src/wire/peer/peer-messages.js';
+import type { ControlMessage } from '../../../src/transport/messages/peer-messages.js';
 import { demand } from './violation.js';
 
 /** SHA-256, hex. */

@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ApplyMeta } from '../../../src/machine/commands/commands.js';
+import type { ApplyMeta } from '../../../src/state/commands/commands.js';
 import type { Configuration, Entry, LogBase } from '../../../src/raft/types.js';
 import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
 import { Marks } from '../marks.js';

@@ -4,15 +4,15 @@
  * as its own. The world tests for it after every event.
  */
 
-import type { ApplyMeta, Command, Reply } from '../../../src/machine/commands/commands.js';
-import type { Machine } from '../../../src/machine/machine.js';
-import type { MachineVersions } from '../../../src/machine/versions.js';
+import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
+import type { Machine } from '../../../src/state/machine.js';
+import type { MachineVersions } from '../../../src/state/versions.js';
 import type { Effect } from '../../../src/raft/effects.js';
 import type { Input } from '../../../src/raft/inputs.js';
 import type { Entry, Index, LogBase, MemberId, Term } from '../../../src/raft/types.js';
 import type { Driver } from '../../../src/replica/consensus/driver.js';
 import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
-import { decodeMessage } from '../../../src/wire/peer/message-codec.js';
+import { decodeMessage } from '../../../src/transport/messages/message-codec.js';
 import type { Observation } from '../faults/observation.js';
 import type { Mark, Marks } from '../marks.js';
 import { MachineModel } from '../models/machine-model.js';
@@ -35,7 +35,7 @@ import { type Pending, type Persist, prefixHash, TrackedMember } from './tracked
 import { demand, Violation } from './violation.js';
 import type { VoteChecker } from './vote-checker.js';
 
-/** First bytes of the messages that contain a promise (wire/peer/message-codec). */
+/** First bytes of the messages that contain a promise (transport/messages/message-codec). */
 const voteReplyCode = 2;
 const appendReplyCode = 4;
 

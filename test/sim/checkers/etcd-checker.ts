@@ -6,8 +6,8 @@
  * request, also after a restart. No header has revision 0. Each error is one that the call may get.
  */
 
-import type { ResponseHeader } from '../../../src/generated/etcdserverpb/kv.js';
-import { statusCode } from '../../../src/grpc/grpc-status.js';
+import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb/kv.js';
+import { statusCode } from '../../../src/proto/grpc/grpc-status.js';
 import {
   connectionLost,
   notSent,

@@ -6,7 +6,7 @@
  */
 
 import type { LeaseId } from '../../../src/base/lease-id.js';
-import type { Command } from '../../../src/machine/commands/commands.js';
+import type { Command } from '../../../src/state/commands/commands.js';
 import type { Marks } from '../marks.js';
 import type { LeaseModel } from '../models/lease-model.js';
 import type { AppendTime } from './append-times.js';

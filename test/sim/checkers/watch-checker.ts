@@ -6,8 +6,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { KeyEvent, WatchedRevision } from '../../../src/client/types/key-shapes.js';
-import type { WatchRequest } from '../../../src/wire/client/client-messages.js';
-import { type KeyModel, type ModelChange, modelPair } from '../../machine/key-model.js';
+import type { WatchRequest } from '../../../src/proto/client/client-messages.js';
+import { type KeyModel, type ModelChange, modelPair } from '../../support/state/key-model.js';
 import { textOf } from '../models/machine-model.js';
 import { demand } from './violation.js';
 

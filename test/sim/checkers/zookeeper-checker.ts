@@ -7,8 +7,8 @@
  *  - Nothing is answered that was asked after the session had expired.
  */
 
-import type { Answer, WatchEvent } from '../../zookeeper/zk-client.js';
-import type { Request } from '../../zookeeper/zk-codec.js';
+import type { Answer, WatchEvent } from '../../support/zookeeper/zk-client.js';
+import type { Request } from '../../support/zookeeper/zk-codec.js';
 import type { NodeChange, ZnodeModel } from '../models/znode-model.js';
 import { demand } from './violation.js';
 

@@ -4,7 +4,7 @@
  */
 
 import { Rng } from '../../../src/base/rng.js';
-import type { PeerId, Transport } from '../../../src/network/transport.js';
+import type { PeerId, Transport } from '../../../src/transport/transport.js';
 import { Trace } from '../trace.js';
 import { Network } from './network.js';
 import { inMacroTask, Scheduler } from './scheduler.js';

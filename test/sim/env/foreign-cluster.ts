@@ -4,8 +4,8 @@
  * listens.
  */
 
-import type { MemoryBackup } from '../../client/memory-backup.js';
-import { MemoryCluster } from '../../client/memory-cluster.js';
+import type { MemoryBackup } from '../../support/client/memory-backup.js';
+import { MemoryCluster } from '../../support/client/memory-cluster.js';
 import type { World } from '../world.js';
 import type { ConnectionEnd } from './connection.js';
 import type { Purpose } from './network.js';

@@ -10,9 +10,9 @@ import type {
   LinkPath,
   PeerId,
   TransportHandlers,
-} from '../../../src/network/transport.js';
-import type { CopyDetector, RunConnection } from '../../../src/p2p/peers/copy-detector.js';
-import { channels } from '../../../src/p2p/transport-options.js';
+} from '../../../src/transport/transport.js';
+import type { CopyDetector, RunConnection } from '../../../src/transport/libp2p/connections/copy-detector.js';
+import { channels } from '../../../src/transport/libp2p/transport-options.js';
 import { Violation } from '../checkers/violation.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
 import type { Network } from './network.js';

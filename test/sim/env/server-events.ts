@@ -7,7 +7,7 @@ import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import type { Index, Membership } from '../../../src/raft/types.js';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
-import type { ControlMessage } from '../../../src/wire/peer/peer-messages.js';
+import type { ControlMessage } from '../../../src/transport/messages/peer-messages.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';
 import type { StoreWatcher } from './sim-store.js';

@@ -1,7 +1,7 @@
 /**
  * How simulated servers create a cluster: alone, with a record like that of
- * src/server/directory/bootstrap.ts but without randomness, or together, with the file in their
- * data directory (src/server/directory/data-directory.ts).
+ * src/server/data-directory/bootstrap.ts but without randomness, or together, with the file in their
+ * data directory (src/server/data-directory/data-directory.ts).
  */
 
 import type { BootstrapMember, SignedBootstrap } from '../../../src/base/bootstrap-record.js';
@@ -10,7 +10,7 @@ import {
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../src/membership/bootstrap/bootstrap-record.js';
+} from '../../../src/cluster/bootstrap/bootstrap-record.js';
 import type { LogBase } from '../../../src/raft/types.js';
 import { sha256 } from '../checkers/bootstrap-checker.js';
 import { simSigner } from './sim-signer.js';

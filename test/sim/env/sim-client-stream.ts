@@ -1,12 +1,12 @@
 /**
  * One end of a client's stream in the simulated network: frames in order, a bounded queue, an end.
- * It follows the port (src/network/transport.ts). The network transports the frames, and
+ * It follows the port (src/transport/transport.ts). The network transports the frames, and
  * those in transit are lost when the connection breaks.
  */
 
-import { Queue } from '../../../src/base/queue.js';
-import type { ClientPath } from '../../../src/grpc/methods.js';
-import type { ClientStream } from '../../../src/network/transport.js';
+import { Queue } from '../../../src/base/collections/queue.js';
+import type { ClientPath } from '../../../src/api/grpc/methods.js';
+import type { ClientStream } from '../../../src/transport/transport.js';
 import { guest } from '../models/auth-model.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
 import type { Network } from './network.js';

@@ -3,7 +3,7 @@
  * does not retry and has no list of servers. After a cancelled dial it closes the connection.
  */
 
-import type { ClientDialer, ClientStream } from '../../../src/network/transport.js';
+import type { ClientDialer, ClientStream } from '../../../src/transport/transport.js';
 import type { Party } from './connection.js';
 import type { Network } from './network.js';
 import { SimClientStream } from './sim-client-stream.js';

@@ -8,7 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.js';
 import type { DiskError, DiskFile } from '../../../src/storage/disk/disk.js';
-import { diskContract } from '../../storage/disk-contract.js';
+import { diskContract } from '../../support/storage/disk-contract.js';
 import { DiskContents, type NameModel } from './disk-contents.js';
 import { inMacroTask, Scheduler } from './scheduler.js';
 import { type DiskHabits, SimDisk } from './sim-disk.js';

@@ -6,18 +6,18 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { Front } from '../../../src/api/base/front.js';
+import type { Front } from '../../../src/api/common/front.js';
 import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import type { Log } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
-import type { PeerAddresses } from '../../../src/encoding/address-list.js';
-import type { MachineVersions } from '../../../src/machine/versions.js';
-import type { Channel } from '../../../src/network/transport.js';
+import type { PeerAddresses } from '../../../src/base/encoding/address-list.js';
+import type { MachineVersions } from '../../../src/state/versions.js';
+import type { Channel } from '../../../src/transport/transport.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
 import type { DataDirectory, OpenedLog } from '../../../src/replica/data-directory.js';
-import type { BootstrapPlan, BootstrapStore } from '../../../src/replica/join/bootstrap-runner.js';
-import { Replica } from '../../../src/replica/replica.js';
+import type { BootstrapPlan, BootstrapStore } from '../../../src/cluster/bootstrap/bootstrap-runner.js';
+import { Replica } from '../../../src/cluster/member/replica.js';
 import {
   type Identity,
   loadAddressBook,
@@ -33,8 +33,8 @@ import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/ope
 import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.js';
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
-import { decodeControl } from '../../../src/wire/peer/control-codec.js';
-import { ApiFront } from '../../front/api-front.js';
+import { decodeControl } from '../../../src/transport/messages/control-codec.js';
+import { ApiFront } from '../../support/api/api-front.js';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';
 import { demand } from '../checkers/violation.js';

@@ -1,5 +1,5 @@
 /**
- * The snapshots of a simulated server: the same as src/server/directory/snapshots.ts, on the
+ * The snapshots of a simulated server: the same as src/server/data-directory/snapshots.ts, on the
  * simulated disk.
  */
 
@@ -7,7 +7,7 @@ import { crc32 } from 'node:zlib';
 import type { Clock } from '../../../src/base/clock.js';
 import type { Log } from '../../../src/base/log.js';
 import { addState, type OpenedLog } from '../../../src/replica/data-directory.js';
-import { storeScrub } from '../../../src/server/directory/store-scrub.js';
+import { storeScrub } from '../../../src/server/data-directory/store-scrub.js';
 import type { DiskError } from '../../../src/storage/disk/disk.js';
 import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';

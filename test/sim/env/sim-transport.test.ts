@@ -4,9 +4,9 @@
  */
 
 import { suite } from 'uvu';
-import type { Transport } from '../../../src/network/transport.js';
-import type { ContractWorld } from '../../transport/contract-world.js';
-import { transportContract } from '../../transport/transport-contract.js';
+import type { Transport } from '../../../src/transport/transport.js';
+import type { ContractWorld } from '../../support/transport/contract-world.js';
+import { transportContract } from '../../support/transport/transport-contract.js';
 import { FaultlessNetwork } from './faultless-network.js';
 
 const test = suite('the false network');

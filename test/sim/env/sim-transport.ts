@@ -1,6 +1,6 @@
 /**
  * The `Transport` of one process over the simulated network: handshakes, links of one or several
- * connections, dialling with back-off, bounded queues. It guarantees only what src/p2p does:
+ * connections, dialling with back-off, bounded queues. It guarantees only what src/transport/libp2p does:
  * frames are lost when a connection breaks, and two connections of a pair can overlap.
  */
 
@@ -15,9 +15,9 @@ import {
   type PeerId,
   type Transport,
   type TransportHandlers,
-} from '../../../src/network/transport.js';
-import { CopyDetector } from '../../../src/p2p/peers/copy-detector.js';
-import { GossipCount } from '../../transport/gossip-count.js';
+} from '../../../src/transport/transport.js';
+import { CopyDetector } from '../../../src/transport/libp2p/connections/copy-detector.js';
+import { GossipCount } from '../../support/transport/gossip-count.js';
 import type { ConnectionEnd, Party } from './connection.js';
 import type { Announcer, Listener, Network, Protocol, Purpose } from './network.js';
 import { PeerEnd, type PeerEndOwner } from './peer-end.js';
@@ -28,7 +28,7 @@ const redialMillisMin = 100;
 const redialMillisMax = 5000;
 const retireMillis = 2000;
 
-/** Times of the mDNS queries after the start, milliseconds (src/p2p/discovery/mdns.ts). */
+/** Times of the mDNS queries after the start, milliseconds (src/transport/libp2p/mdns.ts). */
 const mdnsMillis: readonly number[] = [0, 250, 500, 750, 1000, 3000];
 const mdnsIntervalMillis = 10_000;
 

@@ -12,7 +12,7 @@ import type { Rng } from '../../../src/base/rng.js';
 import {
   bootstrapBase,
   bootstrapMemberId,
-} from '../../../src/membership/bootstrap/bootstrap-record.js';
+} from '../../../src/cluster/bootstrap/bootstrap-record.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
 import type { SimHost } from '../env/sim-host.js';
 import type { BlindClass } from '../swarm.js';

@@ -9,7 +9,7 @@
  */
 
 import type { Rng } from '../../../src/base/rng.js';
-import { probeTopology } from '../../../src/membership/gossip/probe-topology.js';
+import { probeTopology } from '../../../src/replica/links/probe-topology.js';
 import type { SimHost } from '../env/sim-host.js';
 import { etcdClass, type FaultClass, jobsClass, zooKeeperClass } from '../swarm.js';
 import type { World } from '../world.js';

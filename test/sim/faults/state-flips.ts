@@ -7,7 +7,7 @@
  */
 
 import type { Rng } from '../../../src/base/rng.js';
-import type { Machine } from '../../../src/machine/machine.js';
+import type { Machine } from '../../../src/state/machine.js';
 import { temporarySuffix } from '../../../src/storage/segments/segment-files.js';
 import { snapshotName } from '../../../src/storage/snapshots/snapshot-files.js';
 import { snapshotDirectory } from '../env/sim-snapshots.js';

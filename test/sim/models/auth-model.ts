@@ -5,7 +5,7 @@
  * answer can be checked.
  */
 
-import type { AuthChange, AuthError } from '../../../src/machine/commands/auth-commands.js';
+import type { AuthChange, AuthError } from '../../../src/state/commands/auth-commands.js';
 import type { Index } from '../../../src/raft/types.js';
 
 /** The name of the user whose access changes, and of its role. Its processes begin with it. */

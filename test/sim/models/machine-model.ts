@@ -5,8 +5,8 @@
  */
 
 import type { LeaseId } from '../../../src/base/lease-id.js';
-import type { ChangeAuth } from '../../../src/machine/commands/auth-commands.js';
-import type { SetPolicy } from '../../../src/machine/commands/cluster-commands.js';
+import type { ChangeAuth } from '../../../src/state/commands/auth-commands.js';
+import type { SetPolicy } from '../../../src/state/commands/cluster-commands.js';
 import type {
   Append,
   ApplyMeta,
@@ -16,8 +16,8 @@ import type {
   DeleteStream,
   Reply,
   WriteOnce,
-} from '../../../src/machine/commands/commands.js';
-import type { GroupCommand } from '../../../src/machine/commands/group-commands.js';
+} from '../../../src/state/commands/commands.js';
+import type { GroupCommand } from '../../../src/state/commands/group-commands.js';
 import type {
   AppendConditions,
   AppendOp,
@@ -25,11 +25,11 @@ import type {
   KeyCommand,
   PutEach,
   WriteOp,
-} from '../../../src/machine/commands/key-commands.js';
-import type { LeaseCommand } from '../../../src/machine/commands/lease-commands.js';
-import { firstVersion } from '../../../src/machine/versions.js';
+} from '../../../src/state/commands/key-commands.js';
+import type { LeaseCommand } from '../../../src/state/commands/lease-commands.js';
+import { firstVersion } from '../../../src/state/versions.js';
 import type { Index } from '../../../src/raft/types.js';
-import { KeyModel, type ModelChange } from '../../machine/key-model.js';
+import { KeyModel, type ModelChange } from '../../support/state/key-model.js';
 import { AuthModel, guest } from './auth-model.js';
 import { DeadlineModel } from './deadline-model.js';
 import { GroupModel } from './group-model.js';

@@ -4,8 +4,8 @@
  */
 
 import type { Retention, StreamState } from '../../../src/base/data.js';
-import type { StreamChange } from '../../../src/machine/commands/commands.js';
-import type { AppendConditions, AppendOp } from '../../../src/machine/commands/key-commands.js';
+import type { StreamChange } from '../../../src/state/commands/commands.js';
+import type { AppendConditions, AppendOp } from '../../../src/state/commands/key-commands.js';
 import type { Index } from '../../../src/raft/types.js';
 
 /** A record, trimmed or not. */

@@ -6,14 +6,14 @@
  */
 
 import type { KeyResult } from '../../../src/base/data.js';
-import type { AddOp, AppendOp, KeyOp, PutOp } from '../../../src/machine/commands/key-commands.js';
+import type { AddOp, AppendOp, KeyOp, PutOp } from '../../../src/state/commands/key-commands.js';
 import type { Index } from '../../../src/raft/types.js';
 import {
   type KeyModel,
   type ModelPair,
   type ModelResult,
   modelResult,
-} from '../../machine/key-model.js';
+} from '../../support/state/key-model.js';
 import type { GroupModel } from './group-model.js';
 import type { LeaseModel } from './lease-model.js';
 import type { ModelError } from './stream-model.js';

@@ -9,7 +9,7 @@ import type {
   ConnectSession,
   ZnodeOp,
   ZnodeWrite,
-} from '../../../src/machine/commands/znode-commands.js';
+} from '../../../src/state/zookeeper/znode-commands.js';
 import type { Index } from '../../../src/raft/types.js';
 import { demand } from '../checkers/violation.js';
 import { type AuthModel, guest } from './auth-model.js';

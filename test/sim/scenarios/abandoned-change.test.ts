@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ReplicaApi } from '../../../src/replica/api.js';
-import { encodeCommand } from '../../../src/wire/log/command-codec.js';
+import { encodeCommand } from '../../../src/state/commands/command-codec.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';
 import { inMacroTask } from '../env/scheduler.js';
 import type { SimHost } from '../env/sim-host.js';

@@ -4,11 +4,11 @@
  */
 
 import type { Outcome, ReplicaApi } from '../../../src/replica/api.js';
-import type { MemberStatus } from '../../../src/wire/client/client-messages.js';
-import type { OperatorRequest } from '../../../src/wire/client/operator-methods.js';
-import { encodeCommand } from '../../../src/wire/log/command-codec.js';
-import type { ServerRole } from '../../../src/wire/peer/member-record.js';
-import { range } from '../../machine/key-ops.js';
+import type { MemberStatus } from '../../../src/proto/client/client-messages.js';
+import type { OperatorRequest } from '../../../src/proto/client/operator-methods.js';
+import { encodeCommand } from '../../../src/state/commands/command-codec.js';
+import type { ServerRole } from '../../../src/transport/messages/member-record.js';
+import { range } from '../../support/state/key-ops.js';
 import { watch } from '../checkers/hooks.js';
 import { demand } from '../checkers/violation.js';
 import type { SimHost } from '../env/sim-host.js';

@@ -7,7 +7,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { range } from '../../machine/key-ops.js';
+import { range } from '../../support/state/key-ops.js';
 import { sample } from '../../soak.js';
 import { watch } from '../checkers/hooks.js';
 import { inMacroTask } from '../env/scheduler.js';

@@ -7,7 +7,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Command } from '../../../src/machine/commands/commands.js';
+import type { Command } from '../../../src/state/commands/commands.js';
 import { sample } from '../../soak.js';
 import { watch } from '../checkers/hooks.js';
 import { inMacroTask } from '../env/scheduler.js';

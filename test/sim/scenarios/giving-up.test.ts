@@ -11,7 +11,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { encodeCommand } from '../../../src/wire/log/command-codec.js';
+import { encodeCommand } from '../../../src/state/commands/command-codec.js';
 import { sample } from '../../soak.js';
 import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.js';
 import { simulate } from './simulate.js';

@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { utf8Bytes } from '../../../src/base/utf8.js';
-import type { Command } from '../../../src/machine/commands/commands.js';
+import { utf8Bytes } from '../../../src/base/text/utf8.js';
+import type { Command } from '../../../src/state/commands/commands.js';
 import { sample } from '../../soak.js';
 import { HeaderChecker } from '../checkers/etcd-checker.js';
 import { watch } from '../checkers/hooks.js';

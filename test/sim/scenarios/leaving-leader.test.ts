@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { defaultPolicy } from '../../../src/membership/planner/policy.js';
-import type { OperatorRequest } from '../../../src/wire/client/operator-methods.js';
+import { defaultPolicy } from '../../../src/cluster/planner/policy.js';
+import type { OperatorRequest } from '../../../src/proto/client/operator-methods.js';
 import { inMacroTask } from '../env/scheduler.js';
 import type { SimHost } from '../env/sim-host.js';
 import { withCluster } from './calm-cluster.js';

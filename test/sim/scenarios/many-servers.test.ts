@@ -10,7 +10,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ServerRole } from '../../../src/wire/peer/member-record.js';
+import type { ServerRole } from '../../../src/transport/messages/member-record.js';
 import { sample } from '../../soak.js';
 import { inMacroTask } from '../env/scheduler.js';
 import { type Measured, measureServers, type Traffic } from './many-servers.js';

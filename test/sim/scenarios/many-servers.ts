@@ -6,11 +6,11 @@
  * There are no other disturbances. The checkers run as in any world.
  */
 
-import { defaultPolicy } from '../../../src/membership/planner/policy.js';
+import { defaultPolicy } from '../../../src/cluster/planner/policy.js';
 import { raftOptionsDefault } from '../../../src/raft/options.js';
 import type { Index } from '../../../src/raft/types.js';
 import { checkpointDefaults } from '../../../src/replica/checkpoints/checkpointer.js';
-import type { ServerRole } from '../../../src/wire/peer/member-record.js';
+import type { ServerRole } from '../../../src/transport/messages/member-record.js';
 import { demand } from '../checkers/violation.js';
 import type { SimHost } from '../env/sim-host.js';
 import type { Swarm } from '../swarm.js';

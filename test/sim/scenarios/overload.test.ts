@@ -10,7 +10,7 @@ import { Rng } from '../../../src/base/rng.js';
 import { type Client, createClient } from '../../../src/client/client.js';
 import { ClientCore } from '../../../src/client/core.js';
 import { type ConnectOptions, resolveOptions } from '../../../src/client/options.js';
-import type { ClientDialer } from '../../../src/network/transport.js';
+import type { ClientDialer } from '../../../src/transport/transport.js';
 import { inMacroTask } from '../env/scheduler.js';
 import { simDialer } from '../env/sim-dialer.js';
 import type { SimProcess } from '../env/sim-process.js';

@@ -5,8 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { CommandOutcome, KeysRead, Outcome } from '../../../src/replica/api.js';
-import { encodeCommand } from '../../../src/wire/log/command-codec.js';
-import { range } from '../../machine/key-ops.js';
+import { encodeCommand } from '../../../src/state/commands/command-codec.js';
+import { range } from '../../support/state/key-ops.js';
 import { watch } from '../checkers/hooks.js';
 import { inMacroTask } from '../env/scheduler.js';
 import { World } from '../world.js';

@@ -8,8 +8,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MembershipPolicy } from '../../../src/membership/planner/policy.js';
-import type { ServerRole } from '../../../src/wire/peer/member-record.js';
+import type { MembershipPolicy } from '../../../src/cluster/planner/policy.js';
+import type { ServerRole } from '../../../src/transport/messages/member-record.js';
 import { sample } from '../../soak.js';
 import { inMacroTask } from '../env/scheduler.js';
 import type { Mark } from '../marks.js';

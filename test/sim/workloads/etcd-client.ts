@@ -5,9 +5,9 @@
  */
 
 import { Rng } from '../../../src/base/rng.js';
-import type { ResponseHeader } from '../../../src/generated/etcdserverpb/kv.js';
-import { statusCode } from '../../../src/grpc/grpc-status.js';
-import type { Writable } from '../../../src/grpc/protobuf.js';
+import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb/kv.js';
+import { statusCode } from '../../../src/proto/grpc/grpc-status.js';
+import type { Writable } from '../../../src/proto/protobuf.js';
 import type { Since } from '../checkers/client-checker.js';
 import {
   type Failure,

@@ -4,10 +4,10 @@
  * revision in its header, and each write must be found at that revision.
  */
 
-import { wholeRange } from '../../../src/machine/commands/built-commands.js';
-import type { KeyOp, PutOp, RangeOp, TxnOp } from '../../../src/machine/commands/key-commands.js';
-import { text } from '../../machine/fixtures.js';
-import { KeyWorld } from '../../machine/key-world.js';
+import { wholeRange } from '../../../src/state/commands/built-commands.js';
+import type { KeyOp, PutOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.js';
+import { text } from '../../support/state/fixtures.js';
+import { KeyWorld } from '../../support/state/key-world.js';
 import type { Since } from '../checkers/client-checker.js';
 import type { Failure } from '../checkers/etcd-checker.js';
 import type { Asked } from '../checkers/history.js';

@@ -7,8 +7,8 @@
  * renewals have promised (lease-checker.ts), and is reported as lost only if it is.
  */
 
-import type { LeaseRequest } from '../../../src/generated/etcdserverpb/lease.js';
-import { text } from '../../machine/fixtures.js';
+import type { LeaseRequest } from '../../../src/proto/generated/etcdserverpb/lease.js';
+import { text } from '../../support/state/fixtures.js';
 import type { HeaderCheck } from '../checkers/etcd-checker.js';
 import { demand } from '../checkers/violation.js';
 import { textOf } from '../models/machine-model.js';

@@ -1,6 +1,6 @@
 /**
  * Translates operations of the model to requests of etcd, and etcd's responses back. It is the
- * inverse of src/compat/etcd/key-requests.ts, and shares no code with it.
+ * inverse of src/api/etcd/key-requests.ts, and shares no code with it.
  */
 
 import type {
@@ -11,10 +11,10 @@ import type {
   TxnResult,
 } from '../../../src/base/data.js';
 import { leaseIdOf64 } from '../../../src/base/lease-id.js';
-import * as kvProto from '../../../src/generated/etcdserverpb/kv.js';
-import * as leaseProto from '../../../src/generated/etcdserverpb/lease.js';
-import * as lockProto from '../../../src/generated/v3lockpb/lock.js';
-import type { MessageType, Writable } from '../../../src/grpc/protobuf.js';
+import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.js';
+import * as leaseProto from '../../../src/proto/generated/etcdserverpb/lease.js';
+import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.js';
+import type { MessageType, Writable } from '../../../src/proto/protobuf.js';
 import type {
   Compare,
   DeleteRangeOp,
@@ -22,7 +22,7 @@ import type {
   PutOp,
   RangeOp,
   TxnOp,
-} from '../../../src/machine/commands/key-commands.js';
+} from '../../../src/state/commands/key-commands.js';
 import { demand } from '../checkers/violation.js';
 import type { Rpc } from './grpc-channel.js';
 

@@ -9,11 +9,11 @@
  * with the last state that this server has shown.
  */
 
-import * as authProto from '../../../src/generated/etcdserverpb/auth.js';
-import { Empty, HeaderOnly, type WatchResponse } from '../../../src/generated/etcdserverpb/kv.js';
-import type { MessageType, Writable } from '../../../src/grpc/protobuf.js';
+import * as authProto from '../../../src/proto/generated/etcdserverpb/auth.js';
+import { Empty, HeaderOnly, type WatchResponse } from '../../../src/proto/generated/etcdserverpb/kv.js';
+import type { MessageType, Writable } from '../../../src/proto/protobuf.js';
 import type { Index } from '../../../src/raft/types.js';
-import { text } from '../../machine/fixtures.js';
+import { text } from '../../support/state/fixtures.js';
 import type { Since } from '../checkers/client-checker.js';
 import type { Failure } from '../checkers/etcd-checker.js';
 import { demand } from '../checkers/violation.js';

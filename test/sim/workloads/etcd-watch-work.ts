@@ -9,9 +9,9 @@
  */
 
 import type { KeyEvent } from '../../../src/client/types/key-shapes.js';
-import type { Event, WatchRequest, WatchResponse } from '../../../src/generated/etcdserverpb/kv.js';
-import { text } from '../../machine/fixtures.js';
-import { KeyWorld } from '../../machine/key-world.js';
+import type { Event, WatchRequest, WatchResponse } from '../../../src/proto/generated/etcdserverpb/kv.js';
+import { text } from '../../support/state/fixtures.js';
+import { KeyWorld } from '../../support/state/key-world.js';
 import type { HeaderCheck } from '../checkers/etcd-checker.js';
 import { demand } from '../checkers/violation.js';
 import { WatchChecker, type Watched } from '../checkers/watch-checker.js';

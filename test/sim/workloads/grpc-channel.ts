@@ -4,10 +4,10 @@
  * as not sent. It ignores the server's flow control, because its requests are small.
  */
 
-import { statusCode } from '../../../src/grpc/grpc-status.js';
-import type { Headers } from '../../../src/grpc/http2-stream.js';
-import { decode, encode, type MessageType, type Writable } from '../../../src/grpc/protobuf.js';
-import { u32 } from '../../front/http2-frames.js';
+import { statusCode } from '../../../src/proto/grpc/grpc-status.js';
+import type { Headers } from '../../../src/proto/grpc/http2-stream.js';
+import { decode, encode, type MessageType, type Writable } from '../../../src/proto/protobuf.js';
+import { u32 } from '../../support/api/http2-frames.js';
 import { demand } from '../checkers/violation.js';
 import type { Party } from '../env/connection.js';
 import type { Network } from '../env/network.js';

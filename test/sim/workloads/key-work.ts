@@ -6,11 +6,11 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { RangeRead } from '../../../src/client/types/key-shapes.js';
-import type { TxnOp } from '../../../src/machine/commands/key-commands.js';
+import type { TxnOp } from '../../../src/state/commands/key-commands.js';
 import type { Index } from '../../../src/raft/types.js';
-import { keysOf, rangeWordsOf, transactionOf } from '../../client/transaction-words.js';
-import { text } from '../../machine/fixtures.js';
-import { KeyWorld } from '../../machine/key-world.js';
+import { keysOf, rangeWordsOf, transactionOf } from '../../support/client/transaction-words.js';
+import { text } from '../../support/state/fixtures.js';
+import { KeyWorld } from '../../support/state/key-world.js';
 import type { StreamWorkParts } from './stream-work.js';
 
 /** Dependencies of the work. */

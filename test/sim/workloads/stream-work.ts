@@ -9,7 +9,7 @@ import type { QuorateError } from '../../../src/base/errors.js';
 import type { Rng } from '../../../src/base/rng.js';
 import type { Client } from '../../../src/client/client.js';
 import type { AppendOptions, ReadResult, StreamChanged } from '../../../src/client/types/calls.js';
-import type { StreamRecord } from '../../../src/wire/client/client-messages.js';
+import type { StreamRecord } from '../../../src/proto/client/client-messages.js';
 import type { ClientChecker } from '../checkers/client-checker.js';
 import type { Marks } from '../marks.js';
 import { DeletionWork } from './deletion-work.js';

@@ -11,7 +11,7 @@ import { ClientCore } from '../../../src/client/core.js';
 import { resolveOptions } from '../../../src/client/options.js';
 import type { CallOptions, Data } from '../../../src/client/types/calls.js';
 import type { Index } from '../../../src/raft/types.js';
-import { questionOf } from '../../client/transaction-words.js';
+import { questionOf } from '../../support/client/transaction-words.js';
 import type { ClientChecker, Since } from '../checkers/client-checker.js';
 import { type Asked, gotReply, type History } from '../checkers/history.js';
 import type { KeyReply } from '../checkers/key-history.js';

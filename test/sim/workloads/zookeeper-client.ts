@@ -5,8 +5,8 @@
  */
 
 import { Rng } from '../../../src/base/rng.js';
-import { type Answer, type Session, ZkClient } from '../../zookeeper/zk-client.js';
-import type { Request } from '../../zookeeper/zk-codec.js';
+import { type Answer, type Session, ZkClient } from '../../support/zookeeper/zk-client.js';
+import type { Request } from '../../support/zookeeper/zk-codec.js';
 import { demand } from '../checkers/violation.js';
 import { ZooKeeperChecker } from '../checkers/zookeeper-checker.js';
 import type { SimProcess } from '../env/sim-process.js';

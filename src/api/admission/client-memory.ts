@@ -1,0 +1,446 @@
+/**
+ * The one memory budget for the clients of all protocols, and the one queue in which their calls
+ * wait to begin. Each connection has an account. Source: docs/adr/0030 and 0039.
+ *
+ * One half is for bytes *in transit*: requests that are being read, and replies that are being
+ * sent. They pass, so a client without room waits. The other half is for what is *kept* until the
+ * client ends it: open calls and watches. Waiting would not help there, so they are rejected.
+ *
+ * Invariants: a client gets only as much of a half as it leaves free for the others. Clients
+ * without a login have small halves of their own. A client is disconnected only if others wait for
+ * its memory, and it makes no progress.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import { progressBytes, readMillisMax } from '../../base/limits.js';
+import { type Log, silentLog } from '../../base/log.js';
+import { Pacer } from '../../base/pacer.js';
+import { Queue } from '../../base/collections/queue.js';
+import { mebibyte } from '../../base/text/units.js';
+import type { Usage } from '../../base/metrics/usage.js';
+
+/** Largest message that is decoded before a login, bytes. A name and a password fit many times. */
+export const smallMessageBytes = 4096;
+
+/** Each client may have this much of each half, so that small requests are always served, bytes. */
+const guaranteedBytes = 16 * 1024;
+
+/** The part of the budget for all clients without a login. */
+const unauthenticatedShare = 1 / 8;
+
+/** More bytes in transit make no server faster. They would only let a client that reads nothing
+ * hold more, and let more writes wait than the log takes at once. */
+const transitBytesMax = 128 * mebibyte;
+
+/** A client is stalled after this time without progress, milliseconds: longer than a failover. */
+const stalledMillis = 5000;
+
+/** A server is overloaded while a call has waited this long to begin, milliseconds. */
+const overloadMillisMin = 100;
+
+/** What a client may hold of a request that waits: about two reads from its socket, bytes. */
+const littleBytes = 128 * 1024;
+
+/** How often stalled clients are looked for while others wait, milliseconds. */
+const checkMillis = 250;
+
+/** A part of the budget, bytes. */
+class Pool {
+  used = 0;
+  readonly limit: number;
+
+  constructor(limit: number) {
+    this.limit = limit;
+  }
+
+  /** Whether a client that has `own` may have `more`. */
+  fits(own: number, more: number): boolean {
+    return own + more <= this.limit - this.used - more;
+  }
+
+  /** Whether a new client may bring this much with it. */
+  takes(bytes: number): boolean {
+    return bytes <= guaranteedBytes || this.fits(0, bytes);
+  }
+}
+
+interface Pools {
+  readonly transit: Pool;
+  readonly kept: Pool;
+}
+
+function poolsOf(limit: number, share: number): Pools {
+  const transitBytes = Math.min(limit / 2, transitBytesMax);
+  return {
+    transit: new Pool(share * transitBytes),
+    kept: new Pool(share * (limit - transitBytes)),
+  };
+}
+
+/** Someone who waits for room. See `Account.hasRoom`. */
+interface Waiter {
+  readonly bytes: number | undefined;
+  readonly resume: () => void;
+}
+
+/** Bytes in each half. */
+type Amounts = Record<keyof Pools, number>;
+
+/** A cancelled request that still counts. See `Account.reserveAbandoned`. */
+interface Abandoned {
+  readonly bytes: Readonly<Amounts>;
+  readonly pools: Pools;
+  /** The sums of its account. The account itself would keep its connection in memory. */
+  readonly sums: Amounts;
+  /** Monotonic milliseconds. */
+  readonly until: number;
+}
+
+function count({ bytes, pools, sums }: Abandoned, sign: 1 | -1): void {
+  for (const half of ['transit', 'kept'] as const) {
+    pools[half].used += sign * bytes[half];
+    sums[half] += sign * bytes[half];
+  }
+}
+
+/** The budget of one server. */
+export class ClientMemory {
+  /** For accounts. */
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly authenticated: Pools;
+  readonly unauthenticated: Pools;
+  /** The accounts with bytes in transit, and those with waiters. */
+  readonly holding = new Set<Account>();
+  readonly waiting = new Set<Account>();
+  /** Rejections and disconnections. */
+  overflows = 0;
+  /** The replica that the clients use. While it is busy with committed entries, few calls begin:
+   * their entries would only wait behind those, and so would the renewals of leases. */
+  replica: { readonly isApplying: boolean } | null = null;
+  readonly #limit: number;
+  readonly #pacer: Pacer;
+  /** The oldest is first. They have no timer, which would delay the end of the process. */
+  readonly #abandoned = new Queue<Abandoned>();
+  #writesBytes = 0;
+  #timer: Timer | null = null;
+  #willWake = false;
+
+  constructor(clock: Clock, limit = 1024 * mebibyte, log: Log = silentLog) {
+    this.log = log;
+    this.clock = clock;
+    this.#pacer = new Pacer(clock, () => this.replica?.isApplying === true);
+    this.#limit = limit;
+    this.authenticated = poolsOf(limit, 1 - unauthenticatedShare);
+    this.unauthenticated = poolsOf(limit, unauthenticatedShare);
+  }
+
+  /** Opens the account of a connection. @param disconnect must lead to `Account.close` */
+  open(disconnect: () => void): Account {
+    return new Account(this, disconnect);
+  }
+
+  usage(): Usage {
+    this.expire();
+    const pools = [this.authenticated, this.unauthenticated];
+    const used = pools.reduce((sum, { transit, kept }) => sum + transit.used + kept.used, 0);
+    const { overflows } = this;
+    return { name: 'client-memory', unit: 'bytes', used, limit: this.#limit, overflows };
+  }
+
+  /** The part of `usage` that may outlast its connection: abandoned requests, and writes. */
+  get abandonedBytes(): number {
+    const sizes = [...this.#abandoned].map(({ bytes }) => bytes.transit + bytes.kept);
+    return sizes.reduce((sum, size) => sum + size, this.#writesBytes);
+  }
+
+  /** Reserves the memory of a write that this server repeats for a client. Such writes take room
+   * from all clients, whose next large requests then wait.
+   * @returns false: these writes alone fill the room, and nothing was reserved */
+  tryReserveWrite(bytes: number): boolean {
+    if (this.#writesBytes > this.authenticated.transit.limit) return false;
+    this.#writesBytes += bytes;
+    this.authenticated.transit.used += bytes;
+    return true;
+  }
+
+  releaseWrite(bytes: number): void {
+    this.#writesBytes -= bytes;
+    this.authenticated.transit.used -= bytes;
+    this.freed();
+  }
+
+  /** For accounts: see `Account.overloadMillis`. */
+  get overloadMillis(): number {
+    const { waitMillis } = this.#pacer;
+    return waitMillis < overloadMillisMin ? 0 : waitMillis;
+  }
+
+  /** For accounts: memory has become free. */
+  freed(): void {
+    if (this.#willWake || this.waiting.size === 0) return;
+    this.#willWake = true;
+    this.clock.afterTurn(() => {
+      this.#willWake = false;
+      for (const account of [...this.waiting]) account.guard(() => account.wake());
+    });
+  }
+
+  /** For accounts: see `Account.reserveAbandoned`. */
+  abandon(request: Abandoned): void {
+    count(request, 1);
+    this.#abandoned.push(request);
+  }
+
+  /** For accounts: frees the abandoned requests whose time is over. */
+  expire(): void {
+    for (let first = this.#abandoned.at(0); first !== undefined; first = this.#abandoned.at(0)) {
+      if (first.until > this.clock.monotonicMillis()) return;
+      this.#abandoned.shift();
+      count(first, -1);
+      this.freed();
+    }
+  }
+
+  /** For accounts: see `Account.pace`. */
+  pace(account: Account, work: () => void): () => void {
+    return this.#pacer.run(() => account.guard(work));
+  }
+
+  /** For accounts: an account has begun to wait, so stalled clients must be looked for. */
+  checkLater(): void {
+    this.#timer ??= this.clock.after(checkMillis, () => {
+      this.#timer = null;
+      this.expire();
+      this.#disconnectStalled();
+      if (this.waiting.size > 0) this.checkLater();
+    });
+  }
+
+  /** Disconnects stalled clients, the largest first, until no other one needs their memory. */
+  #disconnectStalled(): void {
+    const since = this.clock.monotonicMillis() - stalledMillis;
+    const waiting = [...this.waiting];
+    const stalled = [...this.holding].filter(({ progressAt }) => progressAt <= since);
+    for (const account of stalled.sort((a, b) => b.transitBytes - a.transitBytes)) {
+      // Stalled clients must not evict each other. But a waiter that holds little memory may lack
+      // progress only because it waits, so its need counts.
+      const needsIt = (other: Account): boolean =>
+        (other.progressAt > since || other.transitBytes <= littleBytes) &&
+        other !== account &&
+        other.isAuthenticated === account.isAuthenticated &&
+        other.isBlocked;
+      if (!waiting.some(needsIt)) continue;
+      this.overflows += 1;
+      account.disconnect();
+      account.close();
+    }
+  }
+}
+
+/** The memory of one connection. It begins as that of a client without a login. */
+export class Account {
+  transitBytes = 0;
+  keptBytes = 0;
+  /** When it last made progress, or began to hold memory; monotonic milliseconds. */
+  progressAt = 0;
+  readonly disconnect: () => void;
+  readonly #memory: ClientMemory;
+  #pools: Pools;
+  /** The oldest is first. */
+  readonly #waiters = new Set<Waiter>();
+  /** What it has sent and taken since `progressAt`. */
+  #movedBytes = 0;
+  readonly #abandoned: Amounts = { transit: 0, kept: 0 };
+  #isClosed = false;
+
+  constructor(memory: ClientMemory, disconnect: () => void) {
+    this.#memory = memory;
+    this.#pools = memory.unauthenticated;
+    this.disconnect = disconnect;
+  }
+
+  get isAuthenticated(): boolean {
+    return this.#pools === this.#memory.authenticated;
+  }
+
+  /** How long calls wait to begin at this server, milliseconds; 0: it is not overloaded. */
+  get overloadMillis(): number {
+    return this.#memory.overloadMillis;
+  }
+
+  /** The client waits for room, and has none yet. */
+  get isBlocked(): boolean {
+    const [first] = this.#waiters;
+    return first !== undefined && !this.hasRoom(first.bytes);
+  }
+
+  /** Its client has logged in, or needs no login. No effect while what it has does not fit, or new
+   * connections could carry any amount into a full budget. So call it again at later requests. */
+  authenticate(): void {
+    const [from, to] = [this.#pools, this.#memory.authenticated];
+    if (from === to) return;
+    if (!to.transit.takes(this.transitBytes) || !to.kept.takes(this.keptBytes)) return;
+    from.transit.used -= this.transitBytes;
+    to.transit.used += this.transitBytes;
+    from.kept.used -= this.keptBytes;
+    to.kept.used += this.keptBytes;
+    this.#pools = to;
+    this.#memory.freed();
+  }
+
+  /** Whether this many more bytes may be in transit now.
+   * @param bytes @default an unknown number, so nothing is guaranteed */
+  hasRoom(bytes?: number): boolean {
+    this.#memory.expire();
+    const { transit } = this.#pools;
+    if (bytes === undefined) return transit.fits(this.transitBytes, 0);
+    if (this.transitBytes + bytes <= guaranteedBytes) return true;
+    // Otherwise a message that is large for the budget would wait for ever.
+    const isOnlyOne = this.transitBytes <= guaranteedBytes && transit.used <= transit.limit / 2;
+    return isOnlyOne || transit.fits(this.transitBytes + this.#abandoned.transit, bytes);
+  }
+
+  /** Calls `resume` in a later turn, as soon as `hasRoom(bytes)`.
+   * @returns a function that ends the wait */
+  wait(bytes: number | undefined, resume: () => void): () => void {
+    const waiter = { bytes, resume };
+    if (this.#isClosed) return () => undefined;
+    this.#waiters.add(waiter);
+    this.#memory.waiting.add(this);
+    this.#memory.checkLater();
+    return () => void this.#waiters.delete(waiter);
+  }
+
+  /** Begins calls of its client: usually now, otherwise after those of the clients that came first.
+   * So heartbeats and calls with priority never wait for long.
+   * @returns a function that cancels it */
+  pace(work: () => void): () => void {
+    return this.#memory.pace(this, work);
+  }
+
+  /** Does work for its client. An error in our code ends only the connection, not the server. */
+  guard(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.#memory.log.error({ error: (error as Error).stack }, 'a request could not be answered');
+      this.disconnect();
+    }
+  }
+
+  /** Reserves bytes in transit, also without room. Callers that can wait ask `hasRoom` first. */
+  reserve(bytes: number): void {
+    if (this.#isClosed || bytes === 0) return;
+    if (this.transitBytes === 0) {
+      this.#memory.holding.add(this);
+      this.progress(progressBytes);
+    }
+    this.transitBytes += bytes;
+    this.#pools.transit.used += bytes;
+  }
+
+  /** Releases bytes in transit. That counts as progress of the client. */
+  release(bytes: number): void {
+    if (this.#isClosed || bytes === 0) return;
+    this.transitBytes -= bytes;
+    this.#pools.transit.used -= bytes;
+    this.#memory.freed();
+    if (this.transitBytes === 0) this.#memory.holding.delete(this);
+    else this.progress(bytes);
+  }
+
+  /** Its client has sent or taken this many bytes of what it holds. */
+  progress(bytes: number): void {
+    this.#movedBytes += bytes;
+    if (this.#movedBytes < progressBytes) return;
+    this.#movedBytes = 0;
+    this.progressAt = this.#memory.clock.monotonicMillis();
+  }
+
+  /** Whether there is room for a reply that cannot wait. Such a reply may exceed the client's
+   * share while the half has room. Otherwise counts an overflow. */
+  hasUrgentRoom(bytes: number): boolean {
+    const { used, limit } = this.#pools.transit;
+    if (this.hasRoom(bytes) || used + bytes <= limit) return true;
+    this.#memory.overflows += 1;
+    return false;
+  }
+
+  /** Whether the client may keep this many more bytes. If not, counts an overflow. */
+  hasKeptRoom(bytes: number): boolean {
+    this.#memory.expire();
+    const own = this.keptBytes + this.#abandoned.kept;
+    if (own + bytes <= guaranteedBytes || this.#pools.kept.fits(own, bytes)) return true;
+    this.#memory.overflows += 1;
+    return false;
+  }
+
+  /** Reserves kept bytes. @returns false: there is no room, and nothing was reserved */
+  tryReserveKept(bytes: number): boolean {
+    if (this.#isClosed || !this.hasKeptRoom(bytes)) return false;
+    this.keptBytes += bytes;
+    this.#pools.kept.used += bytes;
+    return true;
+  }
+
+  releaseKept(bytes: number): void {
+    if (this.#isClosed) return;
+    this.keptBytes -= bytes;
+    this.#pools.kept.used -= bytes;
+  }
+
+  /** Reserves the memory of a cancelled request for as long as the request may still wait for the
+   * leader, also after `close`. Otherwise a client could fill the heap by cancelling its calls.
+   * The memory is released by itself. Source: docs/adr/0030. */
+  reserveAbandoned(bytes: Readonly<Amounts>): void {
+    const until = this.#memory.clock.monotonicMillis() + readMillisMax;
+    this.#memory.abandon({ bytes, pools: this.#pools, sums: this.#abandoned, until });
+  }
+
+  /** For the budget: resumes the waiters for which there is room, in their order. */
+  wake(): void {
+    // A resumed waiter may wait again. Without this count, the loop would then never end.
+    let left = this.#waiters.size;
+    for (const waiter of this.#waiters) {
+      if (left-- === 0 || !this.hasRoom(waiter.bytes)) return;
+      this.#waiters.delete(waiter);
+      waiter.resume();
+    }
+    this.#memory.waiting.delete(this);
+  }
+
+  /** Frees all its memory. Later calls have no effect. */
+  close(): void {
+    this.release(this.transitBytes);
+    this.releaseKept(this.keptBytes);
+    this.#isClosed = true;
+    this.#waiters.clear();
+    this.#memory.waiting.delete(this);
+  }
+}
+
+/** The part of an account that one owner has, for owners whose need grows and shrinks. */
+export class Reservation {
+  bytes = 0;
+  readonly #account: Account;
+  readonly #half: keyof Pools;
+
+  constructor(account: Account, half: keyof Pools) {
+    this.#account = account;
+    this.#half = half;
+  }
+
+  /** @returns false: there is no room for more kept bytes, and nothing has changed */
+  resize(bytes: number): boolean {
+    const account = this.#account;
+    const growth = bytes - this.bytes;
+    if (this.#half === 'transit') {
+      if (growth > 0) account.reserve(growth);
+      else account.release(-growth);
+    } else if (growth <= 0) account.releaseKept(-growth);
+    else if (!account.tryReserveKept(growth)) return false;
+    this.bytes = bytes;
+    return true;
+  }
+}

@@ -1,0 +1,204 @@
+/**
+ * Makes the lines of the audit log: who changed what, from where, and with which result. Rejected
+ * requests and failed logins are in it too. Source: docs/adr/0028.
+ *
+ * Invariant: a line has names, but never a value, a record, a password, a hash or a token. So each
+ * field is chosen here, and no request is copied.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import { toHex } from '../../base/text/hex.js';
+import { formatLeaseId } from '../../base/lease-id.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
+import type {
+  Access,
+  AuthChange,
+  Caller,
+  NameRange,
+  Need,
+} from '../../state/commands/auth-commands.js';
+import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.js';
+import type { Command, Reply } from '../../state/commands/commands.js';
+import type { Outcome } from '../../replica/api.js';
+import type { OperatorRequest } from '../../proto/client/operator-methods.js';
+import type { LoginOptions } from './logins.js';
+
+/** Anyone can cause rejections, so they must not fill the disk, or crowd out the changes. */
+const rejectionRate = { burst: 1000, perSecond: 100 };
+
+/** The longest name in a line, bytes, and the most names. */
+const nameBytesMax = 1024;
+const targetsMax = 1000;
+
+/** These only keep a client's sessions and leases alive. */
+const unlogged: ReadonlySet<string> = new Set(['registerSession', 'closeSession', 'renewLeases']);
+
+/** What a change is about. */
+export type Target = Readonly<Record<string, string | number>>;
+
+/** Who makes a request. A `Principal` is one. */
+export interface Actor {
+  readonly protocol: string;
+  readonly host: string | undefined;
+  readonly caller: Pick<Caller, 'name'>;
+  /** It has the secret of the cluster. */
+  readonly isRoot: boolean;
+}
+
+/** Turns requests and their results into lines of the audit log, without values or secrets. */
+export class Audit {
+  readonly #clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>;
+  readonly #write: (line: object) => void;
+  readonly #rejections = new KeyedTokenBucket(() => this.#clock.monotonicMillis());
+  /** Rejections without a line, since the last one with a line. */
+  #skipped = 0;
+
+  constructor(clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>, write: (line: object) => void) {
+    this.#clock = clock;
+    this.#write = write;
+  }
+
+  /** Logs a change. @param result `ok`, or the name of an error @param more further fields */
+  record(actor: Actor, operation: string, targets: readonly Target[], result: string, more = {}) {
+    this.#write({
+      time: new Date(this.#clock.wallMillis()).toISOString(),
+      user: actor.caller.name.slice(0, nameBytesMax),
+      ...(actor.isRoot && { secret: true }),
+      from: actor.host ?? '',
+      protocol: actor.protocol,
+      operation,
+      targets: targets.slice(0, targetsMax),
+      ...(targets.length > targetsMax && { moreTargets: targets.length - targetsMax }),
+      result,
+      ...more,
+    });
+  }
+
+  /** Logs a request that has not begun, unless there are too many. */
+  rejected(actor: Actor, operation: string, need: Need, result: string): void {
+    if (this.#rejections.take('', rejectionRate) > 0) {
+      this.#skipped += 1;
+      return;
+    }
+    // An unauthenticated client chooses these names, so there are only a few.
+    const targets = need === 'root' ? [] : need.slice(0, 4).map(targetOf);
+    const skipped = this.#skipped > 0 ? { rejectionsSkipped: this.#skipped } : {};
+    this.#skipped = 0;
+    this.record(actor, operation, targets, result, skipped);
+  }
+
+  /** Returns an `answer` that first logs the outcome of a command. */
+  command<Result extends Outcome<Reply>>(
+    actor: Actor,
+    command: Command | UntaggedCommand,
+    answer: (outcome: Result) => void,
+  ): (outcome: Result) => void {
+    if (unlogged.has(command.op)) return answer;
+    const { op } = command.op === 'writeOnce' ? command.write : command;
+    const operation =
+      command.op === 'changeAuth' || command.op === 'changeStream' ? command.change.kind : op;
+    const targets = targetsOf(command);
+    return (outcome) => {
+      if (outcome.ok) this.#replied(actor, operation, targets, outcome.value);
+      else this.record(actor, operation, targets, outcome.error.code);
+      answer(outcome);
+    };
+  }
+
+  /** The same for a request of an operator. Those that only ask are not logged. */
+  operation<Result extends Outcome<unknown>>(
+    actor: Actor,
+    request: OperatorRequest,
+    answer: (outcome: Result) => void,
+  ): (outcome: Result) => void {
+    const target = operatorTarget(request);
+    if (target === null) return answer;
+    return (outcome) => {
+      this.record(actor, request.type, [target], outcome.ok ? 'ok' : outcome.error.code);
+      answer(outcome);
+    };
+  }
+
+  /** Returns options that also log failed logins. */
+  logins(options: LoginOptions): LoginOptions {
+    const failed = ({ name, host }: { name: string; host: string | undefined }, result: string) => {
+      this.rejected({ protocol: '', host, caller: { name }, isRoot: false }, 'logIn', [], result);
+    };
+    return {
+      ...options,
+      verify: (attempt, hash, answer) =>
+        options.verify(attempt, hash, (outcome) => {
+          if (!outcome.ok) failed(attempt, outcome.error.code);
+          else if (!outcome.value) failed(attempt, 'UNAUTHENTICATED');
+          answer(outcome);
+        }),
+      count: (attempt, isRight) => {
+        const counts = options.count(attempt, isRight);
+        if (!counts) failed(attempt, isRight ? 'OVERLOADED' : 'UNAUTHENTICATED');
+        return counts;
+      },
+    };
+  }
+
+  #replied(actor: Actor, operation: string, targets: readonly Target[], reply: Reply): void {
+    const error = reply.kind === 'authChanged' ? reply.error : null;
+    const result = reply.kind === 'rejected' ? reply.error.code : (error ?? 'ok');
+    const all = reply.kind === 'leaseGranted' ? [{ lease: formatLeaseId(reply.lease) }] : targets;
+    this.record(actor, operation, all, result, {
+      ...(reply.kind === 'txn' && { succeeded: reply.succeeded }),
+      ...('revision' in reply && { revision: reply.revision }),
+      index: reply.index,
+    });
+  }
+}
+
+function targetsOf(command: Command | UntaggedCommand): readonly Target[] {
+  if (command.op === 'changeAuth') return [authTarget(command.change)];
+  if (command.op === 'editZnodes') return command.edits.map(({ path }) => znodeTarget(path));
+  if (command.op === 'putEach')
+    return command.puts.flatMap((put) => targetsOf(put as UntaggedCommand));
+  const need = needOf(command);
+  return need === 'root' ? [] : need.filter(({ access }) => access === 'write').map(targetOf);
+}
+
+function targetOf(access: Access): Target {
+  if ('range' in access) return rangeTarget(access.range);
+  return { lease: access.lease === 'all' ? 'all' : formatLeaseId(access.lease) };
+}
+
+/** Such as `{ key: 'a', end: 'b' }` or `{ stream: 'a' }`. */
+function rangeTarget({ space, key, end }: NameRange): Target {
+  return { ...field((space ?? 'keys').slice(0, -1), key), ...(end && field('end', end)) };
+}
+
+/** A name that is not UTF-8, or is cut within a character, has a field with `Hex`. */
+function field(label: string, name: Uint8Array): Target {
+  const start = name.subarray(0, nameBytesMax);
+  const text = decodeUtf8(start);
+  return text === null ? { [`${label}Hex`]: toHex(start) } : { [label]: text };
+}
+
+/** The target for a znode. */
+export function znodeTarget(path: string): Target {
+  return { znode: path.slice(0, nameBytesMax) };
+}
+
+function authTarget(change: AuthChange): Target {
+  return {
+    ...('user' in change && { user: change.user }),
+    ...('role' in change && { role: change.role }),
+    ...('range' in change && rangeTarget(change.range)),
+    ...('permission' in change && {
+      access: change.permission.access,
+      ...rangeTarget(change.permission),
+    }),
+    ...('limits' in change && change.limits),
+  };
+}
+
+function operatorTarget(request: OperatorRequest): Target | null {
+  if (request.type === 'setPolicy') return { policy: request.text };
+  if (!('name' in request) || request.type === 'why') return null;
+  return { member: request.name.slice(0, nameBytesMax) };
+}

@@ -1,0 +1,283 @@
+/**
+ * Decides who makes a request, and whether they may. Every protocol with logins asks here. Reads
+ * are checked against what this server has applied. Writes go through a session of their caller, so
+ * the machine checks them again at their place in the log.
+ *
+ * Invariants: no data is read before this server has been up to date once, because authentication
+ * may have been turned on while it was down. Nothing is allowed by permissions that its own log has
+ * replaced. Neither holds for a client with the secret. Source: docs/adr/0028.
+ */
+
+import type { ClientPath } from '../../base/client-path.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import { StoreClosedError } from '../../base/store.js';
+import { anonymous, type Caller, type Need, root } from '../../state/commands/auth-commands.js';
+import type { OperatorAnswer, ReplicaApi } from '../../replica/api.js';
+import type { OperatorMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
+import type { Audit } from './audit.js';
+import type { LocalState } from '../common/local-state.js';
+import { isSameKey, type LoginOptions, Logins, type LoginsDeps } from './logins.js';
+import type { ServerSession } from '../common/server-session.js';
+import { UserLimits } from './user-limits.js';
+
+/** With more sessions than this, the idle ones are dropped. */
+const sessionsMax = 1000;
+
+const invalidToken: ErrorInfo = {
+  code: 'LOGIN_EXPIRED',
+  message: 'the token is not valid, or has expired: log in again',
+};
+
+const noUsers: ErrorInfo = {
+  code: 'PERMISSION_DENIED',
+  message: 'authentication is off: use the secret of this cluster or a client certificate',
+};
+
+/** The error while a server does not know the permissions. */
+export const permissionsUnknown: ErrorInfo = {
+  code: 'NO_LEADER',
+  message:
+    'this server has not caught up since its start, so it cannot check permissions: ' +
+    'use another server, or the secret (--secret-file) if the cluster has one',
+};
+
+/** The errors that the audit log shows, also for reads. */
+const forbidding = new Set(['UNAUTHENTICATED', 'LOGIN_EXPIRED', 'PERMISSION_DENIED']);
+
+/** The error of a login. */
+export const wrongPassword: ErrorInfo = {
+  code: 'UNAUTHENTICATED',
+  message: 'wrong name or password',
+};
+
+/** Stands for a client with the secret of the cluster. */
+const secretHolder: Caller = { name: root, passwordIndex: 0 };
+
+/** What a request shows of its sender. A `Call` is one. */
+export interface Credentials {
+  /** The value of the header `authorization`, with or without `Bearer`. */
+  readonly token: string | undefined;
+  readonly client: Partial<ClientPath>;
+}
+
+/** The interfaces of a server. `etcd` and `quorate.v1` are served by gRPC and as JSON. */
+export type Protocol = 'quorate.v1' | 'etcd' | 'zookeeper' | 'console' | 'metrics';
+
+/** Executes the writes of a client. */
+export type Writer = Pick<ServerSession, 'execute'>;
+
+export interface AuthorizerDeps extends LoginsDeps {
+  readonly session: ServerSession;
+  readonly log: Log;
+  /** @default there is no audit log */
+  readonly audit?: Audit | undefined;
+}
+
+/** Authenticates and authorizes the requests of all protocols. */
+export class Authorizer {
+  readonly replica: ReplicaApi;
+  readonly logins: Logins;
+  readonly local: LocalState;
+  readonly limits: UserLimits;
+  readonly audit: Audit | undefined;
+  readonly #log: Log;
+  readonly #session: ServerSession;
+  /** By the password index and the name of their callers. */
+  readonly #sessions = new Map<string, ServerSession>();
+  readonly #anonymous: ServerSession;
+
+  constructor(deps: AuthorizerDeps, options: LoginOptions) {
+    this.replica = deps.replica;
+    this.local = deps.local;
+    this.#log = deps.log;
+    this.limits = new UserLimits(deps.replica, deps.clock);
+    this.audit = deps.audit;
+    this.logins = new Logins(deps, deps.audit?.logins(options) ?? options);
+    this.#session = deps.session;
+    this.#anonymous = deps.session.forCaller(anonymous);
+  }
+
+  /** Whether authentication is on, as far as this server knows. */
+  get hasUsers(): boolean {
+    return this.replica.auth?.state.tokenKey != null;
+  }
+
+  /** Whether the applied permissions are the newest that this server has ever had. That is enough
+   * for the status and for metrics, which matter most while there is no leader. */
+  get knowsPermissions(): boolean {
+    return this.local.hasCaughtUp || !this.replica.isAuthPending();
+  }
+
+  /** Whether clients that must log in are let in. Each request is checked all the same. */
+  get mayHaveUsers(): boolean {
+    return this.hasUsers || !this.knowsPermissions;
+  }
+
+  /** The session for the writes of a caller. Do not keep it. */
+  sessionOf(caller: Caller): ServerSession {
+    if (caller === anonymous) return this.#anonymous;
+    const id = `${caller.passwordIndex} ${caller.name}`;
+    let session = this.#sessions.get(id);
+    if (session !== undefined) return session;
+    if (this.#sessions.size >= sessionsMax) {
+      for (const [other, { isIdle }] of this.#sessions) if (isIdle) this.#sessions.delete(other);
+    }
+    session = this.#session.forCaller(caller);
+    this.#sessions.set(id, session);
+    return session;
+  }
+
+  /** The same for the writes of a request, which go into the audit log.
+   * @param session @default that of its caller */
+  writerOf(principal: Principal, session = this.sessionOf(principal.caller)): Writer {
+    const { audit } = this;
+    if (audit === undefined) return session;
+    return {
+      execute: (command, answer) =>
+        session.execute(command, audit.command(principal, command, answer)),
+    };
+  }
+
+  /** Carries out the request of an operator, who has the permission for it. */
+  operate<Method extends OperatorMethod>(
+    principal: Principal,
+    request: OperatorRequest<Method>,
+    answer: OperatorAnswer<Method>,
+  ): void {
+    const audited = this.audit?.operation(principal, request as OperatorRequest, answer);
+    this.replica.operate(request, audited ?? answer);
+  }
+
+  /**
+   * The last word on a request. Every protocol calls this once for each request, before it begins.
+   * A write that passes may still be rejected by the machine.
+   * @param operation its name in the protocol, such as `Put` or `setData`
+   * @param denial what the check of permissions has found
+   * @returns why the request is rejected; null: it begins
+   */
+  decide(principal: Principal, operation: string, denial: ErrorInfo | null): ErrorInfo | null {
+    if (denial !== null) return this.reject(principal, operation, denial);
+    // ZooKeeper's clients know no error for a limit. They are slowed down by `UserLimits.delay`.
+    return principal.protocol === 'zookeeper' ? null : this.limits.admit(principal, operation);
+  }
+
+  /** Logs that a request is denied. @returns the denial */
+  reject(principal: Principal, operation: string, denial: ErrorInfo): ErrorInfo {
+    if (forbidding.has(denial.code))
+      this.audit?.rejected(principal, operation, principal.need, denial.code);
+    const { protocol, caller, host = '' } = principal;
+    this.#log.debug({ protocol, operation, user: caller.name, host }, 'a request was rejected');
+    return denial;
+  }
+
+  /** Fails all open writes. */
+  stop(): void {
+    for (const session of [this.#anonymous, ...this.#sessions.values()]) session.stop();
+  }
+}
+
+/** The access of one request or one connection. Its token is checked once, so a long call outlasts
+ * the token, but not the key that has signed it. */
+export class Principal {
+  readonly protocol: Protocol;
+  /** It has the secret of the cluster, so it may do everything. */
+  readonly isRoot: boolean;
+  /** What the last check has asked for. */
+  need: Need = 'root';
+  readonly #authorizer: Authorizer;
+  readonly #client: Credentials['client'];
+  readonly #token: string | undefined;
+  /** By the token or a password. */
+  #proved: Caller | null = null;
+  /** The key with which the token was last checked. */
+  #tokenKey: Uint8Array | null = null;
+
+  constructor(authorizer: Authorizer, protocol: Protocol, { client, token }: Credentials) {
+    this.protocol = client.isConsole ? 'console' : protocol;
+    this.isRoot = client.isRoot === true;
+    this.#authorizer = authorizer;
+    this.#client = client;
+    this.#token = token?.startsWith('Bearer ') ? token.slice('Bearer '.length) : token;
+  }
+
+  /** The IP address of the client. */
+  get host(): string | undefined {
+    return this.#client.host;
+  }
+
+  /** Who it is, as of the last check. A token or a password comes before a certificate. */
+  get caller(): Caller {
+    if (this.isRoot) return secretHolder;
+    const name = this.#client.certifiedName;
+    return this.#proved ?? (name === undefined ? anonymous : { name, passwordIndex: 0 });
+  }
+
+  /** Whether the client has proved a name, or needs none. */
+  get isLoggedIn(): boolean {
+    return this.denial(() => []) === null;
+  }
+
+  /** Checks a password, for protocols without tokens. No effect while authentication is off.
+   * @param answer gets null, UNAUTHENTICATED, or OVERLOADED if it was not checked */
+  logIn(name: string, password: string, answer: (error: ErrorInfo | null) => void): void {
+    const { replica, logins, hasUsers } = this.#authorizer;
+    if (!hasUsers) return answer(null);
+    // If the password changes during the check, this index is no longer valid.
+    const { hash, passwordIndex = 0 } = replica.auth?.state.users.get(name) ?? {};
+    logins.options.verify({ name, password, host: this.host }, hash ?? '', (outcome) => {
+      if (!outcome.ok) return answer(outcome.error);
+      if (outcome.value) this.#proved = { name, passwordIndex };
+      answer(outcome.value ? null : wrongPassword);
+    });
+  }
+
+  /** Takes a name whose password the protocol has checked by itself.
+   * @returns false: it was wrong, or too many were wrong before */
+  claim(name: string, isRight: boolean): boolean {
+    const { logins, hasUsers } = this.#authorizer;
+    const counts = hasUsers ? logins.options.count({ name, host: this.host }, isRight) : isRight;
+    if (counts) this.#proved = { name, passwordIndex: 0 };
+    return counts;
+  }
+
+  /** Why the request is not allowed now; null: it is. @param need called if authentication is on */
+  denial(need: (caller: Caller) => Need): ErrorInfo | null {
+    if (this.isRoot) return null;
+    if (!this.#authorizer.knowsPermissions) return permissionsUnknown;
+    const { auth } = this.#authorizer.replica;
+    const key = auth?.state.tokenKey ?? null;
+    if (auth === null || key === null) return this.#client.needsLogin ? noUsers : null;
+    if (this.#token !== undefined) {
+      if (!isSameKey(this.#tokenKey, key)) this.#proved = null;
+      this.#tokenKey = key;
+      this.#proved ??= this.#authorizer.logins.callerOf(this.#token, key);
+      if (this.#proved === null) return invalidToken;
+    }
+    const { caller } = this;
+    this.need = need(caller);
+    try {
+      return auth.denial(caller, this.need);
+    } catch (error) {
+      // The keys of a lease are in the store, which is closed while a snapshot is installed.
+      if (!(error instanceof StoreClosedError)) throw error;
+      return { code: error.code, message: error.message };
+    }
+  }
+
+  /** Checks a request, and has the last word on it. See `Authorizer.decide`. */
+  decide(operation: string, need: Need): ErrorInfo | null {
+    const denial = this.denial(() => need);
+    return this.#authorizer.decide(this, operation, denial);
+  }
+
+  /** Whether the request may begin without a look at the newest state of the cluster. */
+  mayBegin(need: (caller: Caller) => Need): boolean {
+    const authorizer = this.#authorizer;
+    if (this.isRoot) return true;
+    if (!authorizer.local.hasCaughtUp || this.denial(need) !== null) return false;
+    // Authentication is off here, but the client may know better.
+    const token = this.#proved === null ? this.#token : undefined;
+    return token === undefined || !authorizer.logins.isAhead(token);
+  }
+}

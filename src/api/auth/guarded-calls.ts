@@ -1,0 +1,572 @@
+/**
+ * Makes services of a generated definition and its methods. Each method states what its caller
+ * needs, and gets a check of permissions around it.
+ *
+ * Invariants: a method gets no request that its caller may not make. A call that only reads is
+ * checked again before it is answered, and a long one ends when its caller loses the permission.
+ * A call that writes is not: the machine checks each write, and its reply tells what happened.
+ */
+
+import { assert } from '../../base/assert.js';
+import { type Account, smallMessageBytes } from '../admission/client-memory.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { catchFailure, type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
+import type {
+  Call,
+  ClientPath,
+  LoginCheck,
+  MessageReceiver,
+  Method,
+  MethodDefinition,
+  Sender,
+  Service,
+  ServiceDefinition,
+  UnaryMethod,
+} from '../grpc/methods.js';
+import { EncodeError, type MessageType } from '../../proto/protobuf.js';
+import {
+  type AuthState,
+  type Caller,
+  mainRangeOf,
+  type Need,
+} from '../../state/commands/auth-commands.js';
+import { withPriority } from '../../proto/client/priority.js';
+import {
+  type Authorizer,
+  Principal,
+  type Protocol,
+  permissionsUnknown,
+  type Writer,
+} from './authorizer.js';
+import type { OpenWatches } from './user-limits.js';
+
+/** What a request needs. It may throw GrpcFailure. */
+type NeedOf<Request> = (request: Request, caller: Caller, auth: AuthState) => Need;
+
+/**
+ * Who may call a method:
+ * - `anyone`: it needs no login.
+ * - `user`: any login, also while there is no leader. It must show no keys or records.
+ * - `status`: the same, and clients with `seesStatus`.
+ * - `itself`: the method catches up (`LocalState`), and asks `denialOf` for each part of the call.
+ * - `root`: users with the role root.
+ * - a function: those who have what it returns for the request.
+ */
+export type Rule<Request> = 'anyone' | 'user' | 'status' | 'itself' | 'root' | NeedOf<Request>;
+
+/** A method with one request. It answers now or later, and may throw GrpcFailure. */
+export interface Handler<Request, Response> {
+  readonly rule: Rule<Request>;
+  /** It only reads, and waits for long before it answers. So it counts as a watch. */
+  readonly isWatch?: boolean;
+  /** The rule is only checked against the newest permissions of the cluster. */
+  readonly catchesUp?: boolean;
+  readonly handle: (request: Request, call: Call<Response>) => void;
+}
+
+/** A method with many requests. */
+interface StreamHandler<Request, Response> {
+  readonly rule: Rule<Request>;
+  /** See `Method`. */
+  readonly requestBytesMax?: number;
+  readonly open: (call: Call<Response>) => MessageReceiver<Request>;
+}
+
+type ValueOf<Type> = Type extends MessageType<infer Value> ? Value : never;
+
+/** The request of a method. */
+export type RequestOf<M extends MethodDefinition> = ValueOf<M['requestType']>;
+
+/** The response of a method. */
+export type ResponseOf<M extends MethodDefinition> = ValueOf<M['responseType']>;
+
+/** What serves a method. @typeParam Request its request, if the generated type is too wide */
+export type HandlerOf<
+  M extends MethodDefinition,
+  Request = RequestOf<M>,
+> = M['requestStream'] extends true
+  ? StreamHandler<Request, ResponseOf<M>>
+  : Handler<Request, ResponseOf<M>>;
+
+/** What serves all methods of a service. So no method compiles without its rule. */
+export type Handlers<D extends ServiceDefinition> = {
+  readonly [Name in keyof D['methods']]: HandlerOf<D['methods'][Name]>;
+};
+
+/** How an API is protected. */
+export interface Guard {
+  readonly authorizer: Authorizer;
+  readonly protocol: Protocol;
+  /** Translates an error for the clients of the API. */
+  readonly errorOf: (error: ErrorInfo) => GrpcError;
+  /** See `Method`. */
+  readonly malformed?: Method['malformed'];
+}
+
+/** Makes a protected service. @returns it under its full name */
+export function serviceOf<D extends ServiceDefinition>(
+  guard: Guard,
+  definition: D,
+  handlers: NoInfer<Handlers<D>>,
+): Readonly<Record<string, Service>> {
+  const methods = Object.entries(definition.methods).map(([key, method]) => {
+    const handler = handlers[key] as Handler<never, never> | StreamHandler<never, never>;
+    return [method.name, methodOf(guard, method, handler)];
+  });
+  return { [definition.fullName]: Object.fromEntries(methods) };
+}
+
+function methodOf(
+  guard: Guard,
+  { name, requestType, responseType, responseStream }: MethodDefinition,
+  handler: Handler<never, never> | StreamHandler<never, never>,
+): Method {
+  const { rule } = handler;
+  const method = {
+    ...handler,
+    request: requestType,
+    response: responseType,
+    malformed: guard.malformed,
+    login: loginCheckOf(guard, name),
+    hasPriority: withPriority.has(name),
+  };
+  const plain =
+    'open' in method || !responseStream ? method : { ...method, sendsMany: true as const };
+  if (rule === 'anyone') return 'open' in plain ? plain : countedWithoutLogin(guard, name, plain);
+  const check = { name, rule, catchesUp: 'catchesUp' in handler && handler.catchesUp === true };
+  if ('open' in plain) {
+    return { ...plain, open: (call) => new GuardedCall(guard, check, call).open(plain.open) };
+  }
+  const isLong = responseStream || plain.isWatch === true;
+  const handle = (request: never, call: Call<never>): void =>
+    new GuardedCall(guard, check, call).handle(request, plain.handle, isLong);
+  return { ...plain, handle };
+}
+
+/** Counts the calls of a method that needs no login, as they begin. Logins can be a flood too. */
+function countedWithoutLogin({ protocol }: Guard, operation: string, method: UnaryMethod): Method {
+  const handle = (request: never, call: Call<never>): void => {
+    const { meter } = call.client;
+    const sender = { protocol: meter?.protocol || protocol, caller: { name: meter?.user ?? '' } };
+    const bytes = call.movedBytes ?? 0;
+    meter?.count({
+      sender,
+      operation,
+      millis: 0,
+      bytes,
+      hasFailed: false,
+      target: () => undefined,
+    });
+    method.handle(request, call);
+  };
+  return { ...method, handle };
+}
+
+/** Only those who have logged in may send large messages, whatever the rule of the method is. */
+function loginCheckOf({ authorizer, protocol, errorOf }: Guard, name: string): LoginCheck {
+  const passFor = (sender: Sender, receiver?: MessageReceiver<never>): Principal =>
+    (receiver?.principal as Principal | undefined) ?? new Principal(authorizer, protocol, sender);
+  return {
+    isValid: (sender, receiver) => passFor(sender, receiver).isLoggedIn,
+    check: (sender, receiver, answer) => {
+      authorizer.local.catchUp((error) => {
+        const principal = passFor(sender, receiver);
+        const denial = error ?? principal.denial(() => []);
+        answer(denial && errorOf(authorizer.reject(principal, name, denial)));
+      });
+    },
+  };
+}
+
+/** The session for the writes of a call. Do not keep it. */
+export function sessionOf<R>(call: Call<R>): Writer {
+  assert(call instanceof GuardedCall, 'only a method with a check of permissions writes');
+  return call.session();
+}
+
+/** A call has written, and now waits. From here on it ends when its caller loses the permission.
+ * Call this after `onCancelled`. */
+export function checkWhileWaiting<R>(call: Call<R>): void {
+  assert(call instanceof GuardedCall, 'only a method with a check of permissions has a caller');
+  call.checkWhileWaiting();
+}
+
+/** Why the caller of a call may not do something now; null: they may. */
+export function denialOf<R>(call: Call<R>, need: Need): ErrorInfo | null {
+  return principalOf(call).denial(() => need);
+}
+
+/** The access of a call. */
+export function principalOf<R>(call: Call<R>): Principal {
+  assert(call instanceof GuardedCall, 'only a method with a check of permissions has a caller');
+  return call.principal;
+}
+
+/** The calls in a batch share its login. They also share one count of watches, because the check of
+ * a new watch looks at each count of its user. */
+export interface CallInBatch {
+  readonly principal: Principal;
+  /** Counts the call until it ends, unless `check` returns an error. @returns that error */
+  countAsWatch(check: (all: OpenWatches) => ErrorInfo | null): ErrorInfo | null;
+}
+
+function isInBatch(call: Call<never>): call is Call<never> & CallInBatch {
+  return 'principal' in call;
+}
+
+const nothing = (): void => undefined;
+
+/** The name of a method, and its rule. */
+interface Check {
+  readonly name: string;
+  readonly rule: Exclude<Rule<never>, 'anyone'>;
+  readonly catchesUp: boolean;
+}
+
+/** A call as its method sees it. */
+class GuardedCall implements Call<never> {
+  readonly principal: Principal;
+  readonly #guard: Guard;
+  readonly #name: string;
+  readonly #rule: Check['rule'];
+  readonly #catchesUp: boolean;
+  readonly #call: Call<never>;
+  /** The last request that the method got, while its rule may be checked again. */
+  #request: never | undefined;
+  /** Whether the rule was checked for this request, and the method has got it. */
+  #isAdmitted = false;
+  #hasWritten = false;
+  /** Whether the method wants no more requests now. */
+  #isPaused = false;
+  /** Whether a request of a stream waits for its check. No other one may arrive meanwhile. */
+  #isWaiting = false;
+  /** Users and roles at the last check. */
+  #checked: AuthState | undefined;
+  /** Tells the method that the call has ended early. */
+  #left: () => void = nothing;
+  #stopChecks: () => void = nothing;
+  /** When a call that counts at its end began, monotonic milliseconds; null: it has been counted,
+   * or its requests count as they begin. */
+  #begunAt: number | null = null;
+  #countedBytes = 0;
+  /** Whether it is among the watches of its client's meter. */
+  #isWatching = false;
+
+  constructor(guard: Guard, { name, rule, catchesUp }: Check, call: Call<never>) {
+    this.principal = isInBatch(call)
+      ? call.principal
+      : new Principal(guard.authorizer, guard.protocol, call);
+    this.#catchesUp = catchesUp && !this.principal.isRoot;
+    this.#name = name;
+    this.#guard = guard;
+    this.#rule = rule;
+    this.#call = call;
+  }
+
+  /** Serves a call with one request. */
+  handle(request: never, handle: (request: never, call: Call<never>) => void, isLong: boolean) {
+    const { meter } = this.#call.client;
+    if (isLong) this.#checkAtChanges();
+    if (meter !== undefined) this.#begunAt = meter.activity.clock.monotonicMillis();
+    this.#call.onCancelled(() => this.#cancelled());
+    this.#admit(request, () => {
+      const error = isLong ? this.#validateWatch() : null;
+      if (isLong && error === null) this.#beginWatch();
+      if (error === null) handle(request, this);
+      else this.#end(this.#guard.errorOf(error));
+    });
+  }
+
+  /** A call with many answers counts as a watch. */
+  #validateWatch(): ErrorInfo | null {
+    const call = this.#call;
+    const { limits } = this.#guard.authorizer;
+    if (isInBatch(call))
+      return call.countAsWatch((all) => limits.validateWatch(this.principal, all));
+    let size = 0;
+    const own = {
+      get size(): number {
+        return call.isClosed ? 0 : size;
+      },
+    };
+    const error = limits.validateWatch(this.principal, own);
+    size = 1;
+    return error;
+  }
+
+  #beginWatch(): void {
+    const { meter } = this.#call.client;
+    if (meter === undefined) return;
+    this.#count(false);
+    this.#isWatching = true;
+    meter.watches += 1;
+  }
+
+  /** Counts a request for its client. */
+  #count(hasFailed: boolean, request = this.#request): void {
+    const { client, movedBytes = 0 } = this.#call;
+    const { meter } = client;
+    if (meter === undefined) return;
+    const millis =
+      this.#begunAt === null ? 0 : meter.activity.clock.monotonicMillis() - this.#begunAt;
+    const bytes = movedBytes - this.#countedBytes;
+    this.#begunAt = null;
+    this.#countedBytes = movedBytes;
+    const target = () => this.#targetOf(request as never);
+    meter.count({
+      sender: this.principal,
+      operation: this.#name,
+      millis,
+      bytes,
+      hasFailed,
+      target,
+    });
+  }
+
+  /** The rule of a method knows what a request is about. */
+  #targetOf(request: never): ReturnType<typeof mainRangeOf> {
+    const [rule, auth] = [this.#rule, this.#auth];
+    if (typeof rule === 'string' || auth === undefined) return undefined;
+    try {
+      return mainRangeOf(rule(request, this.principal.caller, auth));
+    } catch {
+      // The request is wrong, and its method has reported that.
+      return undefined;
+    }
+  }
+
+  /** The call has ended. It may be told more than once. */
+  #countEnd(hasFailed: boolean): void {
+    const { meter } = this.#call.client;
+    if (this.#begunAt !== null) this.#count(hasFailed);
+    if (this.#isWatching && meter !== undefined) meter.watches -= 1;
+    this.#isWatching = false;
+  }
+
+  /** Serves a call with many requests. */
+  open(open: (call: Call<never>) => MessageReceiver<never>): MessageReceiver<never> {
+    this.#checkAtChanges();
+    const receiver = open(this);
+    this.#left = () => receiver.cancelled();
+    const serve = (request: never): void => {
+      receiver.message(request);
+      this.#count(false, request);
+      if (this.#hasWritten || typeof this.#rule === 'string') this.#request = undefined;
+    };
+    let hasEnded = false;
+    return {
+      message: (request, bytes = 0) => {
+        // The method checks the later writes, so that it can answer them in their order.
+        if (this.#hasWritten) return this.#begin(null, () => serve(request));
+        let isPaused = false;
+        this.#isWaiting = true;
+        this.#admit(request, () => {
+          this.#isWaiting = false;
+          serve(request);
+          if (hasEnded && !this.isClosed) receiver.ended();
+          if (isPaused) this.#call.setPaused(this.#isPaused);
+        });
+        isPaused = this.#isWaiting;
+        if (isPaused) this.#call.setPaused(true);
+        // The reader has released the request's memory, but the request may still wait for the
+        // leader. Uncounted, many such requests would fill the heap.
+        const isHeld = (isPaused || this.#isPaused) && bytes > smallMessageBytes;
+        if (isHeld) this.account?.reserveAbandoned({ transit: bytes, kept: 0 });
+      },
+      ended: () => {
+        hasEnded = true;
+        if (!this.#isWaiting) receiver.ended();
+      },
+      cancelled: () => this.#cancelled(),
+    };
+  }
+
+  session(): Writer {
+    this.wrote();
+    return this.#guard.authorizer.writerOf(this.principal);
+  }
+
+  checkWhileWaiting(): void {
+    if (this.isClosed) return;
+    this.#hasWritten = false;
+    this.#stopChecks();
+    this.#checkAtChanges();
+    this.#mayAnswer();
+  }
+
+  get #auth(): AuthState | undefined {
+    return this.#guard.authorizer.replica.auth?.state;
+  }
+
+  readonly #need = (caller: Caller): Need => {
+    const rule = this.#rule;
+    if (typeof rule === 'string') return rule === 'root' ? rule : [];
+    return rule(this.#request as never, caller, this.#auth as AuthState);
+  };
+
+  /** Calls `serve` if the request is allowed, perhaps later. */
+  #admit(request: never, serve: () => void): void {
+    const { authorizer } = this.#guard;
+    const rule = this.#rule;
+    this.#request = request;
+    this.#isAdmitted = false;
+    this.#orFail(() => {
+      if (this.#mayBegin()) return this.#begin(null, serve);
+      const decide = (error: ErrorInfo | null): void => {
+        if (this.isClosed) return;
+        this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
+      };
+      // A stale read does not wait for an election, and its client must learn why it fails.
+      const isStale = (request as { readonly stale?: boolean }).stale === true;
+      const isCutOff =
+        isStale && !authorizer.local.hasCaughtUp && authorizer.replica.leaderless() !== null;
+      if (isCutOff) decide(permissionsUnknown);
+      else authorizer.local.catchUp((error) => this.#orFail(() => decide(error)));
+    });
+  }
+
+  /** Whether the request may begin without a look at the newest state of the cluster. */
+  #mayBegin(): boolean {
+    if (this.#rule === 'user' || this.#rule === 'status') return this.#denial() === null;
+    return !this.#catchesUp && this.principal.mayBegin(this.#need);
+  }
+
+  #denial(): ErrorInfo | null {
+    const isPublic = this.#rule === 'status' && this.#call.client.seesStatus === true;
+    return isPublic ? null : this.principal.denial(this.#need);
+  }
+
+  #begin(denial: ErrorInfo | null, serve: () => void): void {
+    const rejection = this.#guard.authorizer.decide(this.principal, this.#name, denial);
+    if (rejection !== null) return this.#end(this.#guard.errorOf(rejection));
+    this.#isAdmitted = this.#rule !== 'itself';
+    this.#checked = this.#auth;
+    serve();
+  }
+
+  #orFail(work: () => void): void {
+    catchFailure(work, (error) => this.#end(error));
+  }
+
+  #checkAtChanges(): void {
+    this.#stopChecks = this.#guard.authorizer.replica.onAuthChanged(() => this.#mayAnswer());
+  }
+
+  /** Checks a call that reads again, and ends it if it is not allowed any more. */
+  #mayAnswer(): boolean {
+    if (!this.#isAdmitted || this.#hasWritten) return true;
+    this.#checked = this.#auth;
+    // The rule may be asked for the first time here, and may throw.
+    this.#orFail(() => {
+      const denial = this.#denial();
+      if (denial !== null) this.#end(this.#guard.errorOf(denial));
+    });
+    return !this.isClosed;
+  }
+
+  #end(error: GrpcError): void {
+    this.#call.fail(error);
+    this.#cancelled();
+  }
+
+  #cancelled(): void {
+    const left = this.#left;
+    this.#left = nothing;
+    this.#stopChecks();
+    this.#countEnd(true);
+    left();
+  }
+
+  get client(): ClientPath {
+    return this.#call.client;
+  }
+
+  get token(): string | undefined {
+    return this.#call.token;
+  }
+
+  get isClosed(): boolean {
+    return this.#call.isClosed;
+  }
+
+  get queuedBytes(): number {
+    return this.#call.queuedBytes;
+  }
+
+  get account(): Account | undefined {
+    return this.#call.account;
+  }
+
+  wrote(): void {
+    this.#hasWritten = true;
+    this.#call.wrote?.();
+  }
+
+  mustWait(): boolean {
+    return this.#call.mustWait?.() === true;
+  }
+
+  onDrained(then: () => void): void {
+    this.#call.onDrained(then);
+  }
+
+  onCancelled(then: () => void): void {
+    this.#left = then;
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#call.setPaused(isPaused || this.#isWaiting);
+  }
+
+  send(message: never): void {
+    try {
+      if (this.#checked === this.#auth || this.#mayAnswer()) this.#call.send(message);
+    } catch (error) {
+      this.#notEncoded(error);
+    }
+  }
+
+  beginReply(message: never, partsBytes: number): void {
+    if (this.#mayAnswer()) this.#call.beginReply(message, partsBytes);
+  }
+
+  /** All parts show the state from before `beginReply`. */
+  sendPart(part: Uint8Array): void {
+    this.#call.sendPart(part);
+  }
+
+  reply(message: never): void {
+    this.#stopChecks();
+    try {
+      if (this.#mayAnswer()) this.#call.reply(message);
+      // Without memory for the reply, the method is called again.
+      if (this.isClosed) this.#countEnd(false);
+    } catch (error) {
+      this.#notEncoded(error);
+    }
+  }
+
+  /** One odd number in a response must not end the server. Throws all other exceptions. */
+  #notEncoded(error: unknown): void {
+    if (!(error instanceof EncodeError)) throw error;
+    const message = `the response cannot be sent: ${error.message}`;
+    this.#end(this.#guard.errorOf({ code: 'TOO_LARGE', message }));
+  }
+
+  end(): void {
+    this.#stopChecks();
+    this.#call.end();
+    this.#countEnd(false);
+  }
+
+  /** Errors show data too, such as whether a user exists. But a server that could not catch up has
+   * read nothing, and its permissions may be old. */
+  fail(error: GrpcError): void {
+    this.#stopChecks();
+    const { unavailable, deadlineExceeded } = statusCode;
+    const isTemporary = error.code === unavailable || error.code === deadlineExceeded;
+    if (isTemporary || this.#mayAnswer()) this.#call.fail(error);
+    this.#countEnd(true);
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * Exchanges passwords for tokens, and finds the callers of tokens. A token is signed with a key in
+ * the replicated state. So every server accepts it, and logins stay out of the log.
+ *
+ * A server goes on accepting a token as long as it is used there, as etcd does by default. Many
+ * clients log in only once.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { Caller } from '../../state/commands/auth-commands.js';
+import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { LocalState } from '../common/local-state.js';
+
+/** Most tokens that a server remembers. Others are accepted until the time that they contain. */
+const knownMax = 10_000;
+
+/** The contents of a token. */
+export interface Claims {
+  readonly username: string;
+  /** The id of the cluster. A copy that was restored from a backup has the same key. */
+  readonly iss: string;
+  /** When it expires, seconds since 1970. */
+  readonly exp: number;
+  /** The last log entry that its server had applied. */
+  readonly index: number;
+}
+
+/** A name and a password. */
+export interface Attempt {
+  readonly name: string;
+  readonly password: string;
+  /** The IP address of the client. */
+  readonly host: string | undefined;
+}
+
+/** The cryptography of logins, and their settings. */
+export interface LoginOptions {
+  /** Time after which a token that is not used expires, milliseconds. */
+  readonly tokenTtlMillis: number;
+  /** Makes a random key for tokens. */
+  newKey(): Uint8Array;
+  sign(claims: Claims, key: Uint8Array): string;
+  /** The contents of a token; null: it is malformed, or has a wrong signature.
+   * @param key null: does not check the signature */
+  read(token: string, key: Uint8Array | null): Claims | null;
+  /** Hashes a new password of at most 72 bytes. Fails with OVERLOADED. */
+  hash(password: string, answer: (outcome: Outcome<string>) => void): void;
+  /** Checks a password. Fails with OVERLOADED, also after too many wrong ones.
+   * @param hash empty: no password fits */
+  verify(attempt: Attempt, hash: string, answer: (outcome: Outcome<boolean>) => void): void;
+  /** Counts a password that was checked elsewhere. @returns whether it is right and may be used */
+  count(attempt: Omit<Attempt, 'password'>, isRight: boolean): boolean;
+}
+
+/** A token, or why there is none: authentication is off, the name or the password is wrong, or the
+ * user has no password. */
+export type LoginResult =
+  | { readonly token: string }
+  | { readonly error: 'off' | 'wrong' | 'noPassword' };
+
+export interface LoginsDeps {
+  readonly replica: ReplicaApi;
+  readonly local: LocalState;
+  readonly clock: Clock;
+}
+
+interface Known {
+  readonly caller: Caller;
+  readonly key: Uint8Array;
+  /** Monotonic milliseconds. */
+  readonly usedAt: number;
+}
+
+/** Issues signed tokens for passwords, and verifies them. */
+export class Logins {
+  readonly options: LoginOptions;
+  readonly #replica: ReplicaApi;
+  readonly #local: LocalState;
+  readonly #clock: Clock;
+  /** By token, the least recently used first. */
+  readonly #known = new Map<string, Known>();
+
+  constructor({ replica, local, clock }: LoginsDeps, options: LoginOptions) {
+    this.#local = local;
+    this.#replica = replica;
+    this.#clock = clock;
+    this.options = options;
+  }
+
+  /** Checks a password against the newest state of the cluster. */
+  logIn(attempt: Attempt, answer: (outcome: Outcome<LoginResult>) => void): void {
+    const replica = this.#replica;
+    const done = (value: LoginResult): void => answer({ ok: true, value });
+    const userNow = () => replica.auth?.state.users.get(attempt.name);
+    this.#local.catchUp((error) => {
+      if (error !== null) return answer({ ok: false, error });
+      const key = replica.auth?.state.tokenKey ?? null;
+      if (key === null) return done({ error: 'off' });
+      const user = userNow();
+      if (user?.hash === null) return done({ error: 'noPassword' });
+      this.options.verify(attempt, user?.hash ?? '', (outcome) => {
+        if (!outcome.ok) return answer(outcome);
+        if (!outcome.value) return done({ error: 'wrong' });
+        // The check takes long, and the password may have been changed meanwhile.
+        const isUnchanged = userNow()?.passwordIndex === user?.passwordIndex;
+        if (!isUnchanged || replica.auth?.state.tokenKey !== key)
+          return this.logIn(attempt, answer);
+        const exp = Math.ceil((this.#clock.wallMillis() + this.options.tokenTtlMillis) / 1000);
+        const origin = { iss: replica.clusterId ?? '', index: replica.appliedIndex };
+        done({ token: this.options.sign({ username: attempt.name, exp, ...origin }, key) });
+      });
+    });
+  }
+
+  /** Whether a token says that its server had applied more than this one has. */
+  isAhead(token: string): boolean {
+    const claims = this.options.read(token, null);
+    return claims?.iss === this.#replica.clusterId && claims.index > this.#replica.appliedIndex;
+  }
+
+  /** The caller of a token; null: it is not valid. `AuthView.denial` checks whether the password
+   * has changed since. */
+  callerOf(token: string, key: Uint8Array): Caller | null {
+    const now = this.#clock.monotonicMillis();
+    const known = this.#known.get(token);
+    this.#known.delete(token);
+    const isInUse = known !== undefined && now - known.usedAt < this.options.tokenTtlMillis;
+    const caller = isInUse && isSameKey(known.key, key) ? known.caller : this.#read(token, key);
+    if (caller === null) return null;
+    this.#known.set(token, { caller, key, usedAt: now });
+    if (this.#known.size > knownMax) this.#known.delete(this.#known.keys().next().value ?? '');
+    return caller;
+  }
+
+  #read(token: string, key: Uint8Array): Caller | null {
+    const { clusterId, appliedIndex, auth } = this.#replica;
+    const claims = this.options.read(token, key);
+    if (claims?.iss !== clusterId || claims.exp * 1000 <= this.#clock.wallMillis()) return null;
+    const { username: name, index } = claims;
+    const passwordIndex = auth?.state.users.get(name)?.passwordIndex ?? Number.POSITIVE_INFINITY;
+    return passwordIndex <= index && index <= appliedIndex ? { name, passwordIndex } : null;
+  }
+}
+
+/** Compares two keys for tokens. A snapshot brings the same key as another object. */
+export function isSameKey(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  if (a === b || a === null || b === null) return a === b;
+  return a.length === b.length && a.every((byte, at) => byte === b[at]);
+}

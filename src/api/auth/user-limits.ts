@@ -1,0 +1,125 @@
+/**
+ * Limits the requests and the open watches of each user at this server, over all protocols and
+ * connections. The limits are in the replicated state. Source: docs/adr/0029. It also limits the
+ * only writes that need no login: those for ZooKeeper's sessions.
+ *
+ * Invariant: no limit keeps a client from renewing or ending its leases and sessions. Otherwise it
+ * would lose its locks.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
+import type { Caller, Limits } from '../../state/commands/auth-commands.js';
+import type { ReplicaApi } from '../../replica/api.js';
+
+/** Operations that are not counted, by their names in the protocols. An error would end all watches
+ * on a stream of etcd, so `Watch` has only the other limit. */
+const uncounted: ReadonlySet<string> = new Set([
+  ...['RenewLeases', 'LeaseKeepAlive', 'KeepAlive', 'LeaseRevoke', 'RevokeLease'],
+  ...['CloseSession', 'Watch'],
+]);
+
+/** A connection waits at most this long, milliseconds: a quarter of ZooKeeper's shortest
+ * timeout. */
+const waitMillisMax = 1000;
+
+/** Such writes of one host, and of all. A large one counts once more for each `unitBytes`. One that
+ * would have to wait longer is given up, well before its client would. */
+const sessionRates = {
+  host: { burst: 2000, perSecond: 200 },
+  all: { burst: 10_000, perSecond: 1000 },
+};
+const unitBytes = 512;
+const sessionWaitMillisMax = 3000;
+
+/** Who makes a request. A `Principal` is one. */
+interface Sender {
+  readonly caller: Caller;
+  readonly isRoot: boolean;
+}
+
+/** The watches of one connection or call. Its size is 0 after its end. */
+export interface OpenWatches {
+  readonly size: number;
+}
+
+/** Enforces each user's limits of requests and watches at this server. */
+export class UserLimits {
+  readonly #replica: Pick<ReplicaApi, 'auth'>;
+  /** By user, and by host. */
+  readonly #requests: KeyedTokenBucket;
+  readonly #sessions: KeyedTokenBucket;
+  readonly #watches = new Map<string, Set<OpenWatches>>();
+
+  constructor(replica: Pick<ReplicaApi, 'auth'>, clock: Clock) {
+    this.#replica = replica;
+    this.#requests = new KeyedTokenBucket(() => clock.monotonicMillis());
+    this.#sessions = new KeyedTokenBucket(() => clock.monotonicMillis());
+  }
+
+  /** Counts a request. A user may send those of a whole second at once.
+   * @returns why it is rejected; null: it may begin */
+  admit(sender: Sender, operation: string): ErrorInfo | null {
+    const rate = this.#limitsOf(sender)?.requestsPerSecond;
+    if (!rate || uncounted.has(operation)) return null;
+    const retryAfterMillis = Math.ceil(this.#count(sender, rate, 0));
+    if (retryAfterMillis <= 0) return null;
+    const message = `this user may send ${rate} requests a second: slow down`;
+    return { code: 'OVERLOADED', message, retryAfterMillis };
+  }
+
+  /** Counts a request of a protocol that has no such error. It begins in any case.
+   * @returns how long its connection must then wait, milliseconds */
+  delay(sender: Sender): number {
+    const rate = this.#limitsOf(sender)?.requestsPerSecond;
+    if (!rate) return 0;
+    return Math.min(waitMillisMax, this.#count(sender, rate, waitMillisMax));
+  }
+
+  /** Counts a write for a session of a client without a login.
+   * @returns how long it must wait, milliseconds; null: too long */
+  sessionDelay(host: string, bytes: number): number | null {
+    const amount = 1 + Math.floor(bytes / unitBytes);
+    const own = this.#sessions.take(host, sessionRates.host, amount, sessionWaitMillisMax);
+    if (own > sessionWaitMillisMax) return null;
+    const all = this.#sessions.take('*', sessionRates.all, amount, sessionWaitMillisMax);
+    return all > sessionWaitMillisMax ? null : Math.max(own, all);
+  }
+
+  /** Why a user may not add a watch to `own`; null: the user may. */
+  validateWatch(sender: Sender, own: OpenWatches): ErrorInfo | null {
+    const most = this.#limitsOf(sender)?.watches;
+    if (!most) return null;
+    const all = this.#watches.get(sender.caller.name) ?? new Set();
+    let open = 0;
+    for (const each of all.add(own)) {
+      if (each.size === 0 && each !== own) all.delete(each);
+      open += each.size;
+    }
+    if (!this.#watches.has(sender.caller.name)) this.#tidy();
+    this.#watches.set(sender.caller.name, all);
+    if (open < most) return null;
+    const message = `this user has ${most} open watches here, which is the limit: end one`;
+    return { code: 'OVERLOADED', message, expected: most };
+  }
+
+  /** Forgets the users who have no limits any more. */
+  #tidy(): void {
+    for (const name of this.#watches.keys()) {
+      if (this.#replica.auth?.state.limits.get(name) === undefined) this.#watches.delete(name);
+    }
+  }
+
+  /** Counts a request unless it is more than `earlyMax` too early.
+   * @returns how much too early it is, milliseconds */
+  #count({ caller: { name } }: Sender, rate: number, earlyMax: number): number {
+    return this.#requests.take(name, { burst: rate, perSecond: rate }, 1, earlyMax);
+  }
+
+  #limitsOf(sender: Sender): Limits | undefined {
+    const state = this.#replica.auth?.state;
+    if (state?.tokenKey == null || state.limits.size === 0 || sender.isRoot) return undefined;
+    return state.limits.get(sender.caller.name);
+  }
+}

@@ -1,0 +1,342 @@
+/**
+ * A session that a server holds for clients whose protocols have none. If the leader fails, the
+ * server repeats their writes, and the session applies each of them once. So these clients see a
+ * pause, and no error. Source: Raft thesis 6.3; docs/adr/0017.
+ *
+ * Invariants: a write is applied at most once, and successful writes are applied in the order of
+ * their calls. A write that may have been applied fails only with TIMEOUT.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { ClientMemory } from '../admission/client-memory.js';
+import type { Clock } from '../../base/clock.js';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
+import { Queue } from '../../base/collections/queue.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import type { Caller } from '../../state/commands/auth-commands.js';
+import { noKeys, type UntaggedCommand, withTag } from '../../state/commands/built-commands.js';
+import type { Command, Reply } from '../../state/commands/commands.js';
+import { type PutOp, putsTogetherMax } from '../../state/commands/key-commands.js';
+import type { SessionTag } from '../../base/session-tag.js';
+import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
+import { NumberedWrite, SessionSender } from '../../proto/client/session-sender.js';
+import { encodeCommand, retag } from '../../state/commands/command-codec.js';
+import { TurnBatcher } from './turn-batcher.js';
+
+/** How long a write is repeated, milliseconds. etcd gives up after the same time. */
+const waitLimitMillis = 7000;
+
+/** The pause before a repeat, milliseconds. The replica itself waits for the next leader. */
+const pauseMillis = 5;
+
+/** Half of the replies that the machine stores for a session. Every round repeats all writes,
+ * because a write learns only from an answer that its time is up. */
+const senderLimits = { writesMax: 2048, fullRoundsMax: Number.POSITIVE_INFINITY };
+
+/** A larger put gains nothing from sharing an entry, bytes of key and value. This is also below
+ * the limits for both, so one put cannot make the command of the others invalid. */
+const putBytesMax = 2048;
+
+/** The estimated memory of an open write without its command, bytes. */
+const callBytes = 1024;
+
+/** Errors of the replica that soon pass. */
+const passing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'LEADER_CHANGED',
+  'DISCONNECTED',
+  'TIMEOUT',
+  'STOPPING',
+  'NOT_LEADER',
+  'OVERLOADED',
+]);
+
+/** Replies of the machine that do not use up the sequence number. */
+export const notAdmitted: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'OUT_OF_ORDER',
+  'OVERLOADED',
+  'SESSION_EXPIRED',
+]);
+
+const inDoubt: ErrorInfo = {
+  code: 'TIMEOUT',
+  message: 'the cluster did not confirm the write in time: it may or may not be applied',
+};
+
+const overloaded: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'too many writes wait at this server: nothing was done, try again shortly',
+};
+
+const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
+
+/** Receives the reply of a command. A rejection by the machine is an error, too. */
+export type WriteAnswer = (outcome: Outcome<Reply>) => void;
+
+class Write extends NumberedWrite {
+  readonly bytes: Uint8Array;
+  /** What it counts in the memory for clients, bytes. */
+  readonly weight: number;
+  readonly deadline: number;
+  /** Null: it has been answered. */
+  answer: WriteAnswer | null;
+  wasSent = false;
+
+  constructor(bytes: Uint8Array, weight: number, deadline: number, answer: WriteAnswer) {
+    super();
+    this.bytes = bytes;
+    this.weight = weight;
+    this.deadline = deadline;
+    this.answer = answer;
+  }
+}
+
+interface WaitingPut {
+  readonly put: PutOp;
+  readonly answer: WriteAnswer;
+}
+
+/** What a session works with besides its replica and its clock. */
+export interface ServerSessionOptions {
+  /** Counts the open writes. @default they are not counted */
+  readonly memory?: Pick<ClientMemory, 'tryReserveWrite' | 'releaseWrite'> | undefined;
+  /** See `forCaller`. */
+  readonly of?: { readonly caller: Caller; readonly origin: ServerSession };
+}
+
+/** Sends writes exactly once, on behalf of clients that have no session of their own. */
+export class ServerSession {
+  /** The last entry whose reply was passed on, also by a session from `forCaller`. This server may
+   * not have applied it yet. */
+  answeredIndex = 0;
+  readonly #replica: Pick<ReplicaApi, 'execute'>;
+  readonly #clock: Clock;
+  readonly #memory: ServerSessionOptions['memory'];
+  /** Whose permissions its writes need; null: they need none. */
+  readonly #caller: Caller | null;
+  readonly #origin: ServerSession;
+  readonly #puts: TurnBatcher<WaitingPut>;
+  readonly #waiting = new Queue<Write>();
+  readonly #sender = new SessionSender<Write>(
+    {
+      next: () => this.#waiting.shift(),
+      send: (write, tag) => this.#send(write, tag),
+      decide: (write, error) => this.#decide(write, error),
+      finished: (write) => this.#fail(write, inDoubt),
+      takeBack: (writes) => {
+        const wanted = writes.filter(({ answer }) => answer !== null);
+        for (const write of [...wanted, ...this.#waiting.drain()]) this.#waiting.push(write);
+      },
+      roundEnded: () => this.#resumeLater(),
+    },
+    senderLimits,
+  );
+  #bytes = 0;
+  #isRegistering = false;
+  /** The pause after this round, milliseconds. */
+  #pauseMillis = 0;
+  #isStopped = false;
+
+  constructor(
+    replica: Pick<ReplicaApi, 'execute'>,
+    clock: Clock,
+    { memory, of }: ServerSessionOptions = {},
+  ) {
+    this.#memory = memory;
+    this.#caller = of?.caller ?? null;
+    this.#origin = of?.origin ?? this;
+    this.#replica = replica;
+    this.#clock = clock;
+    this.#puts = new TurnBatcher(clock, putsTogetherMax, (puts) => this.#enqueuePuts(puts));
+  }
+
+  /** Makes another session, whose writes need the permissions of a caller. Stop it separately. */
+  forCaller(caller: Caller): ServerSession {
+    const options = { memory: this.#memory, of: { caller, origin: this } };
+    return new ServerSession(this.#replica, this.#clock, options);
+  }
+
+  /** Whether all writes are answered. */
+  get isIdle(): boolean {
+    return this.#bytes === 0 && this.#puts.isEmpty;
+  }
+
+  /** Applies a write once. `answer` is called once, perhaps within this call. */
+  execute(command: UntaggedCommand, answer: WriteAnswer): void {
+    if (isSmallPut(command)) return this.#puts.add({ put: command, answer });
+    this.#puts.flush();
+    this.#enqueue(command, answer);
+  }
+
+  /** The small puts of a turn share a command, but each gets its own reply. */
+  #enqueuePuts(waiting: readonly WaitingPut[]): void {
+    const first = waiting[0] as WaitingPut;
+    if (waiting.length === 1) return this.#enqueue(first.put, first.answer);
+    this.#enqueue({ op: 'putEach', puts: waiting.map(({ put }) => put) }, (outcome) => {
+      if (!outcome.ok) {
+        for (const { answer } of waiting) answer(outcome);
+        return;
+      }
+      assert(outcome.value.kind === 'putEach', 'a reply is of the kind of its command');
+      outcome.value.replies.forEach((value, at) => {
+        (waiting[at] as WaitingPut).answer(withoutRejection({ ok: true, value }));
+      });
+    });
+  }
+
+  #enqueue(command: UntaggedCommand, answer: WriteAnswer): void {
+    const bytes = checkedEncoding(withTag(command));
+    if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
+    if (this.#isStopped) return answer({ ok: false, error: stopping });
+    const weight = bytes.length + callBytes * (command.op === 'putEach' ? command.puts.length : 1);
+    if (this.#memory?.tryReserveWrite(weight) === false)
+      return answer({ ok: false, error: overloaded });
+    this.#bytes += weight;
+    const deadline = this.#clock.monotonicMillis() + waitLimitMillis;
+    this.#waiting.push(new Write(bytes, weight, deadline, answer));
+    this.#pump();
+  }
+
+  /** Executes a command that may be applied more than once, in no particular order. */
+  executeRepeatable(
+    command: Exclude<Command, { readonly tag: unknown }>,
+    answer: WriteAnswer,
+  ): void {
+    const bytes = encodeCommand(command);
+    const deadline = this.#clock.monotonicMillis() + waitLimitMillis;
+    const attempt = (): void => {
+      if (this.#isStopped) return answer({ ok: false, error: stopping });
+      this.#replica.execute(bytes, (outcome) => {
+        const isClosed = outcome.ok || !this.#mayRepeat(outcome.error, deadline);
+        if (isClosed) answer(withoutRejection(outcome));
+        else this.#clock.after(pauseMillis, attempt);
+      });
+    };
+    attempt();
+  }
+
+  /** Fails all open writes, and sends nothing more. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#puts.flush();
+    for (const write of this.#sender.writes) this.#fail(write, inDoubt);
+    for (const write of this.#waiting.drain()) this.#fail(write, stopping);
+  }
+
+  #pump(): void {
+    if (this.#isStopped || this.#isRegistering || this.#sender.isPaused) return;
+    this.#dropLate();
+    if (this.#sender.session !== 0) this.#sender.pump();
+    else if (this.#waiting.length > 0) this.#register();
+  }
+
+  /** Fails the writes whose time has run out before they were sent. */
+  #dropLate(): void {
+    const waiting = this.#waiting;
+    const nowMillis = this.#clock.monotonicMillis();
+    while ((waiting.at(0)?.deadline ?? nowMillis) < nowMillis) {
+      this.#fail(waiting.shift() as Write, overloaded);
+    }
+  }
+
+  #register(): void {
+    this.#isRegistering = true;
+    const caller = this.#caller && { ...this.#caller, isHeldByServer: true };
+    const command: Command = caller ? { op: 'registerCaller', caller } : { op: 'registerSession' };
+    this.executeRepeatable(command, (outcome) => {
+      this.#isRegistering = false;
+      if (!outcome.ok) {
+        const error = passing.has(outcome.error.code) ? noLeader(outcome.error) : outcome.error;
+        for (const write of this.#waiting.drain()) this.#fail(write, error);
+      } else if (outcome.value.kind === 'session') {
+        this.#sender.session = outcome.value.session;
+        this.#pump();
+      }
+    });
+  }
+
+  #send(write: Write, tag: SessionTag): void {
+    let { bytes } = write;
+    if (write.isSkipped) bytes = encodeCommand(withTag(noKeys));
+    // The bytes of an earlier copy may be in the log, where they must not change.
+    else if (write.wasSent) bytes = Uint8Array.from(bytes);
+    write.wasSent = true;
+    retag(bytes, tag);
+    this.#replica.execute(bytes, (outcome) => this.#answered(write, outcome));
+  }
+
+  #answered(write: Write, outcome: CommandOutcome): void {
+    if (!outcome.ok) return this.#sender.failed(write, outcome.error);
+    const result = withoutRejection(outcome);
+    if (!result.ok && notAdmitted.has(result.error.code)) {
+      // Each copy that gets this far is an entry of the log.
+      this.#pauseMillis = Math.max(this.#pauseMillis, result.error.retryAfterMillis ?? 0);
+      return this.#sender.failed(write, result.error);
+    }
+    this.#origin.answeredIndex = Math.max(this.#origin.answeredIndex, outcome.entry.index);
+    this.#finish(write, result);
+    this.#sender.applied(write);
+    this.#pump();
+  }
+
+  #decide(write: Write, error: ErrorInfo): 'repeat' | 'skip' {
+    const reported = notAdmitted.has(error.code) ? overloaded : error;
+    if (!this.#mayRepeat(reported, write.deadline)) {
+      this.#fail(write, reported);
+      return 'skip';
+    }
+    // OUT_OF_ORDER only follows from the error of an earlier write.
+    if (error.code !== 'OUT_OF_ORDER') this.#pauseMillis = Math.max(this.#pauseMillis, pauseMillis);
+    return 'repeat';
+  }
+
+  #resumeLater(): void {
+    this.#clock.after(this.#pauseMillis, () => {
+      this.#sender.resume();
+      this.#pump();
+    });
+    this.#pauseMillis = 0;
+  }
+
+  #mayRepeat({ code }: ErrorInfo, deadline: number): boolean {
+    return passing.has(code) && this.#clock.monotonicMillis() < deadline;
+  }
+
+  #fail(write: Write, error: ErrorInfo): void {
+    this.#finish(write, { ok: false, error: write.mayBeApplied ? inDoubt : error });
+  }
+
+  #finish(write: Write, outcome: Outcome<Reply>): void {
+    const { answer } = write;
+    if (answer === null) return;
+    write.answer = null;
+    this.#bytes -= write.weight;
+    this.#memory?.releaseWrite(write.weight);
+    answer(outcome);
+  }
+}
+
+function isSmallPut(command: UntaggedCommand): command is PutOp {
+  if (command.op !== 'put' || command.prevKv || command.value === null) return false;
+  return command.key.length + command.value.length <= putBytesMax;
+}
+
+/** Turns a rejection by the machine into an error. */
+export function withoutRejection(outcome: Outcome<Reply>): Outcome<Reply> {
+  if (!outcome.ok || outcome.value.kind !== 'rejected') return outcome;
+  return { ok: false, error: outcome.value.error };
+}
+
+/** Encodes a command, or returns which of its limits it exceeds. */
+export function checkedEncoding(command: Command): Uint8Array | ErrorInfo {
+  try {
+    return encodeCommand(command);
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+    return { code: 'TOO_LARGE', message: error.message };
+  }
+}
+
+/** The error for writes that were never sent, because no session could be opened. */
+function noLeader({ message }: ErrorInfo): ErrorInfo {
+  return { code: 'NO_LEADER', message: `${message}: nothing was done` };
+}

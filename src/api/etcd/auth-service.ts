@@ -1,0 +1,224 @@
+/**
+ * etcd's Auth service. Invariant: no password enters the log, only its hash.
+ */
+
+import { replyOf } from '../common/api.js';
+import type { Handler, Handlers, Rule } from '../auth/guarded-calls.js';
+import type { LoginResult } from '../auth/logins.js';
+import { passwordBytesMax } from '../../base/limits.js';
+import { utf8Length } from '../../base/text/utf8.js';
+import type { AuthDefinition } from '../../proto/generated/etcdserverpb/auth.js';
+import type { HeaderOnly, ResponseHeader } from '../../proto/generated/etcdserverpb/kv.js';
+import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
+import { type Call, whileOpen } from '../grpc/methods.js';
+import type { Writable } from '../../proto/protobuf.js';
+import {
+  type AuthChange,
+  type AuthError,
+  type AuthState,
+  forKeys,
+  isPasswordHash,
+  root,
+} from '../../state/commands/auth-commands.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
+import { etcd } from './etcd-errors.js';
+import { etcdPermission, permittedRange, storedPermission } from './permissions.js';
+
+const { failedPrecondition, invalidArgument, unknown } = statusCode;
+
+const invalidChange = etcd(invalidArgument, 'invalid auth management');
+
+const errors = {
+  noRootUser: etcd(failedPrecondition, 'root user does not exist'),
+  noRootRole: etcd(failedPrecondition, 'root user does not have root role'),
+  rootIsNeeded: invalidChange,
+  emptyUser: etcd(invalidArgument, 'user name is empty'),
+  userExists: etcd(failedPrecondition, 'user name already exists'),
+  userNotFound: etcd(failedPrecondition, 'user name not found'),
+  emptyRole: etcd(invalidArgument, 'role name is empty'),
+  roleExists: etcd(failedPrecondition, 'role name already exists'),
+  roleNotFound: etcd(failedPrecondition, 'role name not found'),
+  roleNotGranted: etcd(failedPrecondition, 'role is not granted to the user'),
+  invalidRange: invalidChange,
+  permissionNotGranted: etcd(failedPrecondition, 'permission is not granted to the role'),
+  noPermission: etcd(invalidArgument, 'permission not given'),
+  off: etcd(failedPrecondition, 'authentication is not enabled'),
+  wrong: etcd(invalidArgument, 'authentication failed, invalid user ID or password'),
+  noPassword: {
+    code: unknown,
+    message: 'auth: authentication failed, password was given for no password user',
+  },
+  longPassword: { code: unknown, message: 'bcrypt: password length exceeds 72 bytes' },
+} satisfies Record<AuthError, GrpcError> & Record<string, GrpcError>;
+
+/** What etcd shows as the permission of the role root. */
+const everything = { permType: 2, range_end: Uint8Array.of(0) } as const;
+
+type ChangeCall = Call<HeaderOnly>;
+
+type Auth = Handlers<AuthDefinition>;
+
+/** The methods whose names begin with a word. */
+type Named<Word extends string> = Pick<Auth, Extract<keyof Auth, `${Word}${string}`>>;
+
+const toReadUser: Auth['userGet']['rule'] = ({ name }, caller) =>
+  name === caller.name ? [] : 'root';
+
+const toReadRole: Auth['roleGet']['rule'] = ({ role }, caller, { users }) =>
+  users.get(caller.name)?.roles.includes(role) ? [] : 'root';
+
+/** The methods by their names. */
+export function authService(context: EtcdContext): Auth {
+  return { ...loginMethods(context), ...userMethods(context), ...roleMethods(context) };
+}
+
+function loginMethods(context: EtcdContext): Named<'auth'> {
+  const { logins } = context.authorizer;
+  return {
+    authEnable: changing(context, () => {
+      return { kind: 'enable', tokenKey: logins.options.newKey() };
+    }),
+
+    authDisable: changing(context, () => ({ kind: 'disable' })),
+
+    authStatus: reading(context, 'root', (_, { tokenKey, revision }) => {
+      return { enabled: tokenKey !== null, authRevision: revision };
+    }),
+
+    authenticate: {
+      rule: 'anyone',
+      handle: (login, call) => {
+        const answer = orFail(call, (result: LoginResult) => {
+          if ('token' in result) call.reply({ header: context.header(), ...result });
+          else call.fail(errors[result.error]);
+        });
+        logins.logIn({ ...login, host: call.client.host }, answer);
+      },
+    },
+  };
+}
+
+function userMethods(context: EtcdContext): Named<'user'> {
+  return {
+    userAdd: {
+      rule: 'root',
+      handle: ({ name, password, options }, call) => {
+        const add = (hash: string | null): void =>
+          change(context, call, { kind: 'addUser', user: name, hash });
+        if (options?.no_password) add(null);
+        else withHash(context, call, password, add);
+      },
+    },
+
+    userChangePassword: {
+      rule: 'root',
+      handle: (request, call) => {
+        const set = (hash: string): void =>
+          change(context, call, { kind: 'setPassword', user: request.name, hash });
+        if (request.password === '') set(givenHash(request.hashedPassword));
+        else withHash(context, call, request.password, set);
+      },
+    },
+
+    userDelete: changing(context, ({ name }) => ({ kind: 'deleteUser', user: name })),
+
+    userGrantRole: changing(context, ({ user, role }) => {
+      return { kind: 'grantRole', user, role };
+    }),
+
+    userRevokeRole: changing(context, ({ name, role }) => {
+      return { kind: 'revokeRole', user: name, role };
+    }),
+
+    userGet: reading(context, toReadUser, ({ name }, { users }) => {
+      const user = users.get(name);
+      return user === undefined ? 'userNotFound' : { roles: user.roles };
+    }),
+
+    userList: reading(context, 'root', (_, { users }) => {
+      return { users: [...users.keys()] };
+    }),
+  };
+}
+
+function roleMethods(context: EtcdContext): Named<'role'> {
+  return {
+    roleAdd: changing(context, ({ name }) => ({ kind: 'addRole', role: name })),
+
+    roleDelete: changing(context, ({ role }) => ({ kind: 'deleteRole', role })),
+
+    roleGrantPermission: changing(context, (request) => {
+      if (request.perm === undefined) throw new GrpcFailure(errors.noPermission);
+      const permission = storedPermission(request.perm);
+      if (permission === null) throw new GrpcFailure(invalidChange);
+      return { kind: 'grantPermission', role: request.name, permission };
+    }),
+
+    roleRevokePermission: changing(context, (request) => {
+      const range = permittedRange(request.key, request.range_end);
+      return { kind: 'revokePermission', role: request.role, range };
+    }),
+
+    roleGet: reading(context, toReadRole, ({ role }, { roles }) => {
+      const all = roles.get(role);
+      if (all === undefined) return 'roleNotFound';
+      return { perm: role === root ? [everything] : forKeys(all).map(etcdPermission) };
+    }),
+
+    roleList: reading(context, 'root', (_, { roles }) => {
+      return { roles: [...roles.keys()] };
+    }),
+  };
+}
+
+/** A method that answers from the newest users and roles. */
+function reading<Request, Response extends { readonly header: ResponseHeader | undefined }>(
+  context: EtcdContext,
+  rule: Rule<Request>,
+  read: (request: Request, auth: AuthState) => NoInfer<Writable<Response>> | AuthError,
+): Handler<Request, Response> {
+  const handle = (request: Request, call: Call<Response>): void => {
+    context.replica.readState(
+      orFail(call, ({ auth }) => {
+        const result = read(request, auth.state);
+        if (typeof result === 'string') call.fail(errors[result as AuthError]);
+        else call.reply({ header: context.header(), ...result });
+      }),
+      whileOpen(call),
+    );
+  };
+  return { rule, handle };
+}
+
+/** A method that makes one change. */
+function changing<Request>(
+  context: EtcdContext,
+  changeOf: (request: Request) => AuthChange,
+): Handler<Request, HeaderOnly> {
+  return { rule: 'root', handle: (request, call) => change(context, call, changeOf(request)) };
+}
+
+function change(context: EtcdContext, call: ChangeCall, change: AuthChange): void {
+  context.execute({ op: 'changeAuth', change }, call, (reply) => {
+    const { error } = replyOf(reply, 'authChanged');
+    if (error === null) call.reply({ header: context.header() });
+    else call.fail(errors[error]);
+  });
+}
+
+/** @throws GrpcFailure */
+function withHash(
+  { authorizer }: EtcdContext,
+  call: ChangeCall,
+  password: string,
+  then: (hash: string) => void,
+): void {
+  if (utf8Length(password) > passwordBytesMax) throw new GrpcFailure(errors.longPassword);
+  authorizer.logins.options.hash(password, orFail(call, then));
+}
+
+/** A hash that the client has made, from base64. Empty: it is none, so no password fits. */
+function givenHash(base64: string): string {
+  const hash = /^[A-Za-z0-9+/]{80}$/.test(base64) ? atob(base64) : '';
+  return isPasswordHash(hash) ? hash : '';
+}

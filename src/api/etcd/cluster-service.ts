@@ -1,0 +1,259 @@
+/**
+ * etcd's Cluster service. Servers join and get their votes by themselves, so MemberAdd,
+ * MemberPromote and MemberUpdate only change how members are listed (listed-members.ts).
+ */
+
+import { statusFor } from '../common/api.js';
+import { type Handlers, principalOf } from '../auth/guarded-calls.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { memberReference } from '../../base/member-reference.js';
+import { utf8Length } from '../../base/text/utf8.js';
+import {
+  formatAddress,
+  hostOf,
+  isLoopbackHost,
+  isWildcardHost,
+  portOf,
+} from '../../base/encoding/addresses.js';
+import type {
+  ClusterDefinition,
+  Member,
+  MemberListResponse,
+} from '../../proto/generated/etcdserverpb/cluster.js';
+import { type GrpcError, GrpcFailure } from '../../proto/grpc/grpc-status.js';
+import type { Call, ClientPath } from '../grpc/methods.js';
+import type { Writable } from '../../proto/protobuf.js';
+import { toChangeMembers } from '../../state/commands/auth-commands.js';
+import { type Listing, listingLimits } from '../../state/commands/cluster-commands.js';
+import type { MemberStatus } from '../../proto/client/client-messages.js';
+import type { EtcdContext } from './etcd-context.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
+import { addressOf, idOf, type ListedMember, listedMembers } from './listed-members.js';
+
+type ListCall = Call<MemberListResponse>;
+
+/** How often a promotion looks at its member, and how long at most: twice the default of
+ * `stabilisation`. Milliseconds. */
+const promotionMillis = { look: 100, most: 10_000 } as const;
+
+/** The methods by their names. */
+export function clusterService(context: EtcdContext): Handlers<ClusterDefinition> {
+  const answer = (call: ListCall) => (): void => call.reply(listFor(context, call.client));
+  return {
+    memberList: {
+      rule: 'user',
+      handle: ({ linearizable }, call) => {
+        // Clients would replace their endpoints by the empty list of a server without a cluster.
+        if (linearizable || context.replica.state === null) context.whenCurrent(call, answer(call));
+        else answer(call)();
+      },
+    },
+
+    memberAdd: {
+      rule: toChangeMembers,
+      handle: ({ peerURLs, isLearner }, call) => {
+        const peerUrls = checkedUrls(peerURLs);
+        const id = idOf(`${peerUrls} ${context.options.random()}`, context.options);
+        const add = (all: readonly ListedMember[]): Change => {
+          if (isAnyTaken(peerUrls, all)) return etcdErrors.peerUrlExists;
+          if (all.length >= listingLimits.listings) return etcdErrors.tooManyLearners;
+          return [...listingsOf(all), { id, peerId: '', peerUrls, clientUrls: [], isLearner }];
+        };
+        change(context, call, add, () => {
+          const member = { ID: id, peerURLs: peerUrls, isLearner };
+          call.reply({ ...listFor(context, call.client), member });
+        });
+      },
+    },
+
+    memberUpdate: {
+      rule: toChangeMembers,
+      handle: ({ ID, peerURLs }, call) => {
+        const peerUrls = checkedUrls(peerURLs);
+        const update = ofOne(ID, ({ listing }, others) => {
+          return isAnyTaken(peerUrls, others)
+            ? etcdErrors.peerUrlExists
+            : [{ ...listing, peerUrls }];
+        });
+        change(context, call, update, answer(call));
+      },
+    },
+
+    memberPromote: {
+      rule: toChangeMembers,
+      handle: ({ ID }, call) => {
+        promote(context, ID, call);
+      },
+    },
+
+    memberRemove: {
+      rule: toChangeMembers,
+      handle: ({ ID }, call) => {
+        remove(context, ID, call);
+      },
+    },
+  };
+}
+
+/** New listings, or why the call fails. */
+type Change = readonly Listing[] | GrpcError;
+
+/** Changes the listings. It begins again if another change comes first. */
+function change<R>(
+  context: EtcdContext,
+  call: Call<R>,
+  changed: (all: readonly ListedMember[]) => Change,
+  done: () => void,
+): void {
+  context.whenCurrent(call, () => {
+    const listings = changed(listedMembers(context.replica, context.options));
+    if ('code' in listings) return call.fail(listings);
+    const failed = (error: ErrorInfo): void => {
+      if (error.code === 'CONFLICT' && !call.isClosed) change(context, call, changed, done);
+      else call.fail(etcdError(error));
+    };
+    const { index } = context.state.listings;
+    context.execute({ op: 'setListings', index, listings }, call, done, failed);
+  });
+}
+
+/** A change that replaces the listing of one member. */
+function ofOne(
+  id: bigint,
+  changed: (one: ListedMember, others: readonly ListedMember[]) => Change,
+): (all: readonly ListedMember[]) => Change {
+  return (all) => {
+    const one = memberWith(all, id);
+    if (one === undefined) return etcdErrors.memberNotFound;
+    const others = all.filter((each) => each !== one);
+    const listings = changed(one, others);
+    return 'code' in listings ? listings : [...listingsOf(others), ...listings];
+  };
+}
+
+/**
+ * etcd promotes a learner as soon as it has caught up. Quorate's leader first watches it for some
+ * seconds. The call waits for that, so that success means that the member can vote.
+ */
+function promote(context: EtcdContext, id: bigint, call: ListCall): void {
+  const { clock, replica, options } = context;
+  const giveUpAt = clock.monotonicMillis() + promotionMillis.most;
+  const promoted = ofOne(id, (one) => {
+    if (one.member === null || isUnready(one.member)) return etcdErrors.learnerNotReady;
+    return [{ ...one.listing, isLearner: false }];
+  });
+  const look = (): void => {
+    if (call.isClosed) return;
+    const member = memberWith(listedMembers(replica, options), id)?.member;
+    const isSoonReady = member?.role === 'learner' && isUp(member) && !member.snapshot;
+    if (isSoonReady && clock.monotonicMillis() < giveUpAt) clock.after(promotionMillis.look, look);
+    else change(context, call, promoted, () => call.reply(listFor(context, call.client)));
+  };
+  context.whenCurrent(call, () => {
+    const one = memberWith(listedMembers(replica, options), id);
+    if (one === undefined || isLearner(one)) look();
+    else call.fail(etcdErrors.notLearner);
+  });
+}
+
+/** A follower may not have heard from a new member yet. */
+function isUp({ health }: MemberStatus): boolean {
+  return health === 'alive' || health === 'unknown';
+}
+
+function remove(context: EtcdContext, id: bigint, call: ListCall): void {
+  let removed: ListedMember;
+  // A member's listing is stored first. Otherwise its announcement could be open again afterwards.
+  const prepare = ofOne(id, (one) => {
+    removed = one;
+    return one.member === null ? [] : [one.listing];
+  });
+  change(context, call, prepare, () => {
+    const answer = (): void => {
+      // This server may not have the new configuration yet.
+      const { header, members } = listFor(context, call.client);
+      call.reply({ header, members: members.filter(({ ID }) => ID !== removed.listing.id) });
+    };
+    if (removed.member === null) return answer();
+    // As in etcd, any number of voters may remain, as long as a majority of them answers.
+    const name = memberReference(removed.member.memberId);
+    call.wrote?.();
+    context.authorizer.operate(
+      principalOf(call),
+      { type: 'removeMember', name, force: true },
+      (outcome) => {
+        if (outcome.ok) answer();
+        else if (outcome.error.code === 'NOT_FOUND') call.fail(etcdErrors.memberNotFound);
+        else if (outcome.error.code === 'CHANGE_REFUSED') call.fail(etcdErrors.notEnoughStarted);
+        else call.fail(etcdError(outcome.error));
+      },
+    );
+  });
+}
+
+/** Finds a member by the id in a request. */
+export function memberWith(all: readonly ListedMember[], id: bigint): ListedMember | undefined {
+  return all.find(({ listing }) => listing.id === id);
+}
+
+/** Whether etcd's clients see a member as a learner. A standby is none, unless it was announced
+ * as one. */
+export function isLearner({ listing, member }: ListedMember): boolean {
+  return listing.isLearner || isUnready(member);
+}
+
+/** It has no vote, and could not get one now. */
+function isUnready(member: ListedMember['member']): boolean {
+  return member?.role === 'learner' || member?.role === 'replica';
+}
+
+function listingsOf(all: readonly ListedMember[]): readonly Listing[] {
+  return all.map(({ listing }) => listing);
+}
+
+/** @returns them sorted, as etcd does. @throws GrpcFailure */
+function checkedUrls(urls: readonly string[]): readonly string[] {
+  const isValid = (url: string): boolean =>
+    utf8Length(url) <= listingLimits.urlBytes && addressOf(url) !== null;
+  if (urls.length > 0 && urls.length <= listingLimits.urls && urls.every(isValid)) {
+    return urls.toSorted();
+  }
+  throw new GrpcFailure(etcdErrors.invalidUrls);
+}
+
+function isAnyTaken(urls: readonly string[], members: readonly ListedMember[]): boolean {
+  const taken = members.flatMap<string | null>(({ listing, member }) =>
+    listing.peerUrls.length > 0 ? listing.peerUrls.map(addressOf) : (member?.addresses ?? []),
+  );
+  return urls.some((url) => taken.includes(addressOf(url)));
+}
+
+function listFor(context: EtcdContext, client: ClientPath) {
+  const seen = statusFor(context.replica, client).members;
+  const listed = listedMembers(context.replica, context.options);
+  const members = listed.map((one): Writable<Member> => {
+    const { id, peerId, peerUrls, clientUrls } = one.listing;
+    const { name = '', addresses = [] } = seen.find((each) => each.peerId === peerId) ?? {};
+    // The one port of a server serves peers and clients.
+    const own = addresses.map((address) => `${client.usesTls ? 'https' : 'http'}://${address}`);
+    const given = clientUrls.flatMap((url) => reachable(url, addresses, client));
+    return {
+      ID: id,
+      name,
+      peerURLs: peerUrls.length > 0 ? peerUrls : own,
+      clientURLs: given.length > 0 ? given : own,
+      isLearner: isLearner(one),
+    };
+  });
+  return { header: context.header(0), members };
+}
+
+/** The URLs by which a client can reach a listener. @param addresses those of its server */
+function reachable(url: string, addresses: readonly string[], client: ClientPath): string[] {
+  const address = addressOf(url) ?? '';
+  const host = hostOf(address);
+  if (!isWildcardHost(host)) return isLoopbackHost(host) && !client.isOnThisHost ? [] : [url];
+  const [scheme] = url.split(':');
+  const port = portOf(address);
+  return addresses.map((one) => `${scheme}://${formatAddress({ host: hostOf(one), port })}`);
+}

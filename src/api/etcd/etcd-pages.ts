@@ -1,0 +1,71 @@
+/**
+ * etcd's pages for its version and for health checks. Source: its file `etcdhttp/health.go`.
+ */
+
+import { type Page, whyNotServing } from '../common/api.js';
+import { etcdMinorVersion, etcdVersion } from './etcd-version.js';
+import type { EtcdContext } from './etcd-context.js';
+import { alarmsOf } from './maintenance-service.js';
+
+type Pages = Record<string, (query: URLSearchParams) => Page>;
+
+const versions = {
+  etcdserver: etcdVersion,
+  etcdcluster: etcdMinorVersion,
+  storage: etcdMinorVersion,
+};
+
+/** The pages by their paths. */
+export function etcdPages(context: EtcdContext): Readonly<Pages> {
+  const { replica } = context;
+  const alarms = () => (replica.state === null ? [] : alarmsOf(context).map(({ type }) => type));
+  return {
+    '/version': () => ({ status: 200, body: versions }),
+    '/health': (query) => {
+      const alarm = alarms().find((type) => !query.getAll('exclude').includes(type));
+      // Liveness probes ask like this. A restart does not help a server that lacks a leader.
+      const why = query.get('serializable') === 'true' ? null : whyNotServing(context);
+      const reason = alarm === undefined ? healthReason(why) : `ALARM ${alarm}`;
+      return { status: reason === '' ? 200 : 503, body: { health: `${reason === ''}`, reason } };
+    },
+    ...checks('/livez', { serializable_read: () => null }),
+    ...checks('/readyz', {
+      data_corruption: () => (alarms().includes('CORRUPT') ? 'alarm activated: CORRUPT' : null),
+      serializable_read: () => null,
+      linearizable_read: () => whyNotServing(context),
+      // Unlike those of etcd, learners serve clients.
+      non_learner: () => null,
+      // etcd has no such check.
+      not_drained: () => (replica.isDrained ? 'this server is drained' : null),
+    }),
+  };
+}
+
+/** In the words of etcd, whose check first looks for a leader and then reads. */
+function healthReason(why: ReturnType<typeof whyNotServing>): string {
+  if (why === null) return '';
+  return why === 'no leader' ? 'RAFT NO LEADER' : `RANGE ERROR:${why}`;
+}
+
+/** A page with all checks, and one for each. @param errors each returns why it fails, or null */
+function checks(path: string, errors: Readonly<Record<string, () => string | null>>): Pages {
+  const pageOf = (names: readonly string[], query: URLSearchParams): Page => {
+    const lines = names.map((name) => {
+      const error = errors[name]?.() ?? null;
+      return error === null ? `[+]${name} ok` : `[-]${name} failed: ${error}`;
+    });
+    if (lines.some((line) => line.startsWith('[-]')))
+      return { status: 503, body: lines.join('\n') };
+    return { status: 200, body: [...(query.has('verbose') ? lines : []), 'ok'].join('\n') };
+  };
+  const all = Object.keys(errors);
+  const pages: Pages = {
+    [path]: (query) =>
+      pageOf(
+        all.filter((name) => !query.getAll('exclude').includes(name)),
+        query,
+      ),
+  };
+  for (const name of all) pages[`${path}/${name}`] = (query) => pageOf([name], query);
+  return pages;
+}

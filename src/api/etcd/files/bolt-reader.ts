@@ -1,0 +1,129 @@
+/**
+ * Reads the buckets of a bbolt file (bolt-format.ts), one page at a time.
+ *
+ * Invariant: whatever the file contains, the reader reads at most as many bytes as it has, and
+ * throws only WireError, or the error of the disk.
+ */
+
+import { readSync } from 'node:fs';
+import { WireError } from '../../../base/encoding/wire-error.js';
+import {
+  type BoltEntry,
+  formatVersion,
+  headBytes,
+  magic,
+  metaAt,
+  pageAt,
+  pageKind,
+} from './bolt-format.js';
+
+/** Longest page, bytes. A long leaf has about four values; this is far above Quorate's limit. */
+const pageBytesMax = 256 * 1024 * 1024;
+
+/** Highest tree. A branch has at least two children, so no real file comes near it. */
+const depthMax = 64;
+
+/** Whether an open file begins like one of bbolt. */
+export function isBoltFile(file: number): boolean {
+  const start = Buffer.alloc(metaAt.version);
+  readSync(file, start, 0, start.length, 0);
+  return start.readUInt32LE(metaAt.magic) === magic;
+}
+
+/** Reads a bbolt file that may be damaged. Each bucket may be read once. */
+export class BoltReader {
+  readonly #file: number;
+  readonly #fileBytes: number;
+  readonly #pageBytes: number;
+  readonly #buckets = new Map<string, Buffer>();
+  #readBytes = 0;
+
+  /** @param names the buckets that will be read */
+  constructor(file: number, fileBytes: number, names: readonly string[]) {
+    this.#file = file;
+    this.#fileBytes = fileBytes;
+    const first = this.#read(0, metaAt.checksum);
+    const version = first.readUInt32LE(metaAt.version);
+    if (version !== formatVersion) throw new WireError(`unknown version ${version} of bbolt`);
+    this.#pageBytes = first.readUInt32LE(metaAt.pageBytes);
+    if (this.#pageBytes < metaAt.checksum) throw new WireError('pages that are too short');
+    const second = this.#read(this.#pageBytes, metaAt.checksum);
+    const isNewer = u64At(second, metaAt.transaction) > u64At(first, metaAt.transaction);
+    for (const { key, value } of this.#tree(u64At(isNewer ? second : first, metaAt.root), 0)) {
+      const name = names.find((each) => Buffer.from(each).equals(key));
+      if (name !== undefined) this.#buckets.set(name, Buffer.from(value));
+    }
+  }
+
+  /** Bytes that were read so far. */
+  get readBytes(): number {
+    return this.#readBytes;
+  }
+
+  has(name: string): boolean {
+    return this.#buckets.has(name);
+  }
+
+  /** The entries of a bucket in the order of the file; none if it does not exist. */
+  entries(name: string): Iterable<BoltEntry> {
+    const bucket = this.#buckets.get(name);
+    if (bucket === undefined) return [];
+    if (bucket.length < headBytes) throw new WireError(`"${name}" is not a bucket`);
+    const root = u64At(bucket, 0);
+    return root === 0 ? leafEntries(bucket.subarray(headBytes)) : this.#tree(root, 0);
+  }
+
+  *#tree(id: number, depth: number): Generator<BoltEntry> {
+    if (depth > depthMax) throw new WireError('a tree that is too high');
+    const position = id * this.#pageBytes;
+    const head = this.#read(position, headBytes);
+    if (u64At(head, 0) !== id) throw new WireError(`page ${id} has another id`);
+    if (head.readUInt16LE(pageAt.kind) === pageKind.branch) {
+      const elements = this.#read(
+        position + headBytes,
+        head.readUInt16LE(pageAt.count) * headBytes,
+      );
+      for (let at = 0; at < elements.length; at += headBytes) {
+        yield* this.#tree(u64At(elements, at + 8), depth + 1);
+      }
+      return;
+    }
+    const length = (head.readUInt32LE(pageAt.overflow) + 1) * this.#pageBytes;
+    if (length > pageBytesMax) throw new WireError(`page ${id} has ${length} bytes`);
+    this.#readBytes -= headBytes;
+    yield* leafEntries(this.#read(position, length));
+  }
+
+  #read(position: number, length: number): Buffer {
+    if (position + length > this.#fileBytes) throw new WireError('a page behind the end');
+    this.#readBytes += length;
+    if (this.#readBytes > this.#fileBytes) throw new WireError('pages that are used twice');
+    const bytes = Buffer.allocUnsafe(length);
+    if (readSync(this.#file, bytes, 0, length, position) < length) {
+      throw new WireError('the file has become shorter');
+    }
+    return bytes;
+  }
+}
+
+function* leafEntries(page: Buffer): Generator<BoltEntry> {
+  if (page.length < headBytes || page.readUInt16LE(pageAt.kind) !== pageKind.leaf) {
+    throw new WireError('a page of the wrong kind');
+  }
+  const elementsEnd = (1 + page.readUInt16LE(pageAt.count)) * headBytes;
+  if (elementsEnd > page.length) throw new WireError('more entries than fit into their page');
+  let end = elementsEnd;
+  for (let at = headBytes; at < elementsEnd; at += headBytes) {
+    const keyAt = at + page.readUInt32LE(at + 4);
+    const valueAt = keyAt + page.readUInt32LE(at + 8);
+    if (keyAt < end) throw new WireError('entries that overlap');
+    end = valueAt + page.readUInt32LE(at + 12);
+    if (end > page.length) throw new WireError('an entry outside its page');
+    yield { key: page.subarray(keyAt, valueAt), value: page.subarray(valueAt, end) };
+  }
+}
+
+/** A number that is rounded here lies behind the end of every file. */
+function u64At(bytes: Buffer, at: number): number {
+  return Number(bytes.readBigUInt64LE(at));
+}

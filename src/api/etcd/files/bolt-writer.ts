@@ -1,0 +1,185 @@
+/**
+ * Makes a bbolt file (bolt-format.ts): the meta pages, then the pages of each bucket, each branch
+ * after its children. The meta pages point to the end, so a first pass only counts pages. Memory:
+ * one page for each level of the tree.
+ */
+
+import { assert } from '../../../base/assert.js';
+import {
+  type BoltEntry,
+  formatVersion,
+  headBytes,
+  magic,
+  metaAt,
+  pageAt,
+  pageKind,
+} from './bolt-format.js';
+
+const pageBytes = 4096;
+
+/** The list of free pages follows the meta pages; it is empty. */
+const freeListPage = 2;
+
+/** Most children of a branch. With the keys of etcd, they fit into one page. */
+const childrenMax = 100;
+
+/** The entries of each bucket by its name, sorted by their keys. They are read twice. Null: there
+ * is none yet, but the caller may pause. */
+export type Buckets = Readonly<Record<string, Iterable<BoltEntry | null>>>;
+
+/** Bytes of a file, and how many follow them. */
+export interface FilePart {
+  readonly bytes: Uint8Array;
+  readonly remaining: number;
+}
+
+/** Yields the pages of a file. Null: there is none yet, but the caller may pause. */
+export function* boltPages(buckets: Buckets): Generator<FilePart | null> {
+  const counted = new Pages();
+  for (const _ of counted.ofBuckets(buckets)) yield null;
+  let remaining = counted.count * pageBytes;
+  const first = [
+    counted.meta(0),
+    counted.meta(1),
+    page(freeListPage, pageKind.freeList, headBytes),
+  ];
+  for (const pages of [first, new Pages().ofBuckets(buckets)]) {
+    for (const bytes of pages) {
+      remaining -= bytes?.length ?? 0;
+      yield bytes && { bytes, remaining };
+    }
+  }
+  assert(remaining === 0, 'both passes have the same entries');
+}
+
+/** A page, as its parent refers to it. */
+interface Child {
+  readonly key: Uint8Array;
+  readonly id: number;
+}
+
+class Pages {
+  /** Number of pages so far. */
+  count = freeListPage + 1;
+  #root = 0;
+
+  *ofBuckets(buckets: Buckets): Generator<Buffer | null> {
+    const entries: BoltEntry[] = [];
+    for (const name of Object.keys(buckets).sort()) {
+      const value = Buffer.alloc(headBytes);
+      value.writeBigUInt64LE(BigInt(yield* this.#tree(buckets[name] ?? [])));
+      entries.push({ key: Buffer.from(name), value });
+    }
+    this.#root = (yield* this.#leaf(entries, 1)).id;
+  }
+
+  meta(id: number): Buffer {
+    const bytes = page(id, pageKind.meta, pageBytes);
+    bytes.writeUInt32LE(magic, metaAt.magic);
+    bytes.writeUInt32LE(formatVersion, metaAt.version);
+    bytes.writeUInt32LE(pageBytes, metaAt.pageBytes);
+    bytes.writeBigUInt64LE(BigInt(this.#root), metaAt.root);
+    bytes.writeBigUInt64LE(BigInt(freeListPage), metaAt.freeList);
+    bytes.writeBigUInt64LE(BigInt(this.count), metaAt.pages);
+    bytes.writeBigUInt64LE(BigInt(id), metaAt.transaction);
+    bytes.writeBigUInt64LE(fnv1a(bytes.subarray(metaAt.magic, metaAt.checksum)), metaAt.checksum);
+    return bytes;
+  }
+
+  /** @returns the id of its root. */
+  *#tree(entries: Iterable<BoltEntry | null>): Generator<Buffer | null, number> {
+    /** For each level of the tree, the pages that have no parent yet. */
+    const levels: Child[][] = [];
+    let leaf: BoltEntry[] = [];
+    let length = headBytes;
+    for (const entry of entries) {
+      if (entry === null) {
+        yield null;
+        continue;
+      }
+      if (leaf.length > 0 && length + bytesOf(entry) > pageBytes) {
+        yield* this.#add(levels, 0, yield* this.#leaf(leaf, 0));
+        leaf = [];
+        length = headBytes;
+      }
+      leaf.push(entry);
+      length += bytesOf(entry);
+    }
+    yield* this.#add(levels, 0, yield* this.#leaf(leaf, 0));
+    for (let level = 0; ; level++) {
+      const children = levels[level] as Child[];
+      if (children.length === 1) return (children[0] as Child).id;
+      yield* this.#add(levels, level + 1, yield* this.#branch(children));
+    }
+  }
+
+  /** Adds a page to a level. It leaves two of a full one, because bbolt requires at least two
+   * children of each branch. */
+  *#add(levels: Child[][], level: number, child: Child): Generator<Buffer> {
+    levels[level] ??= [];
+    const children = levels[level];
+    if (children.push(child) <= childrenMax) return;
+    yield* this.#add(levels, level + 1, yield* this.#branch(children.splice(0, childrenMax - 1)));
+  }
+
+  #leaf(entries: readonly BoltEntry[], flags: number): Generator<Buffer, Child> {
+    return this.#node(pageKind.leaf, entries, (element, distance, { key, value }) => {
+      for (const [i, number] of [flags, distance, key.length, value.length].entries()) {
+        element.writeUInt32LE(number, 4 * i);
+      }
+    });
+  }
+
+  #branch(children: readonly Child[]): Generator<Buffer, Child> {
+    const entries = children.map((child) => ({ ...child, value: new Uint8Array(0) }));
+    return this.#node(pageKind.branch, entries, (element, distance, { key, id }) => {
+      element.writeUInt32LE(distance, 0);
+      element.writeUInt32LE(key.length, 4);
+      element.writeBigUInt64LE(BigInt(id), 8);
+    });
+  }
+
+  *#node<Entry extends BoltEntry>(
+    kind: number,
+    entries: readonly Entry[],
+    describe: (element: Buffer, distance: number, entry: Entry) => void,
+  ): Generator<Buffer, Child> {
+    const id = this.count;
+    const length = entries.reduce((sum, entry) => sum + bytesOf(entry), headBytes);
+    const bytes = page(id, kind, length);
+    bytes.writeUInt16LE(entries.length, pageAt.count);
+    let at = (1 + entries.length) * headBytes;
+    for (const [i, entry] of entries.entries()) {
+      const elementAt = (1 + i) * headBytes;
+      describe(bytes.subarray(elementAt), at - elementAt, entry);
+      bytes.set(entry.key, at);
+      bytes.set(entry.value, at + entry.key.length);
+      at += entry.key.length + entry.value.length;
+    }
+    this.count += bytes.length / pageBytes;
+    yield bytes;
+    // A copy, because the key may be a view of much more memory.
+    return { id, key: Uint8Array.from(entries[0]?.key ?? []) };
+  }
+}
+
+function bytesOf({ key, value }: BoltEntry): number {
+  return headBytes + key.length + value.length;
+}
+
+/** An empty page of at least `length` bytes. */
+function page(id: number, kind: number, length: number): Buffer {
+  const pages = Math.ceil(length / pageBytes);
+  const bytes = Buffer.alloc(pages * pageBytes);
+  bytes.writeBigUInt64LE(BigInt(id));
+  bytes.writeUInt16LE(kind, pageAt.kind);
+  bytes.writeUInt32LE(pages - 1, pageAt.overflow);
+  return bytes;
+}
+
+/** The hash FNV-1a of 64 bits. Source: draft-eastlake-fnv. */
+function fnv1a(bytes: Uint8Array): bigint {
+  let hash = 0xcbf2_9ce4_8422_2325n;
+  for (const byte of bytes) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100_0000_01b3n);
+  return hash;
+}

@@ -1,0 +1,70 @@
+/**
+ * The file that `etcdctl snapshot save` writes: a bbolt file, and then its SHA-256. Source: etcd's
+ * directory `server/storage`. These buckets matter:
+ *
+ *     key    position → `KeyValue`, for each version of each key. A deletion has only the key
+ *     lease  id, 8 bytes big-endian → `StoredLease`
+ *     meta   `compactionNames` → position
+ *     auth…  see etcd-users.ts
+ *
+ * A position is: revision u64 · `_` · number within the revision u64 · `t` for a deletion. Its
+ * numbers are big-endian, so positions sort by age.
+ */
+
+import { revisionSkippedMax } from '../../../base/limits.js';
+import { WireError } from '../../../base/encoding/wire-error.js';
+import type { Machine } from '../../../state/machine.js';
+
+/** The entries of `meta` with the revision of the last compaction, begun and completed. */
+export const compactionNames = ['finishedCompactRev', 'scheduledCompactRev'];
+
+/** Length of a position without the mark of a deletion, bytes. */
+export const positionBytes = 17;
+
+/** Encodes a position. */
+export function positionOf(revision: number, number: number, isDeletion: boolean): Uint8Array {
+  const bytes = Buffer.alloc(positionBytes + Number(isDeletion), 't');
+  bytes.writeBigInt64BE(BigInt(revision), 0);
+  bytes.write('_', 8);
+  bytes.writeBigInt64BE(BigInt(number), 9);
+  return bytes;
+}
+
+/** The revision in a position. @throws WireError */
+export function revisionOf(position: Uint8Array): number {
+  const bytes = Buffer.from(position.buffer, position.byteOffset, position.length);
+  const isDeletion = bytes.length === positionBytes + 1 && bytes[positionBytes] === 0x74;
+  if (bytes.length !== positionBytes && !isDeletion) throw new WireError('an invalid revision');
+  const revision = Number(bytes.readBigInt64BE(0));
+  if (revision > revisionSkippedMax) throw new WireError(`revision ${revision} is too high`);
+  return revision;
+}
+
+/** The number within the revision of a valid position. @throws WireError */
+export function subRevisionOf(position: Uint8Array): number {
+  const number = new DataView(position.buffer, position.byteOffset).getBigUint64(9);
+  if (number >= 2n ** 32n) throw new WireError(`a revision with ${number} changes`);
+  return Number(number);
+}
+
+/** The contents of a snapshot file of etcd. */
+export interface EtcdSummary {
+  readonly format: 'etcd';
+  readonly file: string;
+  readonly bytes: number;
+  readonly sha256: string;
+  readonly revision: number;
+  /** The oldest revision that can be read after a restore. */
+  readonly oldestRevision: number;
+  readonly keys: number;
+  readonly leases: number;
+}
+
+/** Summarizes a file with the keys and leases of `machine`. */
+export function etcdSummary(
+  about: Pick<EtcdSummary, 'file' | 'bytes' | 'sha256' | 'revision'>,
+  { keyChanges, keyCount: keys, leases }: Machine,
+): EtcdSummary {
+  const oldestRevision = Math.min(Math.max(1, keyChanges.compactedRevision), about.revision);
+  return { format: 'etcd', ...about, oldestRevision, keys, leases: leases.size };
+}

@@ -1,0 +1,165 @@
+/**
+ * Shows a state as etcd would store it (etcd-file.ts): as a snapshot file, and as the hash of its
+ * keys. Both are made in small steps from a frozen state, so a server can go on meanwhile. Memory:
+ * at most 32 MiB, and 8 bytes for each lease.
+ */
+
+import { createHash } from 'node:crypto';
+import { textBytes } from '../../../base/text/byte-text.js';
+import { QuorateError } from '../../../base/errors.js';
+import type { LeaseId } from '../../../base/lease-id.js';
+import type { EtcdStorage, Steps } from '../etcd-context.js';
+import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.js';
+import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.js';
+import { encode } from '../../../proto/protobuf.js';
+import type { FrozenKeys } from '../../../state/keys/frozen-keys.js';
+import type { KeyVersion } from '../../../state/keys/key-version.js';
+import type { StateRow } from '../../../state/snapshot/state-rows.js';
+import type { StateView } from '../../../replica/api.js';
+import type { BoltEntry } from './bolt-format.js';
+import { type Buckets, boltPages, type FilePart } from './bolt-writer.js';
+import { compactionNames, positionOf } from './etcd-file.js';
+import { authBuckets } from './etcd-users.js';
+
+/** The buckets of etcd that stay empty. */
+const emptyBuckets = 'alarm cluster members members_removed'.split(' ');
+
+/** The size of the parts of a snapshot, bytes. It is etcd's. */
+const partBytes = 32 * 1024;
+
+/** Computes etcd's snapshot file and hash of keys from a frozen state. */
+export const etcdStorage: EtcdStorage = {
+  snapshot: (state) => withFrozenKeys(state, (keys) => snapshot(state, keys)),
+  hash: (state, revision) => withFrozenKeys(state, (keys) => hash(keys, revision)),
+};
+
+/** @throws QuorateError COMPACTED if the server stops holding the keys between two steps. */
+function* withFrozenKeys<T>(state: StateView, steps: (keys: FrozenKeys) => Steps<T>): Steps<T> {
+  const keys = state.freezeKeys();
+  try {
+    for (const step of steps(keys)) {
+      yield step;
+      if (keys.isLost) throw new QuorateError('COMPACTED', 'its revision is compacted: try again');
+    }
+  } finally {
+    keys.done();
+  }
+}
+
+function* snapshot(state: StateView, keys: FrozenKeys): Steps<FilePart> {
+  const buckets = yield* bucketsOf(state, keys);
+  const sha256 = createHash('sha256');
+  let pages: Uint8Array[] = [];
+  for (const page of boltPages(buckets)) {
+    if (page !== null) pages.push(page.bytes);
+    const length = pages.reduce((sum, { length }) => sum + length, 0);
+    if (page === null || (length < partBytes && page.remaining > 0)) yield null;
+    else {
+      const all = Buffer.concat(pages);
+      pages = [];
+      for (let at = 0; at < length; at += partBytes) {
+        const bytes = all.subarray(at, at + partBytes);
+        sha256.update(bytes);
+        yield { bytes, remaining: page.remaining + length - at - bytes.length };
+      }
+    }
+  }
+  yield { bytes: sha256.digest(), remaining: 0 };
+}
+
+/** It reads `state` only before its first step ends, because the state changes afterwards. */
+function* bucketsOf(state: StateView, keys: FrozenKeys): Generator<null, Buckets> {
+  const value = positionOf(keys.historyFrom, 0, false);
+  const compactions = keys.historyFrom === 0 ? [] : compactionNames;
+  const small = {
+    ...Object.fromEntries(emptyBuckets.map((name) => [name, []])),
+    ...authBuckets(state.auth.state),
+    meta: compactions.map((name) => ({ key: Buffer.from(name), value })),
+  };
+  const lease = yield* leaseEntries(state.leases.freeze().rows);
+  return { ...small, lease, key: { [Symbol.iterator]: () => keyEntries(keys) } };
+}
+
+/** All versions that may still be read or watched, by their positions. Null: none yet. */
+function* keyEntries(keys: FrozenKeys): Generator<BoltEntry | null> {
+  const { revision, historyFrom } = keys;
+  for (const version of keys.byAge(historyFrom, historyFrom)) {
+    yield version && entryOf(keys, version);
+  }
+  let last = Math.max(1, historyFrom);
+  for (const { now } of keys.changes(historyFrom, revision)) {
+    last = now.modRevision;
+    yield entryOf(keys, now);
+  }
+  // etcd continues after its last change or compaction. The deletion of no key moves it further.
+  if (revision > last) yield { key: positionOf(revision, 0, true), value: new Uint8Array(0) };
+}
+
+function entryOf({ reader }: FrozenKeys, stored: KeyVersion): BoltEntry {
+  const { createRevision: create_revision, modRevision: mod_revision, version, lease } = stored;
+  const [key, value] = [textBytes(stored.key), reader.valueOf(stored)];
+  const pair = { key, create_revision, mod_revision, version, value, lease };
+  return {
+    key: positionOf(mod_revision, stored.subRevision, version === 0),
+    value: encode(KeyValue, version > 0 ? pair : { key }),
+  };
+}
+
+/** @param rows by ascending id. In the file, negative ids come last. */
+function* leaseEntries(rows: Iterable<StateRow>): Generator<null, Iterable<BoltEntry>> {
+  type Lease = { readonly id: LeaseId; readonly ttlMillis: number };
+  const [positive, negative]: [Lease[], Lease[]] = [[], []];
+  for (const row of rows) {
+    if (row.kind === 'lease' || row.kind === 'keyLease')
+      (row.id > 0 ? positive : negative).push(row);
+    yield null;
+  }
+  return {
+    *[Symbol.iterator]() {
+      for (const { id: ID, ttlMillis } of positive.concat(negative)) {
+        const key = Buffer.alloc(8);
+        key.writeBigInt64BE(BigInt(ID));
+        yield { key, value: encode(StoredLease, { ID, TTL: Math.ceil(ttlMillis / 1000) }) };
+      }
+    },
+  };
+}
+
+/**
+ * etcd hashes the name of its bucket, and the entries up to the revision. Of those up to the last
+ * compaction it takes only the ones that are still live at the revision. If no key is live then, it
+ * takes those that were live at the compaction. Source: etcd's file `mvcc/hash.go`.
+ */
+function* hash(keys: FrozenKeys, revision: number): Steps<number> {
+  const { compactedRevision } = keys;
+  let liveAt = compactedRevision;
+  for (const version of keys.keysAt(revision)) {
+    if (version !== null) liveAt = revision;
+    if (version !== null) break;
+    yield null;
+  }
+  let crc = crc32c(Buffer.from('key'), 0);
+  const add = (version: KeyVersion | null): null => {
+    const entry = version && entryOf(keys, version);
+    if (entry !== null) crc = crc32c(entry.value, crc32c(entry.key, crc));
+    return null;
+  };
+  for (const version of keys.byAge(liveAt, compactedRevision + 1)) yield add(version);
+  for (const { now } of keys.changes(compactedRevision + 1, revision)) yield add(now);
+  yield crc;
+}
+
+const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte;
+  for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f6_3b78 : 0);
+  return crc;
+});
+
+/** Continues a CRC with Castagnoli's polynomial, which Node lacks. Source: RFC 3720, B.4. */
+function crc32c(bytes: Uint8Array, before: number): number {
+  let crc = ~before;
+  for (let at = 0; at < bytes.length; at++) {
+    crc = (crc >>> 8) ^ (crcTable[(crc ^ (bytes[at] as number)) & 0xff] as number);
+  }
+  return ~crc >>> 0;
+}

@@ -1,0 +1,182 @@
+/**
+ * etcd's KV service.
+ */
+
+import { replyOf } from '../common/api.js';
+import type { Handlers } from '../auth/guarded-calls.js';
+import type { TxnResult } from '../../base/data.js';
+import {
+  type KVDefinition,
+  RangeResponse,
+  type TxnRequest,
+} from '../../proto/generated/etcdserverpb/kv.js';
+import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
+import { whileOpen } from '../grpc/methods.js';
+import { encode } from '../../proto/protobuf.js';
+import { action, toWrite } from '../../state/commands/auth-commands.js';
+import { needOf } from '../../state/commands/built-commands.js';
+import { isReadOnly, type KeyOp, type RangeOp } from '../../state/commands/key-commands.js';
+import type { KeysRead } from '../../replica/api.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
+import { etcdErrors } from './etcd-errors.js';
+import {
+  counter,
+  deleteRangeOp,
+  deleteResponse,
+  keyValue,
+  putOp,
+  putResponse,
+  rangeOp,
+  rangeResponse,
+  requestBytes,
+  txnOp,
+  txnResponse,
+} from './key-requests.js';
+import type { LongRanges } from './long-ranges.js';
+import { isCutShort, WholeRanges } from './whole-ranges.js';
+
+type KV = Handlers<KVDefinition>;
+
+/** The methods by their names. */
+export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
+  const { replica } = context;
+  const wholeRanges = new WholeRanges(context);
+  return {
+    range: {
+      rule: (request) => needOf(rangeOp(request)),
+      handle: (request, call) => {
+        const op = rangeOp(request);
+        const answer = orFail(call, ({ revision, result: read }: KeysRead) => {
+          const result = replyOf(read, 'range');
+          const header = context.header(revision);
+          if (!isCutShort(op, result)) call.reply(rangeResponse(header, result));
+          else if (op.sortBy !== 'key') {
+            wholeRanges.complete({ op, result, revision }, call, (whole, readAt) => {
+              if (isCutShort(op, whole)) call.fail(etcdErrors.tooManyKeys);
+              else call.reply(rangeResponse(context.header(readAt), whole));
+            });
+          } else {
+            const { count } = result;
+            longRanges.answer(pinned(op, revision), call, {
+              summary: (more) => ({ header, count, more }),
+              part: (keys) => encode(RangeResponse, { kvs: keys.map(keyValue) }),
+            });
+          }
+        });
+        replica.readKeys(op, consistencyOf(request.serializable, context), answer, whileOpen(call));
+      },
+    },
+
+    rangeStream: rangeStreamMethod(context, longRanges),
+
+    put: {
+      rule: (request) => needOf(putOp(request)),
+      handle: (request, call) => {
+        context.execute(limited(putOp(request), context), call, (reply) => {
+          const result = replyOf(reply, 'put');
+          call.reply(putResponse(context.header(result.revision), result));
+        });
+      },
+    },
+
+    deleteRange: {
+      rule: (request) => needOf(deleteRangeOp(request)),
+      handle: (request, call) => {
+        context.execute(limited(deleteRangeOp(request), context), call, (reply) => {
+          const result = replyOf(reply, 'deleted');
+          call.reply(deleteResponse(context.header(result.revision), result));
+        });
+      },
+    },
+
+    txn: txnMethod(context, wholeRanges),
+
+    compact: {
+      rule: () => [toWrite(action('storage'))],
+      handle: ({ revision }, call) => {
+        if (revision < 1) {
+          const isFirst = revision === 0n && context.state.keyChanges.compactedRevision === 0;
+          return isFirst
+            ? call.reply({ header: context.header() })
+            : call.fail(etcdErrors.compacted);
+        }
+        context.execute({ op: 'compactKeys', revision: counter(revision) }, call, () => {
+          call.reply({ header: context.header() });
+        });
+      },
+    },
+  };
+}
+
+function rangeStreamMethod(context: EtcdContext, longRanges: LongRanges): KV['rangeStream'] {
+  return {
+    rule: (request) => needOf(rangeOp(request)),
+    handle: (request, call) => {
+      const op = rangeOp(request);
+      if (op.sortBy !== 'key' || op.descending) return call.fail(etcdErrors.sortedStream);
+      if (op.minModRevision || op.maxModRevision || op.minCreateRevision || op.maxCreateRevision) {
+        return call.fail(etcdErrors.filteredStream);
+      }
+      // This read takes no memory. Keys are read only when there is room for them.
+      const counted = orFail(call, ({ revision, result }: KeysRead) => {
+        const summary = { header: context.header(revision), count: replyOf(result, 'range').count };
+        longRanges.stream(pinned(op, revision), call, summary);
+      });
+      const consistency = consistencyOf(request.serializable, context);
+      context.replica.readKeys({ ...op, countOnly: true }, consistency, counted, whileOpen(call));
+    },
+  };
+}
+
+function txnMethod(context: EtcdContext, wholeRanges: WholeRanges): KV['txn'] {
+  return {
+    rule: (request) => needOf(txnOp(request, Number.POSITIVE_INFINITY)),
+    handle: (request, call) => {
+      const op = txnOp(request, context.options.txnOpsMax);
+      const writes = !isReadOnly(op);
+      const answer = (result: TxnResult, revision: number): void => {
+        wholeRanges.complete({ op, result, revision }, call, (whole, readAt) => {
+          // After a write, an error would suggest that nothing was done.
+          if (!writes && isCutShort(op, whole)) return call.fail(etcdErrors.tooManyKeys);
+          call.reply(txnResponse(context.header(readAt), whole, readAt));
+        });
+      };
+      if (writes) {
+        context.execute(limited(op, context), call, (reply) => {
+          const result = replyOf(reply, 'txn');
+          answer(result, result.revision);
+        });
+        return;
+      }
+      const read = orFail(call, ({ revision, result }: KeysRead) => {
+        answer(replyOf(result, 'txn'), revision);
+      });
+      context.replica.readKeys(
+        op,
+        consistencyOf(isSerializable(request), context),
+        read,
+        whileOpen(call),
+      );
+    },
+  };
+}
+
+function consistencyOf(serializable: boolean, { local }: EtcdContext): 'stale' | 'linearizable' {
+  return serializable && local.isCurrent ? 'stale' : 'linearizable';
+}
+
+/** A range whose pages all show one revision. @param revision the store's at its first read */
+function pinned(op: RangeOp, revision: number): RangeOp {
+  return { ...op, revision: op.revision || revision };
+}
+
+/** Returns a write. @throws GrpcFailure if its request is too large */
+function limited<Op extends KeyOp>(op: Op, { options }: EtcdContext): Op {
+  if (requestBytes(op) <= options.requestBytesMax) return op;
+  throw new GrpcFailure(etcdErrors.tooLarge);
+}
+
+/** Whether a transaction may read what this server has, as each of its ranges may. */
+function isSerializable({ success, failure }: TxnRequest): boolean {
+  return [...success, ...failure].every((op) => op.request_range?.serializable === true);
+}

@@ -1,0 +1,195 @@
+/**
+ * etcd's Lease service. Its times are in seconds, those of Quorate in milliseconds.
+ */
+
+import { replyOf } from '../common/api.js';
+import type { Handlers } from '../auth/guarded-calls.js';
+import { textBytes } from '../../base/text/byte-text.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
+import { leaseTtlMillisMax } from '../../base/limits.js';
+import {
+  type LeaseDefinition,
+  type LeaseKeepAliveResponse,
+  type LeaseRequest,
+  LeaseTimeToLiveResponse,
+} from '../../proto/generated/etcdserverpb/lease.js';
+import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
+import { type Call, type MessageReceiver, noMemory, whileOpen } from '../grpc/methods.js';
+import { encode } from '../../proto/protobuf.js';
+import { type Need, toUseLease } from '../../state/commands/auth-commands.js';
+import { keyAfter, wholeRange } from '../../state/commands/built-commands.js';
+import type { Reply } from '../../state/commands/commands.js';
+import type { RangeOp } from '../../state/commands/key-commands.js';
+import type { Outcome } from '../../replica/api.js';
+import type { LeaseStatus } from '../../proto/client/client-messages.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
+import type { LongRanges } from './long-ranges.js';
+
+/** The shortest time to live that etcd grants with its default settings. */
+const secondsMin = 2;
+
+/** A call receives no more renewals while this many of them wait for their command. */
+const waitingMax = 1024;
+
+/** The estimated memory of a renewal that is not answered yet, bytes. */
+const renewalBytes = 64;
+
+const toHoldLease = ({ ID }: LeaseRequest): Need => [toUseLease(leaseIdOf64(ID))];
+
+/** The methods by their names. */
+export function leaseService(
+  context: EtcdContext,
+  longRanges: LongRanges,
+): Handlers<LeaseDefinition> {
+  const { replica } = context;
+  return {
+    leaseGrant: {
+      rule: () => [],
+      handle: ({ TTL, ID }, call) => {
+        const ttlMillis = Math.max(secondsMin, Number(TTL)) * 1000;
+        if (ttlMillis > leaseTtlMillisMax) throw new GrpcFailure(etcdErrors.leaseTtlTooLarge);
+        const lease = leaseIdOf64(ID) || context.leaseId();
+        const failed = (error: ErrorInfo): void => {
+          call.fail(error.code === 'CONFLICT' ? etcdErrors.leaseExists : etcdError(error));
+        };
+        const done = (): void => {
+          call.reply({ header: context.header(), ID: lease, TTL: ttlMillis / 1000 });
+        };
+        context.execute({ op: 'grantLease', lease, ttlMillis }, call, done, failed);
+      },
+    },
+
+    leaseRevoke: {
+      rule: toHoldLease,
+      handle: ({ ID }, call) => {
+        context.execute({ op: 'revokeLease', lease: leaseIdOf64(ID) }, call, (reply) => {
+          const { revision } = replyOf(reply, 'leaseRevoked');
+          call.reply({ header: context.header(revision) });
+        });
+      },
+    },
+
+    leaseKeepAlive: { rule: toHoldLease, open: (call) => new KeepAliveCall(context, call) },
+
+    leaseTimeToLive: {
+      rule: ({ ID, keys }) => (keys ? [{ access: 'read', lease: leaseIdOf64(ID) }] : []),
+      handle: (request, call) => {
+        const [ID, withKeys] = [leaseIdOf64(request.ID), request.keys];
+        const gone = (): void => call.reply({ header: context.header(), ID, TTL: -1 });
+        const answer = (status: LeaseStatus): void => {
+          const { remainingMillis, ttlMillis, keys, more } = status;
+          const TTL = Math.floor(remainingMillis / 1000);
+          const grantedTTL = Math.floor(ttlMillis / 1000);
+          const summary = { header: context.header(), ID, TTL, grantedTTL };
+          if (!more) return call.reply({ ...summary, keys });
+          // etcd's answer has all keys, also those that one of our own could not hold.
+          longRanges.answer(rangeAround(context, ID), call, {
+            summary: () => summary,
+            part: (page) => {
+              const own = page.filter(({ lease }) => lease === ID);
+              return encode(LeaseTimeToLiveResponse, { keys: own.map(({ key }) => key) });
+            },
+          });
+        };
+        const read = (outcome: Outcome<LeaseStatus>): void => {
+          if (!outcome.ok && outcome.error.code === 'LEASE_NOT_FOUND') gone();
+          else orFail(call, answer)(outcome);
+        };
+        replica.lease({ lease: ID, withKeys }, 'linearizable', read, whileOpen(call));
+      },
+    },
+
+    leaseLeases: {
+      rule: () => [{ access: 'read', lease: 'all' }],
+      handle: (_request, call) =>
+        replica.readState(
+          orFail(call, ({ leases }) => {
+            const all = leases.list(0, Number.POSITIVE_INFINITY);
+            call.reply({ header: context.header(), leases: all.map((ID) => ({ ID })) });
+          }),
+          whileOpen(call),
+        ),
+    },
+  };
+}
+
+/** A range with the keys of a lease. Unlike the lease's own list, it can be read at a revision. */
+function rangeAround({ state, replica }: EtcdContext, lease: LeaseId): RangeOp {
+  const { first, last } = state.leases.keyBounds(lease);
+  const end = keyAfter(textBytes(last)) ?? new Uint8Array(0);
+  return {
+    ...wholeRange({ key: textBytes(first), end }),
+    keysOnly: true,
+    revision: replica.revision,
+  };
+}
+
+/** Renews leases, with one command at a time. A lease that is gone has a time to live of 0. */
+class KeepAliveCall implements MessageReceiver<LeaseRequest> {
+  readonly #context: EtcdContext;
+  readonly #call: Call<LeaseKeepAliveResponse>;
+  /** The leases for the next command. Empty unless one is under way. */
+  readonly #waiting: LeaseId[] = [];
+  /** How many renewals the account has. */
+  #counted = 0;
+  #isRenewing = false;
+  #hasEnded = false;
+
+  constructor(context: EtcdContext, call: Call<LeaseKeepAliveResponse>) {
+    this.#context = context;
+    this.#call = call;
+  }
+
+  message({ ID }: LeaseRequest): void {
+    if (this.#call.account?.tryReserveKept(renewalBytes) === false) throw new GrpcFailure(noMemory);
+    this.#counted += 1;
+    if (this.#waiting.push(leaseIdOf64(ID)) === waitingMax) this.#call.setPaused(true);
+    this.#renew();
+  }
+
+  /** The client may stop sending before it has all its answers. */
+  ended(): void {
+    this.#hasEnded = true;
+    this.#renew();
+  }
+
+  /** The command that is under way goes on. */
+  cancelled(): void {
+    this.#call.account?.reserveAbandoned({ transit: 0, kept: this.#counted * renewalBytes });
+    this.#release(this.#counted);
+  }
+
+  #release(renewals: number): void {
+    this.#counted -= renewals;
+    this.#call.account?.releaseKept(renewals * renewalBytes);
+  }
+
+  #renew(): void {
+    if (this.#isRenewing) return;
+    const [context, call] = [this.#context, this.#call];
+    const leases = this.#waiting.splice(0);
+    if (leases.length === 0) {
+      if (this.#hasEnded) call.end();
+      return;
+    }
+    // From before the renewal. With a later one, a client could assume that deleted keys exist.
+    const { revision } = context.replica;
+    const answer = orFail(call, (reply: Reply) => {
+      const header = context.header(revision);
+      for (const [at, ttlMillis] of replyOf(reply, 'leasesRenewed').ttls.entries()) {
+        call.send({ header, ID: leases[at], TTL: Math.floor(ttlMillis / 1000) });
+      }
+    });
+    this.#isRenewing = true;
+    context.session.executeRepeatable({ op: 'renewLeases', leases }, (outcome) => {
+      answer(outcome);
+      if (call.isClosed) return this.#release(this.#counted);
+      this.#release(leases.length);
+      this.#isRenewing = false;
+      this.#renew();
+    });
+    if (leases.length >= waitingMax) call.setPaused(false);
+  }
+}

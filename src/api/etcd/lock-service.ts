@@ -1,0 +1,204 @@
+/**
+ * etcd's Lock and Election services. Both are queues of keys with leases: `NAME/LEASE`, with the
+ * lease in hexadecimal. The client whose key was created first holds the lock, or leads.
+ *
+ * Clients that use etcd's Go package `concurrency` create the same keys themselves, and wait in the
+ * same queue. Source: its files `mutex.go`, `election.go` and `key.go`.
+ */
+
+import { replyOf } from '../common/api.js';
+import { checkWhileWaiting, type Handlers } from '../auth/guarded-calls.js';
+import { etcdQueueOf, etcdSuffixOf, LockTurn } from '../common/lock-turn.js';
+import { type Leader, observeLeader, readLeader } from '../common/queue-leader.js';
+import type { Timer } from '../../base/clock.js';
+import { errorTable } from '../../base/errors.js';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
+import type {
+  ElectionDefinition,
+  LeaderKey,
+  LeaderRequest,
+  ResignRequest,
+} from '../../proto/generated/v3electionpb/election.js';
+import type { LockDefinition, LockRequest } from '../../proto/generated/v3lockpb/lock.js';
+import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
+import type { Call } from '../grpc/methods.js';
+import type { Writable } from '../../proto/protobuf.js';
+import { type Need, toRead, toWrite } from '../../state/commands/auth-commands.js';
+import { fenced, type UntaggedCommand } from '../../state/commands/built-commands.js';
+import type { Reply } from '../../state/commands/commands.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
+import { keyValue } from './key-requests.js';
+
+/** Time to live of the lease for a client that brings none, milliseconds. */
+const sessionMillis = 60_000;
+
+const noLeader: GrpcError = { code: statusCode.unknown, message: 'election: no leader' };
+const notLeader: GrpcError = { code: statusCode.unknown, message: 'election: not leader' };
+const noLeaderKey: GrpcError = {
+  code: statusCode.unknown,
+  message: '"leader" field must be provided',
+};
+const expired: GrpcError = {
+  code: statusCode.unknown,
+  message: 'mutex: session is expired',
+};
+
+/** Without a lease, the key is not known yet. The machine checks it later. */
+const toQueue = ({ name, lease }: LockRequest): Need => [
+  toRead(etcdQueueOf(name).keys),
+  ...(lease === 0n ? [] : [toWrite({ key: keyOf(name, lease), end: null })]),
+];
+
+const toLead = ({ leader }: ResignRequest): Need =>
+  leader === undefined ? [] : [toWrite({ key: leader.key, end: null })];
+
+const toReadLeader = ({ name }: LeaderRequest): Need => [toRead(etcdQueueOf(name).keys)];
+
+/** The methods of Lock by their names. */
+export function lockService(context: EtcdContext): Handlers<LockDefinition> {
+  return {
+    lock: {
+      rule: toQueue,
+      handle: (request, call) => {
+        takeTurn(context, call, request, ({ key }) => {
+          call.reply({ header: context.header(), key });
+        });
+      },
+    },
+
+    unlock: {
+      rule: ({ key }) => [toWrite({ key, end: null })],
+      handle: ({ key }, call) => {
+        if (key.length === 0)
+          throw new GrpcFailure({ ...etcdErrors.emptyKey, code: statusCode.unknown });
+        const command = { op: 'deleteRange', key, end: null, prevKv: false } as const;
+        execute(context, command, call, (reply) => {
+          call.reply({ header: context.header(replyOf(reply, 'deleted').revision) });
+        });
+      },
+    },
+  };
+}
+
+/** The methods of Election by their names. */
+export function electionService(context: EtcdContext): Handlers<ElectionDefinition> {
+  return {
+    campaign: {
+      rule: toQueue,
+      handle: (request, call) => {
+        takeTurn(context, call, request, (leader) => {
+          call.reply({ header: context.header(), leader });
+        });
+      },
+    },
+
+    proclaim: {
+      rule: toLead,
+      handle: ({ leader, value }, call) => {
+        if (leader === undefined) throw new GrpcFailure(noLeaderKey);
+        const lease = leaseIdOf64(leader.lease);
+        const put = { op: 'put', key: leader.key, value, lease, prevKv: false } as const;
+        const command = fenced(put, { key: leader.key, createRevision: leader.rev });
+        execute(context, command, call, (reply) => {
+          const { succeeded, revision } = replyOf(reply, 'txn');
+          if (succeeded) call.reply({ header: context.header(revision) });
+          else call.fail(notLeader);
+        });
+      },
+    },
+
+    leader: {
+      rule: toReadLeader,
+      handle: ({ name }, call) => {
+        const answer = orFail(call, ({ first, revision }: Leader) => {
+          if (first === undefined) call.fail(noLeader);
+          else call.reply({ header: context.header(revision), kv: keyValue(first) });
+        });
+        readLeader(context.replica, etcdQueueOf(name), answer);
+      },
+    },
+
+    observe: {
+      rule: toReadLeader,
+      handle: ({ name }, call) => {
+        const report = orFail(call, ({ first, revision }: Leader) => {
+          if (first) call.send({ header: context.header(revision), kv: keyValue(first) });
+        });
+        call.onCancelled(observeLeader(context.replica, etcdQueueOf(name), call, report));
+      },
+    },
+
+    resign: {
+      rule: toLead,
+      handle: ({ leader }, call) => {
+        if (leader === undefined) throw new GrpcFailure(noLeaderKey);
+        const remove = { op: 'deleteRange', key: leader.key, end: null, prevKv: false } as const;
+        const command = fenced(remove, { key: leader.key, createRevision: leader.rev });
+        execute(context, command, call, (reply) => {
+          call.reply({ header: context.header(replyOf(reply, 'txn').revision) });
+        });
+      },
+    },
+  };
+}
+
+/** Like `EtcdContext.execute`. In these services, etcd's errors have no code of their own. But
+ * those that pass keep theirs, so that clients try again. */
+function execute<R>(
+  context: EtcdContext,
+  command: UntaggedCommand,
+  call: Call<R>,
+  done: (reply: Reply) => void,
+): void {
+  context.execute(command, call, done, (error) => {
+    const isFinal = errorTable[error.code].retry === 'never';
+    call.fail(isFinal ? { ...etcdError(error), code: statusCode.unknown } : etcdError(error));
+  });
+}
+
+/** The key that a lease has in a queue. */
+function keyOf(name: Uint8Array, lease: LeaseId): Uint8Array {
+  return joinBytes([name, utf8Bytes(etcdSuffixOf(lease))]);
+}
+
+/** Puts a key into a queue, and waits until it is the first. A client without a lease gets one. */
+function takeTurn<R>(
+  context: EtcdContext,
+  call: Call<R>,
+  request: LockRequest & { readonly value?: Uint8Array },
+  done: (leader: Writable<LeaderKey>) => void,
+): void {
+  const { name, value = new Uint8Array(0) } = request;
+  const hasLease = request.lease !== 0n;
+  const lease = hasLease ? leaseIdOf64(request.lease) : context.leaseId();
+  const key = keyOf(name, lease);
+  let renewal: Timer | null = null;
+  // The client does not know its new lease yet, so the server renews it during the wait.
+  const renewLater = (): void => {
+    renewal = context.clock.after(sessionMillis / 3, () => {
+      // After an error, the next renewal is still in time.
+      context.session.executeRepeatable({ op: 'renewLeases', leases: [lease] }, () => {});
+      renewLater();
+    });
+  };
+  const wait = (reply: Reply): void => {
+    const { createRevision: rev, revision } = replyOf(reply, 'put');
+    const own = { key, createRevision: rev, modRevision: revision };
+    const turn = new LockTurn(context, etcdQueueOf(name), own);
+    if (!hasLease) renewLater();
+    turn.wait((error) => {
+      renewal?.cancel();
+      if (error === null) done({ name, key, rev, lease });
+      else call.fail(error.code === 'LEASE_NOT_FOUND' ? expired : etcdError(error));
+    });
+    call.onCancelled(turn.cancel);
+    if (call.isClosed) turn.cancel();
+    checkWhileWaiting(call);
+  };
+  const enter = () => execute(context, { op: 'put', key, value, lease, prevKv: false }, call, wait);
+  if (hasLease) enter();
+  else execute(context, { op: 'grantLease', lease, ttlMillis: sessionMillis }, call, enter);
+}

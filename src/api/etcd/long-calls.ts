@@ -1,0 +1,81 @@
+/**
+ * Runs calls that read the whole state, such as Snapshot. They work in slices, so that heartbeats
+ * continue, and only as fast as their clients read.
+ *
+ * Invariant: each frozen state is released, also if the client leaves or stops reading.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
+import { type Call, isFull } from '../grpc/methods.js';
+import type { Steps } from './etcd-context.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
+
+/** Most calls at one time. Each keeps a frozen state in memory. */
+const callsMax = 4;
+
+/** How long a call works in one turn of the event loop, milliseconds. */
+const sliceMillis = 3;
+
+/** A call pauses while this many bytes wait for its client. */
+const queuedBytesMax = 512 * 1024;
+
+/** A call fails if it has to pause for this long, milliseconds. */
+const pauseMillisMax = 60_000;
+
+/** Runs calls that read the whole state, in slices and at their client's speed. */
+export class LongCalls {
+  readonly #clock: Clock;
+  #running = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Passes each result to `take`, and then ends the call. The first step runs at once. */
+  run<R, T>(call: Call<R>, steps: Steps<T>, take: (result: T) => void): void {
+    if (this.#running >= callsMax) return call.fail(etcdErrors.tooManyRequests);
+    const clock = this.#clock;
+    let isRunning = true;
+    let pause: Timer | null = null;
+    const stop = (): void => {
+      if (isRunning) this.#running -= 1;
+      isRunning = false;
+      pause?.cancel();
+      steps.return();
+    };
+    const work = (): void => {
+      try {
+        slice();
+      } catch (error) {
+        // A snapshot has replaced the store that the call reads, or its hold has ended.
+        if (!(error instanceof QuorateError)) throw error;
+        call.fail(etcdError(error));
+        stop();
+      }
+    };
+    const slice = (): void => {
+      const endMillis = clock.monotonicMillis() + sliceMillis;
+      while (!call.isClosed && !isFull(call, queuedBytesMax)) {
+        const { done, value } = steps.next();
+        if (done === true) call.end();
+        else if (value !== null) take(value);
+        if (clock.monotonicMillis() >= endMillis) return clock.afterTurn(work);
+      }
+      if (call.isClosed) return stop();
+      pause = clock.after(pauseMillisMax, () => {
+        call.fail(etcdErrors.notRead);
+        stop();
+      });
+    };
+    call.onDrained(() => {
+      if (pause === null) return;
+      pause.cancel();
+      pause = null;
+      clock.afterTurn(work);
+    });
+    call.onCancelled(stop);
+    this.#running += 1;
+    work();
+  }
+}

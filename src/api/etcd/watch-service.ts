@@ -1,0 +1,429 @@
+/**
+ * etcd's Watch service: one call carries many watches.
+ *
+ * Invariants: the revision in a header promises that everything up to it was sent, because clients
+ * resume behind it. The changes of one revision are never split over responses, unless the client
+ * allows it (`fragment`). A watch gets no change that was made after its user lost the permission.
+ * Its memory counts in the account of its client. Source: etcd's file `v3rpc/watch.go`.
+ */
+
+import { denialOf, type Handlers, principalOf } from '../auth/guarded-calls.js';
+import type { Timer } from '../../base/clock.js';
+import type { KeyRange } from '../../base/data.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type {
+  Event,
+  WatchCreateRequest,
+  WatchDefinition,
+  WatchRequest,
+  WatchResponse,
+} from '../../proto/generated/etcdserverpb/kv.js';
+import type { GrpcError } from '../../proto/grpc/grpc-status.js';
+import { type Call, isFull, type MessageReceiver } from '../grpc/methods.js';
+import type { Writable } from '../../proto/protobuf.js';
+import { type Need, toRead } from '../../state/commands/auth-commands.js';
+import type { ClientWatches, WatchListener } from '../../replica/api.js';
+import type { WatchRow } from '../../proto/client/client-messages.js';
+import { watchedBytes } from '../../proto/client/client-messages.js';
+import type { EtcdContext } from './etcd-context.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
+import { counter, keyRange, keyValue } from './key-requests.js';
+import { WatchResponses } from './watch-responses.js';
+
+type Change = {
+  -readonly [K in keyof Writable<Event>]: Writable<Event>[K];
+};
+
+/** See `EtcdOptions`. */
+const watchBytesDefault = 256 * 1024;
+
+/** Estimated bytes in V8 of a watch without its range, and of an event without its keys. */
+const watchCost = 600;
+const eventCost = 400;
+
+/** How many answers may wait for the last fragment of a revision, besides one for each watch. */
+const deferredMax = 1000;
+
+/** Each progress request checks all watches of its call. After so many, the further requests of a
+ * turn get one answer together. */
+const checkedMax = 10_000;
+
+/** The id of responses that concern no single watch. */
+const noWatch = -1;
+
+/** A watch as the client requested it. */
+interface Watch {
+  readonly request: Pick<WatchCreateRequest, 'fragment' | 'progress_notify'>;
+  /** No progress report may be older: than its start, its creation, or its last event. */
+  progressMin: number;
+  readonly need: Need;
+  /** Its estimated memory, bytes. */
+  readonly cost: number;
+  /** The revision in the response that created it. */
+  readonly createdAt: number;
+  /** The revision of the last compaction at that time. The values before it are gone. */
+  readonly compactedAt: number;
+  /** It wants neither puts nor deletes. The store can filter only one kind. */
+  readonly filtersAll: boolean;
+  /** Changes of a revision that is not complete yet. */
+  changes: Change[];
+  /** That revision is too large for one response, and is sent in fragments. */
+  isSplit: boolean;
+  /** It got no event since the last periodic progress report. */
+  isQuiet: boolean;
+}
+
+/** The methods by their names. */
+export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
+  const shared = new SharedByCalls(context);
+  return {
+    watch: {
+      rule: 'itself',
+      open: (call) => new WatchCall(context, call, shared),
+    },
+  };
+}
+
+/** What the calls of one server share. */
+class SharedByCalls {
+  /** The calls that collect a large revision. */
+  readonly collectors = new Set<WatchCall>();
+  readonly #context: EtcdContext;
+  /** By the rows, which watches of the same change share. */
+  readonly #responses = new WeakMap<readonly WatchRow[], Writable<WatchResponse>>();
+
+  constructor(context: EtcdContext) {
+    this.#context = context;
+  }
+
+  /** The response for a whole revision. Watches with the same id get the same object. */
+  responseOf(watch_id: number, revision: number, rows: readonly WatchRow[]) {
+    const last = this.#responses.get(rows);
+    if (last?.watch_id === watch_id) return last;
+    const header = last?.header ?? this.#context.header(revision);
+    const events = last?.events ?? addChanges([], rows);
+    const response = { header, watch_id, events, fragment: false };
+    this.#responses.set(rows, response);
+    return response;
+  }
+}
+
+class WatchCall implements MessageReceiver<WatchRequest> {
+  readonly #context: EtcdContext;
+  readonly #call: Call<WatchResponse>;
+  readonly #shared: SharedByCalls;
+  readonly #responses: WatchResponses;
+  readonly #watches: ClientWatches;
+  readonly #byId = new Map<number, Watch>();
+  readonly #stopChecks: () => void;
+  /** Watches that a compaction has ended. As in etcd, their ids are in use until a cancel. */
+  readonly #lostIds = new Set<number>();
+  /** The watch that collects a large revision, and the bytes of that. The others wait for it. */
+  #collecting: { readonly id: number; bytes: number } | null = null;
+  #nextId = 0;
+  #looksAgain = false;
+  /** The watches that progress requests have checked since one was put off. */
+  #checked = 0;
+  #progressTimer: Timer | null = null;
+
+  constructor(context: EtcdContext, call: Call<WatchResponse>, shared: SharedByCalls) {
+    this.#context = context;
+    this.#call = call;
+    this.#shared = shared;
+    this.#responses = new WatchResponses(call, context.clock, () => this.#watches.drained());
+    this.#watches = context.replica.watches({
+      mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport(id)),
+      reported: (id, changes) => this.#changed(id, changes),
+      ended: (id, error) => this.#lost(id, error),
+    });
+    call.onDrained(() => this.#watches.drained());
+    this.#stopChecks = context.replica.onAuthChanged(() => this.#checkAll());
+  }
+
+  message(request: WatchRequest): void {
+    if (this.#responses.deferredCount > this.#byId.size + deferredMax) {
+      return this.#sendAway(etcdErrors.tooManyEvents);
+    }
+    if (request.create_request !== undefined) this.#createWhenCurrent(request.create_request);
+    else if (request.cancel_request !== undefined) this.#cancel(request.cancel_request.watch_id);
+    else if (request.progress_request !== undefined) this.#progress();
+  }
+
+  /** The client sends nothing more, but still listens. */
+  ended(): void {}
+
+  cancelled(): void {
+    this.#progressTimer?.cancel();
+    this.#watches.stop();
+    this.#stopChecks();
+    for (const id of [...this.#byId.keys(), ...this.#lostIds]) this.#forget(id);
+  }
+
+  /** Frees the id and the memory of a watch. @returns false if the id was not in use. */
+  #forget(id: number): boolean {
+    const watch = this.#byId.get(id);
+    if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return false;
+    if (watch !== undefined) this.#countWatches(-1);
+    this.#call.account?.releaseKept(watch?.cost ?? watchCost);
+    this.#collected(id);
+    return true;
+  }
+
+  #countWatches(change: 1 | -1): void {
+    const { meter } = this.#call.client;
+    if (meter !== undefined) meter.watches += change;
+  }
+
+  #checkAll(): void {
+    for (const [id, { need }] of this.#byId) {
+      const denial = denialOf(this.#call, need);
+      if (denial === null) continue;
+      this.#forget(id);
+      this.#watches.cancel(id);
+      // Without a revision, because the watch may have been behind.
+      const header = this.#context.header(0);
+      this.#responses.send({
+        header,
+        watch_id: id,
+        canceled: true,
+        cancel_reason: reasonOf(denial),
+      });
+    }
+  }
+
+  #mayReport(id: number): boolean {
+    if (this.#responses.mustDefer(id)) return false;
+    return !isFull(this.#call, this.#context.options.watchBytesMax ?? watchBytesDefault);
+  }
+
+  #changed(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
+    const watch = this.#byId.get(id);
+    if (watch === undefined || watch.filtersAll) return;
+    watch.isQuiet = false;
+    watch.progressMin = Math.max(watch.progressMin, revision);
+    const isFirst = revision === watch.compactedAt;
+    if (!more && watch.changes.length === 0 && !isFirst && revision > watch.createdAt) {
+      watch.isSplit = false;
+      return this.#responses.send(this.#shared.responseOf(id, revision, rows));
+    }
+    const known = watch.changes.length;
+    addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
+    // Go's client joins fragments even if it has not asked for them.
+    const isTooLarge = (this.#collecting?.bytes ?? 0) > this.#context.options.responseBytesMax;
+    watch.isSplit = more && (watch.isSplit || watch.request.fragment || isTooLarge);
+    if (more && !watch.isSplit) return this.#collect(id, rows, watch.changes.length - known);
+    this.#collected(id);
+    const events = watch.changes;
+    watch.changes = [];
+    const header = this.#context.header(revision);
+    if (revision <= watch.createdAt && !more) this.#responses.join(id, header, events);
+    else this.#responses.send({ header, watch_id: id, events, fragment: more });
+  }
+
+  /** Counts rows that wait for the rest of their revision, and the events that they have added.
+   * Above the limit, the client must come again later. A single call may exceed it, or it would
+   * never get its revision. */
+  #collect(id: number, rows: readonly WatchRow[], events: number): void {
+    const bytes = rows.reduce((sum, row) => sum + watchedBytes(row), events * eventCost);
+    this.#collecting ??= { id, bytes: 0 };
+    this.#collecting.bytes += bytes;
+    const { account } = this.#call;
+    const fits =
+      this.#shared.collectors.add(this).size === 1 || account?.hasUrgentRoom(bytes) !== false;
+    account?.reserve(bytes);
+    if (!fits) this.#sendAway(etcdErrors.tooManyEvents);
+  }
+
+  /** If this watch has collected a revision, the others go on. */
+  #collected(id: number): void {
+    if (this.#collecting?.id !== id) return;
+    this.#call.account?.release(this.#collecting.bytes);
+    this.#shared.collectors.delete(this);
+    this.#collecting = null;
+    this.#watches.drained();
+  }
+
+  /** The changes that the watch needs were compacted. */
+  #lost(id: number, error: ErrorInfo): void {
+    const cost = this.#byId.get(id)?.cost ?? watchCost;
+    this.#call.account?.releaseKept(cost - watchCost);
+    if (this.#byId.delete(id)) this.#countWatches(-1);
+    this.#collected(id);
+    this.#lostIds.add(id);
+    // Without a revision, because nothing was sent up to one.
+    const header = this.#context.header(0);
+    const compact_revision = error.expected ?? 0;
+    this.#responses.send({ header, watch_id: id, canceled: true, compact_revision });
+  }
+
+  /** A watch from now on must begin behind all that its client has written here. And only the
+   * newest permissions may reject one, because its client does not try again. */
+  #createWhenCurrent(request: WatchCreateRequest): void {
+    const { local } = this.#context;
+    const isAllowed = () => denialOf(this.#call, [toRead(watchedRange(request))]) === null;
+    if (local.isCurrent && isAllowed()) return this.#create(request);
+    this.#call.setPaused(true);
+    local.catchUp((error) => {
+      if (error !== null) return this.#sendAway();
+      if (!this.#call.isClosed) this.#create(request);
+      this.#call.setPaused(false);
+    });
+  }
+
+  /** Clients give up a watch that is rejected, but repeat a failed call at another server. */
+  #sendAway(error: GrpcError = etcdErrors.stopped): void {
+    this.cancelled();
+    this.#call.fail(error);
+  }
+
+  #create(request: WatchCreateRequest): void {
+    const { revision } = this.#context.replica;
+    const header = this.#context.header(revision);
+    const reject = (cancel_reason: string): void => {
+      const outcome = { created: true, canceled: true, cancel_reason };
+      this.#responses.send({ header, watch_id: noWatch, ...outcome });
+    };
+    if (request.start_revision < 0) {
+      reject(etcdErrors.compacted.message);
+      return;
+    }
+    const cost = watchCost + 2 * (request.key.length + request.range_end.length);
+    if (this.#call.account?.hasKeptRoom(cost) === false) {
+      reject('quorate: this server has too many watches: cancel some, or use another server');
+      return;
+    }
+    const range = watchedRange(request);
+    const need = [toRead(range)];
+    const denial = denialOf(this.#call, need);
+    const [{ authorizer }, principal] = [this.#context, principalOf(this.#call)];
+    if (denial !== null) return reject(reasonOf(authorizer.reject(principal, 'Watch', denial)));
+    const excess = authorizer.limits.validateWatch(principal, this.#watches);
+    if (excess !== null) return reject(`quorate: ${excess.message}`);
+    const startRevision = counter(request.start_revision) || revision + 1;
+    const [noPuts, noDeletes] = [request.filters.includes(0), request.filters.includes(1)];
+    if (range.end === range.key) {
+      reject('mvcc: watcher range is empty');
+      return;
+    }
+    if (this.#isInUse(request.watch_id) && request.watch_id !== 0) {
+      reject('mvcc: duplicate watch ID provided on the WatchStream');
+      return;
+    }
+    const id = request.watch_id === 0 ? this.#freeId() : request.watch_id;
+    const error = this.#watches.watch(id, {
+      ...range,
+      revision: startRevision,
+      only: noPuts ? 'delete' : noDeletes ? 'put' : null,
+      previous: request.prev_kv,
+    });
+    // The request is valid, so only this server cannot serve it now.
+    if (error !== null) return this.#sendAway();
+    const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
+    const { fragment, progress_notify } = request;
+    this.#call.account?.tryReserveKept(cost);
+    this.#countWatches(1);
+    this.#byId.set(id, {
+      request: { fragment, progress_notify },
+      progressMin: Math.max(counter(request.start_revision), revision),
+      need,
+      cost,
+      createdAt: revision,
+      compactedAt,
+      filtersAll: noPuts && noDeletes,
+      changes: [],
+      isSplit: false,
+      isQuiet: true,
+    });
+    this.#responses.send({ header, watch_id: id, created: true });
+    if (request.progress_notify && this.#progressTimer === null) this.#reportLater();
+  }
+
+  #isInUse(id: number): boolean {
+    return this.#byId.has(id) || this.#lostIds.has(id);
+  }
+
+  #freeId(): number {
+    while (this.#isInUse(this.#nextId)) this.#nextId += 1;
+    return this.#nextId++;
+  }
+
+  #cancel(id: number): void {
+    if (!this.#forget(id)) return;
+    this.#watches.cancel(id);
+    this.#responses.send({ header: this.#context.header(), watch_id: id, canceled: true });
+  }
+
+  /** Answers if all watches are up to date. Otherwise the client asks again. */
+  #progress(): void {
+    if (this.#byId.size === 0) return;
+    this.#checked += this.#byId.size;
+    if ((this.#checked <= checkedMax && this.#sendProgress()) || this.#looksAgain) return;
+    // A new watch is up to date at once in etcd, but here only at the end of this turn.
+    this.#looksAgain = true;
+    this.#context.clock.afterTurn(() => {
+      this.#looksAgain = false;
+      this.#checked = 0;
+      if (!this.#call.isClosed) this.#sendProgress();
+    });
+  }
+
+  /** @returns false if a watch is not up to date */
+  #sendProgress(): boolean {
+    const { revision, isUpToDate } = this.#position();
+    if (this.#byId.size === 0 || ![...this.#byId].every(isUpToDate)) return false;
+    this.#responses.send({ header: this.#context.header(revision), watch_id: noWatch });
+    return true;
+  }
+
+  /** Regularly reports the progress to watches that have asked for it, unless they get events. */
+  #reportLater(): void {
+    const { clock, options } = this.#context;
+    this.#progressTimer = clock.after(options.progressMillis, () => {
+      const { revision, isUpToDate } = this.#position();
+      const header = this.#context.header(revision);
+      const mayReport = this.#mayReport(noWatch);
+      for (const [id, watch] of this.#byId) {
+        const isDue = watch.request.progress_notify && watch.isQuiet && mayReport;
+        if (isDue && isUpToDate([id, watch])) this.#responses.send({ header, watch_id: id });
+        watch.isQuiet = true;
+      }
+      if (!this.#call.isClosed) this.#reportLater();
+    });
+  }
+
+  /** The revision up to which events were sent, and whether a watch may be told so. */
+  #position(): { revision: number; isUpToDate: (watch: [number, Watch]) => boolean } {
+    const progress = this.#watches.progress();
+    const { revision } = progress;
+    const behind = new Set(progress.behind);
+    return {
+      revision,
+      isUpToDate: ([id, { progressMin }]) => !behind.has(id) && revision >= progressMin,
+    };
+  }
+}
+
+/** A denial as Go prints the status of a call. Clients compare the text. */
+function reasonOf(denial: ErrorInfo): string {
+  const names = { UNAUTHENTICATED: 'InvalidArgument', LOGIN_EXPIRED: 'Unauthenticated' };
+  const name = names[denial.code as keyof typeof names] ?? 'PermissionDenied';
+  return `rpc error: code = ${name} desc = ${etcdError(denial).message}`;
+}
+
+/** @returns `changes` */
+function addChanges(changes: Change[], rows: readonly WatchRow[]): Change[] {
+  for (const { kind, pair } of rows) {
+    const last = changes.at(-1);
+    if (kind === 'put') changes.push({ kv: keyValue(pair) });
+    else if (kind === 'previous') {
+      if (last !== undefined) last.prev_kv = keyValue(pair);
+    } else changes.push({ type: 1, kv: { key: pair.key, mod_revision: pair.modRevision } });
+  }
+  return changes;
+}
+
+function watchedRange({ key, range_end }: WatchCreateRequest): KeyRange {
+  // The first possible key: no key has this name, but all come after it. The copies let go of the
+  // buffer that the request came in.
+  return keyRange(Uint8Array.from(key.length === 0 ? [0] : key), Uint8Array.from(range_end));
+}

@@ -1,0 +1,196 @@
+/**
+ * Completes ranges that did not fit the answer of the store, and cannot be read in pages: those in
+ * a transaction, and those that are not sorted by key. Each is read again from the history, with
+ * higher limits.
+ *
+ * Invariant: a range sees the changes that its transaction has made before it, and no others.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { KeyResult } from '../../base/data.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { keyAnswerBytesMax } from '../../base/limits.js';
+import { type Permit, Semaphore } from '../../base/semaphore.js';
+import { type Call, replyDropped, whileOpen } from '../grpc/methods.js';
+import {
+  isReadOnly,
+  type KeyOp,
+  type RangeOp,
+  type TxnOp,
+} from '../../state/commands/key-commands.js';
+import type { KeysRead, Outcome } from '../../replica/api.js';
+import { type EtcdContext, orFail } from './etcd-context.js';
+import { etcdError } from './etcd-errors.js';
+
+/** Most keys that are read again for one response. It is encoded in one turn of
+ * the event loop, which must be shorter than an election timeout. */
+const keysMax = 100_000;
+
+/** Most responses that are completed at once. No account counts them until they are sent. */
+const completingMax = 2;
+
+/** Whether a range has fewer keys than the client asked for, because they do not fit one read. etcd
+ * never does that, so clients would not notice it. */
+export function isCutShort(op: KeyOp, result: KeyResult): boolean {
+  if (op.op === 'range' && result.kind === 'range') {
+    return result.more && result.keys.length !== (op.limit || -1);
+  }
+  if (op.op !== 'txn' || result.kind !== 'txn') return false;
+  const ops = result.succeeded ? op.success : op.failure;
+  return result.results.some((inner, at) => isCutShort(ops[at] as KeyOp, inner));
+}
+
+/** An operation, its result, and the store's revision after it. */
+interface Executed<Result> {
+  readonly op: RangeOp | TxnOp;
+  readonly result: Result;
+  readonly revision: number;
+}
+
+/** Gets a result with its ranges completed, as far as possible. */
+type Completed<Result> = (result: Result, revision: number) => void;
+
+/** Completes the results of one server, a few at a time. */
+export class WholeRanges {
+  readonly #context: EtcdContext;
+  readonly #completing = new Semaphore(completingMax, 'bothEnds');
+
+  constructor(context: EtcdContext) {
+    this.#context = context;
+  }
+
+  /** Calls `done`, or fails the call. A read may be repeated, and have a later revision then. */
+  complete<Result extends KeyResult>(
+    executed: Executed<Result>,
+    call: Call<object>,
+    done: Completed<Result>,
+  ): void {
+    const { op, result, revision } = executed;
+    if (call.isClosed) return;
+    if (!isCutShort(op, result)) done(result, revision);
+    else if (isReadOnly(op)) this.#completeRead(executed, call, done);
+    else this.#completeWrite(executed, call, done);
+  }
+
+  /** While it waits, nothing may refer to its result. */
+  #completeRead<Result extends KeyResult>(
+    executed: Executed<Result>,
+    call: Call<object>,
+    done: Completed<Result>,
+  ): void {
+    const { op } = executed;
+    const again = (outcome: Outcome<KeysRead>): void => {
+      if (outcome.ok)
+        return this.#finish({ op, ...outcome.value } as Executed<Result>, permit, call, done);
+      permit.release();
+      call.fail(etcdError(outcome.error));
+    };
+    // This server's state is at least as new as at the first read.
+    const permit = this.#completing.permit(() => {
+      call.onCancelled(() => undefined);
+      this.#context.replica.readKeys(op, 'stale', again, whileOpen(call));
+    });
+    if (permit.acquire()) this.#finish(executed, permit, call, done);
+    else call.onCancelled(permit.release);
+  }
+
+  /** A write cannot be repeated, so its result waits, and counts for its client. */
+  #completeWrite<Result extends KeyResult>(
+    executed: Executed<Result>,
+    call: Call<object>,
+    done: Completed<Result>,
+  ): void {
+    const permit = this.#completing.permit(() => {
+      call.onCancelled(() => undefined);
+      endWait();
+      this.#finish(executed, permit, call, done);
+    });
+    if (permit.acquire()) return this.#finish(executed, permit, call, done);
+    if (call.account?.tryReserveKept(keyAnswerBytesMax) === false) {
+      permit.release();
+      return call.fail(replyDropped);
+    }
+    const endHold = this.#context.replica.state?.keyChanges.hold(executed.revision - 1);
+    const endWait = (): void => {
+      endHold?.();
+      call.account?.releaseKept(keyAnswerBytesMax);
+    };
+    call.onCancelled(() => {
+      endWait();
+      permit.release();
+    });
+  }
+
+  #finish<Result extends KeyResult>(
+    executed: Executed<Result>,
+    permit: Permit,
+    call: Call<object>,
+    done: Completed<Result>,
+  ): void {
+    const answer = orFail(call, (whole: Result) => done(whole, executed.revision));
+    withWholeRanges(this.#context, executed, (outcome) => {
+      this.#context.clock.afterTurn(permit.release);
+      answer(outcome);
+    });
+  }
+}
+
+/**
+ * Passes the result to `done`, with its ranges completed. A range stays cut short if it is too
+ * large even so. If a read fails after a write, the error is TIMEOUT: others would tell the client
+ * that nothing was written.
+ */
+export function withWholeRanges<Result extends KeyResult>(
+  { replica, clock, options }: EtcdContext,
+  { op, result, revision }: Executed<Result>,
+  done: (outcome: Outcome<Result>) => void,
+): void {
+  if (!isCutShort(op, result)) return done({ ok: true, value: result });
+  const cut: { range: RangeOp; found: KeyResult; changes: number }[] = [];
+  let changes = 0;
+  const find = (each: KeyOp, found: KeyResult): void => {
+    if (each.op === 'txn' && found.kind === 'txn') {
+      const ops = found.succeeded ? each.success : each.failure;
+      for (const [at, inner] of found.results.entries()) find(ops[at] as KeyOp, inner);
+    } else if (found.kind === 'put') changes += 1;
+    else if (found.kind === 'deleted') changes += found.count;
+    else if (each.op === 'range' && isCutShort(each, found))
+      cut.push({ range: each, found, changes });
+  };
+  find(op, result);
+  const before = changes > 0 ? revision - 1 : revision;
+  const whole = new Map<KeyResult, KeyResult>();
+  const completed = (found: KeyResult): KeyResult =>
+    found.kind === 'txn'
+      ? { ...found, results: found.results.map(completed) }
+      : (whole.get(found) ?? found);
+  const left = { keysMax, bytesMax: options.responseBytesMax };
+  const oldest = Math.min(...cut.map(({ range }) => range.revision || before));
+  const release = replica.state?.keyChanges.hold(oldest);
+  const finish = (error?: ErrorInfo): void => {
+    release?.();
+    if (error === undefined) done({ ok: true, value: completed(result) as Result });
+    else done({ ok: false, error: changes > 0 ? { ...error, code: 'TIMEOUT' } : error });
+  };
+  const readNext = (): void => {
+    const next = cut[whole.size];
+    if (next === undefined) return finish();
+    const { range, found } = next;
+    const local = { ...left, changes: range.revision === 0 ? next.changes : 0 };
+    replica.readKeys(
+      { ...range, revision: range.revision || before, local, page: 'next' },
+      'stale',
+      (outcome) => {
+        if (!outcome.ok) return finish(outcome.error);
+        if (isCutShort(range, outcome.value.result)) return finish();
+        const again = outcome.value.result;
+        assert(again.kind === 'range', 'a range has a result of its kind');
+        whole.set(found, again);
+        left.keysMax -= again.keys.length;
+        for (const { key, value } of again.keys) left.bytesMax -= key.length + value.length;
+        clock.afterTurn(readNext);
+      },
+    );
+  };
+  readNext();
+}

@@ -1,0 +1,432 @@
+/**
+ * gRPC calls over an HTTP/2 connection: finds the method, reads messages from the request's body
+ * and writes those of the response. Source: grpc.io, "gRPC over HTTP2".
+ *
+ * Invariant: each call gets one status, whatever the client sends. An error before the first
+ * message is sent as headers only, because Go's client otherwise loses the status.
+ */
+
+import { type Account, smallMessageBytes } from '../admission/client-memory.js';
+import type { Clock, Timer } from '../../base/clock.js';
+import { queuedTooLong } from '../../base/errors.js';
+import { queueShareMax } from '../../base/limits.js';
+import type { Begun, RequestMeter } from '../../base/metrics/meters.js';
+import {
+  errorName,
+  type GrpcError,
+  GrpcFailure,
+  percentEncoded,
+  statusCode,
+} from '../../proto/grpc/grpc-status.js';
+import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
+import { MessageReader, type MessageReaderDeps } from './message-reader.js';
+import { prefixBytes } from '../../proto/grpc/message-splitter.js';
+import {
+  type Call,
+  type ClientPath,
+  isStream,
+  type MessageReceiver,
+  type Method,
+  noMemory,
+  replyDropped,
+  type UnaryMethod,
+} from './methods.js';
+import { encode, type MessageType } from '../../proto/protobuf.js';
+import { ReplyRoom } from './reply-room.js';
+
+/** Options that all calls of a connection share. */
+export interface GrpcOptions {
+  readonly clock: Clock;
+  /** Returns the method at a path such as `/etcdserverpb.KV/Range`. */
+  readonly methodAt: (path: string) => Method | undefined;
+  /** Largest message that a client may send, bytes. */
+  readonly messageBytesMax: number;
+  /** For how long this server has had no leader, milliseconds; null: it has one. */
+  readonly leaderlessMillis: () => number | null;
+  readonly gunzip: MessageReaderDeps['gunzip'];
+}
+
+/** Estimated memory of a stream and its call, bytes. */
+const callCost = 4096;
+
+/** While more bytes of a call wait for its client, the call receives no more messages. */
+const unreadBytesMax = 1024 * 1024;
+
+/** Calls with the header `hasleader` need a leader. Without one, etcd rejects new calls at once.
+ * Here they first wait for an election, so that clients do not notice a failover. Open streams end
+ * after the second time, as in etcd. Milliseconds. */
+const leaderlessMillisMax = { waiting: 1000, open: 3000 } as const;
+
+/** How often such a call checks for the leader, milliseconds: while there is one, and otherwise. */
+const leaderCheckMillis = { led: 1000, leaderless: 100 };
+
+/** How often time limits are checked, milliseconds. A timer for each call would slow down puts. */
+const deadlineCheckMillis = 100;
+
+const timedOut: GrpcError = {
+  code: statusCode.deadlineExceeded,
+  message: 'context deadline exceeded',
+};
+
+/** Only etcd's clients send `hasleader`. They compare the text. */
+const noLeader: GrpcError = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
+
+/** The error for a call that has waited too long to begin. etcd's clients compare the text. */
+function tooLate({ ':path': path = '' }: Headers): GrpcError {
+  const code = statusCode.resourceExhausted;
+  if (!path.startsWith('/quorate.')) return { code, message: 'etcdserver: too many requests' };
+  return { code, message: queuedTooLong.message, details: { error: queuedTooLong.code } };
+}
+
+const stopping: GrpcError = { code: statusCode.unavailable, message: 'this server is stopping' };
+
+const emptyPrefix = new Uint8Array(prefixBytes);
+
+const responseHeaders: Headers = { ':status': '200', 'content-type': 'application/grpc' };
+const succeeded: Headers = { 'grpc-status': '0' };
+
+/** The units of `grpc-timeout`, milliseconds. */
+const timeoutUnits: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1000,
+  m: 1,
+  u: 0.001,
+  n: 0.000_001,
+};
+
+/** The calls of one connection. */
+export class GrpcCalls {
+  readonly options: GrpcOptions;
+  readonly client: ClientPath;
+  readonly account: Account;
+  /** The calls that have started, and whose streams are not closed. */
+  readonly started = new Set<GrpcCall>();
+  #timer: Timer | null = null;
+  #hasLeft = false;
+
+  constructor(options: GrpcOptions, client: ClientPath, account: Account) {
+    this.options = options;
+    this.client = client;
+    this.account = account;
+  }
+
+  /** Serves a request with the content type of gRPC. */
+  open(stream: Http2Stream): StreamListener {
+    const { ':path': path = '', 'grpc-encoding': encoding = 'identity' } = stream.headers;
+    const { rejection } = this.client;
+    const method = this.options.methodAt(path);
+    const call = new GrpcCall(stream, this, method?.response as MessageType);
+    if (rejection !== undefined) {
+      call.fail({ code: statusCode.permissionDenied, message: rejection });
+    } else if (this.#hasLeft) call.fail(stopping);
+    else if (method === undefined) call.fail(unknownMethod(path));
+    else if (encoding !== 'identity' && encoding !== 'gzip') {
+      const name = encoding.slice(0, textCharsMax);
+      const message = `Decompressor is not installed for grpc-encoding "${name}"`;
+      call.fail({ code: statusCode.unimplemented, message });
+    } else call.start(method);
+    if (call.deadline !== null) this.#checkDeadlinesLater();
+    return call;
+  }
+
+  /** Ends all calls after their queued messages, and begins no more. */
+  leave(): void {
+    this.#hasLeft = true;
+    for (const call of this.started) call.abort(stopping);
+  }
+
+  #checkDeadlinesLater(): void {
+    const { clock } = this.options;
+    this.#timer ??= clock.after(deadlineCheckMillis, () => {
+      const now = clock.monotonicMillis();
+      this.#timer = null;
+      for (const call of this.started) {
+        if (call.deadline === null) continue;
+        if (call.deadline <= now) call.abort(timedOut);
+        else this.#checkDeadlinesLater();
+      }
+    });
+  }
+}
+
+const nothing = (): void => undefined;
+
+/** The last small message of a stream. An event for many watchers is encoded only once. */
+let lastSent: { readonly message: unknown; readonly framed: Uint8Array } | null = null;
+
+/** A call over an HTTP/2 stream. */
+class GrpcCall implements Call<never>, StreamListener {
+  readonly client: ClientPath;
+  readonly account: Account;
+  readonly token: string | undefined;
+  isClosed = false;
+  queuedBytes = 0;
+  movedBytes = 0;
+  receivedBytes = 0;
+  /** When its time limit expires, monotonic milliseconds; null: it has none. */
+  deadline: number | null = null;
+  readonly #room: ReplyRoom;
+  readonly #stream: Http2Stream;
+  readonly #calls: GrpcCalls;
+  readonly #response: MessageType;
+  /** Null until the call has started. */
+  #reader: MessageReader | null = null;
+  #receiver: MessageReceiver<never> | null = null;
+  #meter: RequestMeter | undefined;
+  #begun: Begun = 0;
+  #leaderCheck: Timer | null = null;
+  #hasHeaders = false;
+  #isPaused = false;
+  #drained = nothing;
+
+  constructor(stream: Http2Stream, calls: GrpcCalls, response: MessageType) {
+    const { token, authorization } = stream.headers;
+    this.client = calls.client;
+    this.account = calls.account;
+    this.token = token ?? authorization;
+    this.#room = new ReplyRoom(calls.account, (error) => this.fail(error));
+    this.#stream = stream;
+    this.#calls = calls;
+    this.#response = response;
+  }
+
+  start(method: Method): void {
+    const [stream, { account, options, started }] = [this.#stream, this.#calls];
+    const { clock, gunzip } = options;
+    this.#meter = method.meter;
+    this.#begun = method.meter?.begin(stream.rawHeaders) ?? 0;
+    if (!account.isAuthenticated && method.login?.isValid(this)) account.authenticate();
+    if (!account.tryReserveKept(callCost)) return this.fail(noMemory);
+    started.add(this);
+    const timeout = timeoutOf(stream.headers);
+    if (timeout !== null) this.deadline = clock.monotonicMillis() + timeout;
+    const receiver = 'open' in method ? method.open(this) : this.#unaryReceiver(method, timeout);
+    const bytesMax = method.requestBytesMax ?? options.messageBytesMax;
+    const deps = { stream, account, method, call: this, receiver, bytesMax, gunzip };
+    this.#receiver = receiver;
+    this.#reader = new MessageReader(deps);
+    if (stream.headers['hasleader'] !== 'true') return;
+    const isWaiting = options.leaderlessMillis() !== null;
+    if (isWaiting) this.setPaused(true);
+    this.#checkLeaderLater(isWaiting, isStream(method));
+  }
+
+  /** @param isWaiting the call has not begun, because there was no leader */
+  #checkLeaderLater(isWaiting: boolean, isStream: boolean): void {
+    if (this.isClosed || !(isWaiting || isStream)) return;
+    const { clock, leaderlessMillis } = this.#calls.options;
+    const pauseMillis = leaderCheckMillis[leaderlessMillis() === null ? 'led' : 'leaderless'];
+    this.#leaderCheck = clock.after(pauseMillis, () => {
+      const millis = leaderlessMillis();
+      if ((millis ?? 0) > leaderlessMillisMax[isWaiting ? 'waiting' : 'open']) this.abort(noLeader);
+      else if (isWaiting && millis === null) this.setPaused(false);
+      this.#checkLeaderLater(isWaiting && millis !== null, isStream);
+    });
+  }
+
+  /** @param timeout the time limit of the call, milliseconds; null: it has none */
+  #unaryReceiver(method: UnaryMethod, timeout: number | null): MessageReceiver<never> {
+    const room = this.#room;
+    return {
+      message: (request) => {
+        room.repeat = () => method.handle(request, this);
+      },
+      ended: () => {
+        if (timeout !== null && this.account.overloadMillis > 0) {
+          const leftMillis =
+            (this.deadline as number) - this.#calls.options.clock.monotonicMillis();
+          const isLate = leftMillis < (1 - queueShareMax) * timeout;
+          if (isLate) throw new GrpcFailure(tooLate(this.#stream.headers));
+        }
+        if (room.repeat !== null) return room.repeat();
+        throw new GrpcFailure({ code: statusCode.internal, message: 'a call without a request' });
+      },
+      cancelled: nothing,
+    };
+  }
+
+  get isReceiving(): boolean {
+    return this.#reader?.isReceiving ?? false;
+  }
+
+  data(bytes: Uint8Array): void {
+    this.movedBytes += bytes.length;
+    this.receivedBytes += bytes.length;
+    this.#reader?.data(bytes);
+  }
+
+  ended(): void {
+    this.#reader?.ended();
+  }
+
+  sent(bytes: number): void {
+    const wasFull = this.queuedBytes > unreadBytesMax;
+    this.queuedBytes -= bytes;
+    this.account.release(bytes);
+    if (this.isClosed) return;
+    if (wasFull) this.#regulate();
+    this.#drained();
+  }
+
+  closed(): void {
+    this.account.release(this.queuedBytes);
+    this.queuedBytes = 0;
+    if (this.#calls.started.delete(this)) this.account.releaseKept(callCost);
+    if (this.isClosed) return;
+    const receiver = this.#receiver;
+    this.#abandon();
+    this.#finish(statusCode.cancelled);
+    receiver?.cancelled();
+  }
+
+  mustWait(): boolean {
+    const drained = this.#drained;
+    return this.#stream.waitsForTurn?.(drained) === true || this.#room.mustWait(drained);
+  }
+
+  wrote(): void {
+    this.#room.repeat = null;
+  }
+
+  onDrained(then: () => void): void {
+    this.#drained = then;
+  }
+
+  onCancelled(then: () => void): void {
+    if (this.#receiver !== null) this.#receiver.cancelled = then;
+  }
+
+  /** Ends it with an error that its method has not chosen, and tells the method. Otherwise its
+   * watches, or its position in a queue, would remain. */
+  abort(error: GrpcError): void {
+    if (this.isClosed) return;
+    const receiver = this.#receiver;
+    this.#abandon();
+    this.fail(error);
+    receiver?.cancelled();
+  }
+
+  /** Until its first response, a call may be in a wait that cannot be cancelled. */
+  #abandon(): void {
+    if (!this.#hasHeaders) this.#reader?.abandon(callCost);
+  }
+
+  #finish(code: number): void {
+    this.isClosed = true;
+    this.#leaderCheck?.cancel();
+    this.#meter?.end(this.#begun, errorName(code));
+    this.#reader?.close();
+    this.#room.close();
+    // The stream lasts until its client reads it. All of these may refer to a request.
+    this.#room.repeat = null;
+    this.#reader = null;
+    this.#receiver = null;
+    this.#drained = nothing;
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#regulate();
+  }
+
+  #regulate(): void {
+    this.#reader?.setPaused(this.#isPaused || this.queuedBytes > unreadBytesMax);
+  }
+
+  send(message: never): void {
+    if (this.isClosed) return;
+    const framed = lastSent?.message === message ? lastSent.framed : this.#framed(message);
+    lastSent = framed.length <= smallMessageBytes ? { message, framed } : null;
+    // Only the replies of writes that were under way cannot wait for `onDrained`.
+    const isUnread = this.queuedBytes > unreadBytesMax;
+    if (isUnread && !this.account.hasUrgentRoom(framed.length)) this.abort(replyDropped);
+    else this.#sendBytes(framed);
+  }
+
+  #sendBytes(bytes: Uint8Array): void {
+    this.#respond();
+    this.queuedBytes += bytes.length;
+    this.movedBytes += bytes.length;
+    this.account.reserve(bytes.length);
+    this.#stream.send(bytes);
+    if (this.queuedBytes > unreadBytesMax) this.#regulate();
+  }
+
+  end(): void {
+    if (this.isClosed) return;
+    this.#finish(statusCode.ok);
+    this.#respond();
+    this.#stream.end(succeeded);
+  }
+
+  beginReply(message: never, partsBytes: number): void {
+    // A write has been applied, so it must not fail for its request.
+    if (this.#room.repeat === null) this.#reader?.close();
+    else this.#reader?.keepRequest();
+    this.#room.close();
+    if (!this.isClosed) this.#sendBytes(this.#framed(message, partsBytes));
+  }
+
+  sendPart(part: Uint8Array): void {
+    if (!this.isClosed) this.#sendBytes(part);
+  }
+
+  reply(message: never): void {
+    if (this.isClosed) return;
+    const framed = this.#framed(message);
+    const canWait = framed.length > smallMessageBytes && this.#room.repeat !== null;
+    if (canWait) this.#reader?.keepRequest();
+    else this.#reader?.close();
+    if (this.isClosed) return;
+    if (canWait && this.#stream.waitsForTurn?.(() => this.#room.retry())) return;
+    if (!this.#room.admits(framed.length)) return;
+    this.#sendBytes(framed);
+    this.end();
+  }
+
+  fail({ code, message, details }: GrpcError): void {
+    if (this.isClosed) return;
+    this.#finish(code);
+    const text = percentEncoded(message);
+    const status = { 'grpc-status': String(code), 'grpc-message': text, ...details };
+    if (this.#hasHeaders) this.#stream.end(status);
+    else this.#stream.respond({ ...responseHeaders, ...status }, true);
+  }
+
+  #respond(): void {
+    if (!this.#hasHeaders) this.#stream.respond(responseHeaders, false);
+    this.#hasHeaders = true;
+  }
+
+  /** The prefix and the message. @param laterBytes the length of parts that follow */
+  #framed(message: never, laterBytes = 0): Uint8Array {
+    const bytes = encode(this.#response, message, emptyPrefix);
+    const length = bytes.length - prefixBytes + laterBytes;
+    for (let i = 1; i < prefixBytes; i++) bytes[i] = (length >>> (8 * (4 - i))) & 0xff;
+    return bytes;
+  }
+}
+
+/** Most characters of a client's text in an error: a client can repeat a long one for few bytes. */
+const textCharsMax = 200;
+
+function unknownMethod(path: string): GrpcError {
+  const [, service = '', name = ''] = path.slice(0, textCharsMax).split('/');
+  const message = `unknown method ${name} for service ${service}`;
+  return { code: statusCode.unimplemented, message };
+}
+
+/** The time limit of a call, milliseconds; null: none. */
+function timeoutOf(headers: Headers): number | null {
+  const text = headers['grpc-timeout'];
+  const unit = timeoutUnits[text?.slice(-1) ?? ''];
+  const count = Number(text?.slice(0, -1));
+  return unit === undefined || !Number.isFinite(count) ? null : count * unit;
+}
+
+/** Whether a request is a gRPC call. */
+export function isGrpc({ ':method': method, 'content-type': type = '' }: Headers): boolean {
+  const isKnown = type === 'application/grpc' || type.startsWith('application/grpc+proto');
+  return method === 'POST' && isKnown;
+}

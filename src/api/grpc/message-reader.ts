@@ -1,0 +1,316 @@
+/**
+ * Splits the body of a gRPC request into messages, and admits each before it is read.
+ * Source: docs/adr/0030.
+ *
+ * Invariants: a large message is neither unpacked nor decoded before its sender has logged in, and
+ * its memory is reserved. All bytes that wait are counted in the account of the connection.
+ */
+
+import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
+import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.js';
+import { commandBytesMax } from '../../base/limits.js';
+import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
+import type { Http2Stream } from '../../proto/grpc/http2-stream.js';
+import { messageLength, prefixBytes } from '../../proto/grpc/message-splitter.js';
+import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.js';
+import { decodedBytes, decodeRequest, ProtobufError } from '../../proto/protobuf.js';
+
+/** The estimated memory of a part of a message without its bytes, and the largest one to copy. */
+const partCost = 200;
+const copiedBytesMax = 8192;
+
+/** A byte of a hostile message takes this many when it is decoded: two can become an object. */
+const decodedFactor = 50;
+
+/** Decoded, a request up to this length takes about as much as its call is counted with, bytes. */
+const plainBytesMax = 128;
+
+/** The window of a client that has logged in, bytes. Each of its calls can make us keep that much.
+ * A method with its own limit for messages has one call for a whole connection. */
+const windowBytes = { usual: 256 * 1024, ownLimit: 2 * 1024 * 1024 };
+
+/** What a reader works with. */
+export interface MessageReaderDeps {
+  readonly stream: Http2Stream;
+  readonly account: Account;
+  readonly method: Method;
+  readonly call: Call<never>;
+  readonly receiver: MessageReceiver<never>;
+  /** Largest message, bytes. */
+  readonly bytesMax: number;
+  /** Decompresses gzip; null when the result is larger than allowed or the input is malformed. */
+  readonly gunzip: (bytes: Uint8Array, bytesMax: number) => Uint8Array | null;
+}
+
+/** What the next message waits for. `wantsTurn` lasts until `#deliver` has asked the pacer, which
+ * may give the turn at once, which must not happen within a delivery. */
+type State = 'ready' | 'awaitsLogin' | 'awaitsMemory' | 'wantsTurn' | 'awaitsTurn';
+
+/** Reads the messages of one call. */
+export class MessageReader {
+  readonly #deps: MessageReaderDeps;
+  /** The received bytes that are not processed yet. */
+  #parts: Uint8Array[] = [];
+  #length = 0;
+  #state: State = 'ready';
+  /** The pacer has given this call a turn, which its next message uses. */
+  #hasTurn = false;
+  /** Ends the last wait for memory. */
+  #stopWaiting: (() => void) | null = null;
+  /** The last bytes have arrived, and the receiver does not know it yet. */
+  #isComplete = false;
+  /** The receiver wants no messages now. The stream is paused only when bytes pile up. */
+  #isPaused = false;
+  #isStreamPaused = false;
+  #isDelivering = false;
+  #hasLogin = false;
+  /** The receiver has got a message. */
+  #hasPassed = false;
+  /** The memory of the large message that was admitted, and of all else. */
+  readonly #admitted: Reservation;
+  readonly #kept: Reservation;
+  /** The estimated memory of the last message, if that came without a login or is the only one. */
+  #decodedBytes = 0;
+
+  constructor(deps: MessageReaderDeps) {
+    this.#deps = deps;
+    this.#admitted = new Reservation(deps.account, 'transit');
+    this.#kept = new Reservation(deps.account, 'kept');
+  }
+
+  /** See `Call.isReceiving`. */
+  get isReceiving(): boolean {
+    return this.#length > 0;
+  }
+
+  data(bytes: Uint8Array): void {
+    if (this.#deps.call.isClosed || bytes.length === 0) return;
+    this.#parts.push(bytes);
+    this.#length += bytes.length;
+    if (this.#admitted.bytes > 0) this.#deps.account.progress(bytes.length);
+    this.#deliver();
+    // A small part that stays must not keep all that the socket has read with it.
+    const last = this.#parts.at(-1);
+    if (last === undefined || last.length >= copiedBytesMax) return;
+    if (last.buffer.byteLength - last.length <= partCost) return;
+    this.#parts[this.#parts.length - 1] = new Uint8Array(last);
+  }
+
+  ended(): void {
+    this.#isComplete = true;
+    this.#deliver();
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#deliver();
+  }
+
+  /** Call it before `close` if the method may still work on a request.
+   * @param callBytes what else the method may keep */
+  abandon(callBytes: number): void {
+    const [transit, kept] = this.#hasPassed ? [this.#admitted.bytes, this.#kept.bytes] : [0, 0];
+    this.#deps.account.reserveAbandoned({ transit, kept: kept + callBytes });
+  }
+
+  /** Counts the request as kept from now on, so that it takes no room from its own reply. */
+  keepRequest(): void {
+    const bytes = this.#admitted.bytes;
+    this.#admitted.resize(0);
+    if (!this.#kept.resize(this.#kept.bytes + bytes)) return this.#fail(noMemory);
+    this.#decodedBytes += bytes;
+  }
+
+  /** Frees its memory. The call needs its requests no more. */
+  close(): void {
+    this.#stopWaiting?.();
+    // What still arrives is dropped.
+    if (this.#isStreamPaused) this.#deps.stream.setPaused(false);
+    this.#parts = [];
+    this.#length = 0;
+    this.#admitted.resize(0);
+    this.#kept.resize(0);
+  }
+
+  get #mayRead(): boolean {
+    return !this.#isPaused && this.#state === 'ready' && !this.#deps.call.isClosed;
+  }
+
+  #deliver(): void {
+    // A receiver may pause and resume while it handles a message.
+    if (this.#isDelivering) return;
+    const { account, call, receiver } = this.#deps;
+    this.#isDelivering = true;
+    try {
+      this.#lookForLogin();
+      while (this.#length >= prefixBytes && this.#mayRead && this.#readMessage());
+      if (this.#isComplete && this.#mayRead) {
+        this.#isComplete = false;
+        if (this.#length > 0) throw failure(statusCode.internal, 'the last message is cut off');
+        receiver.ended();
+      }
+      if (!call.isClosed) this.#account();
+    } catch (error) {
+      if (!(error instanceof GrpcFailure)) throw error;
+      this.#fail(error.error);
+    } finally {
+      this.#isDelivering = false;
+    }
+    if (this.#state !== 'wantsTurn') return;
+    this.#state = 'awaitsTurn';
+    account.pace(() => {
+      this.#hasTurn = true;
+      this.#resume();
+    });
+  }
+
+  #lookForLogin(): void {
+    const { stream, account, method, call, receiver } = this.#deps;
+    if (this.#hasLogin) return account.authenticate();
+    if (!account.isAuthenticated && method.login?.isValid(call, receiver) !== true) return;
+    this.#hasLogin = true;
+    this.#decodedBytes = 0;
+    account.authenticate();
+    stream.widen(method.requestBytesMax ? windowBytes.ownLimit : windowBytes.usual);
+  }
+
+  /** Stops a client whose bytes would only pile up, and counts them. */
+  #account(): void {
+    const waiting = Math.max(0, this.#length - this.#admitted.bytes);
+    const isPaused = !this.#mayRead && !this.#isComplete && waiting > smallMessageBytes;
+    if (isPaused !== this.#isStreamPaused) this.#deps.stream.setPaused(isPaused);
+    this.#isStreamPaused = isPaused;
+    const bytes = waiting + this.#parts.length * partCost + this.#decodedBytes;
+    if (!this.#kept.resize(bytes)) throw new GrpcFailure(noMemory);
+  }
+
+  /** Passes the next message on. @returns false: it has to wait */
+  #readMessage(): boolean {
+    const { account, method, bytesMax, gunzip } = this.#deps;
+    const first = this.#parts[0] as Uint8Array;
+    const start = first.length >= prefixBytes ? first : this.#joined();
+    const length = messageLength(start);
+    if (length > bytesMax) {
+      const message = `grpc: received message larger than max (${length} vs. ${bytesMax})`;
+      throw failure(statusCode.resourceExhausted, message);
+    }
+    const end = prefixBytes + length;
+    const isPacked = start[0] === 1;
+    const isWhole = this.#length >= end;
+    const plainBytes = isPacked && isWhole ? unpackedLength(this.#joined(), end) : length;
+    if (plainBytes > bytesMax) throw badlyPacked();
+    const needed = Math.max(length, plainBytes);
+    if ((needed > smallMessageBytes && !this.#admit(needed)) || !isWhole) return false;
+    if ('handle' in method) {
+      if (this.#length > end) throw failure(statusCode.internal, 'a call with several requests');
+      // Decoded, it would take far more memory while its client delays the end.
+      if (!this.#isComplete) return false;
+    }
+    // A client that does not read its replies gets no more of them.
+    if (this.#admitted.bytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
+    // A message is decoded and served in turn with those of all other calls. Only a small message
+    // with priority and a login need not wait: a few hundred packed bytes can take 30 ms.
+    const hasPriority = method.hasPriority && needed <= smallMessageBytes && this.#hasLogin;
+    if (!hasPriority && !this.#takeTurn()) return false;
+    const all = this.#joined();
+    const bytes = all.subarray(prefixBytes, end);
+    const plain = isPacked ? gunzip(bytes, Math.max(plainBytes, smallMessageBytes)) : bytes;
+    if (plain === null || plain.length > bytesMax) throw badlyPacked();
+    this.#length -= end;
+    this.#parts = this.#length === 0 ? [] : [trimBuffer(all.subarray(end))];
+    this.#pass(trimBuffer(plain));
+    return true;
+  }
+
+  #pass(bytes: Uint8Array): void {
+    const { method, receiver } = this.#deps;
+    if (!this.#hasLogin) {
+      this.#decodedBytes = bytes.length * decodedFactor;
+      this.#account();
+    }
+    // The only request of a call stays in memory until it is answered. A stream pauses itself.
+    this.#admitted.resize('handle' in method ? Math.min(bytes.length, this.#admitted.bytes) : 0);
+    let value: never;
+    try {
+      value = decodeRequest(method.request, bytes) as never;
+    } catch (error) {
+      if (!(error instanceof ProtobufError)) throw error;
+      const message = `grpc: error unmarshalling request: ${error.message}`;
+      throw new GrpcFailure(
+        method.malformed?.(error.message) ?? { code: statusCode.internal, message },
+      );
+    }
+    if ('handle' in method && bytes.length > plainBytesMax) {
+      // With its full estimate, the largest transaction would never fit into a small budget.
+      const estimate = Math.min(decodedBytes(value), commandBytesMax) - smallMessageBytes;
+      this.#decodedBytes = Math.max(this.#decodedBytes, estimate);
+      this.#account();
+    }
+    this.#hasPassed = true;
+    receiver.message(value, bytes.length);
+  }
+
+  /** Reserves the memory of a large message. @returns false: it has to wait */
+  #admit(bytes: number): boolean {
+    const { account, method, call, receiver } = this.#deps;
+    if (this.#admitted.bytes >= bytes) return true;
+    this.#admitted.resize(0);
+    if (method.login?.isValid(call, receiver) !== true) {
+      this.#state = 'awaitsLogin';
+      checkLogin(method, call, receiver, (error) => {
+        if (error === null) this.#resume();
+        else this.#fail(error);
+      });
+      return this.#mayRead && this.#admit(bytes);
+    }
+    if (!account.hasRoom(bytes)) return this.#waitForRoom(bytes);
+    return this.#admitted.resize(bytes);
+  }
+
+  /** @returns false: the message has to wait */
+  #takeTurn(): boolean {
+    const hasTurn = this.#hasTurn;
+    this.#hasTurn = false;
+    if (!hasTurn) this.#state = 'wantsTurn';
+    return hasTurn;
+  }
+
+  #waitForRoom(bytes: number): false {
+    this.#state = 'awaitsMemory';
+    this.#stopWaiting = this.#deps.account.wait(bytes, () => this.#resume());
+    return false;
+  }
+
+  #resume(): void {
+    this.#state = 'ready';
+    this.#deliver();
+  }
+
+  /** All received bytes that are not processed yet, in one piece. */
+  #joined(): Uint8Array {
+    const all = joinBytes(this.#parts);
+    this.#parts = [all];
+    return all;
+  }
+
+  #fail(error: GrpcError): void {
+    const { call, receiver } = this.#deps;
+    if (call.isClosed) return;
+    call.fail(error);
+    receiver.cancelled();
+  }
+}
+
+function failure(code: number, message: string): GrpcFailure {
+  return new GrpcFailure({ code, message });
+}
+
+function badlyPacked(): GrpcFailure {
+  const message = 'grpc: a compressed message is malformed or too large';
+  return failure(statusCode.resourceExhausted, message);
+}
+
+/** What the last four bytes of gzip announce (RFC 1952). No more than that is unpacked. */
+function unpackedLength(bytes: Uint8Array, end: number): number {
+  return new DataView(bytes.buffer, bytes.byteOffset).getUint32(end - 4, true);
+}

@@ -1,0 +1,327 @@
+/**
+ * Serves APIs by gRPC over HTTP/2, and as JSON over both versions of HTTP. The first bytes of a
+ * connection show which of them it speaks. Our library names its own protocol in TLS's handshake.
+ *
+ * Invariant: after `leave` no request reaches the replica any more. Clients are asked to leave
+ * first, and resume their watches elsewhere.
+ */
+
+import { createServer, type Server } from 'node:http';
+import type { Socket } from 'node:net';
+import { gunzipSync } from 'node:zlib';
+import type { Api, Backend } from '../common/api.js';
+import type { Audit } from '../auth/audit.js';
+import { Authorizer, Principal } from '../auth/authorizer.js';
+import type { HostRules } from '../auth/foreign-page.js';
+import type { Front } from '../common/front.js';
+import { LocalState } from '../common/local-state.js';
+import type { LoginOptions } from '../auth/logins.js';
+import { ServerSession } from '../common/server-session.js';
+import type { Account, ClientMemory } from '../admission/client-memory.js';
+import { batchProtocol } from '../../base/client-path.js';
+import type { Clock } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import type { Meters } from '../../base/metrics/meters.js';
+import type { MethodName } from '../../base/metrics/tracer.js';
+import type { Usage } from '../../base/metrics/usage.js';
+import { formatAddress } from '../../base/encoding/addresses.js';
+import { GrpcCalls } from '../grpc/grpc-calls.js';
+import type { Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
+import type { ClientPath, Method } from '../grpc/methods.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import { holdHandshake } from './held-handshake.js';
+import { admit, type Exchange } from './http-exchange.js';
+import { Http2Session } from './http2-session.js';
+import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
+import { SocketCall } from './socket-call.js';
+
+/** After this silence, TCP finds out whether the client is still there, milliseconds. */
+const keepAliveMillis = 60_000;
+
+/** A new or JSON connection is closed after this time without data, milliseconds. */
+const silentMillisMax = 30_000;
+
+/** A client that is not served has this long to ask and to read why, milliseconds. */
+const rejectedMillisMax = 2000;
+
+/** A server that must catch up but finds no leader in this time takes calls, so that their errors
+ * can say what it waits for. Milliseconds. */
+const searchMillisMax = 10_000;
+
+/** The most that Node reads from a socket at once, bytes. */
+const socketReadBytes = 64 * 1024;
+
+/** Largest message, bytes: etcd's limit of 1.5 MiB, and the 512 KiB that it allows in addition. */
+const messageBytesDefault = 2 * 1024 * 1024;
+const additionalBytes = 512 * 1024;
+
+/** What the front works with. */
+export interface GrpcFrontDeps extends HostRules {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Creates the APIs for a replica. */
+  readonly apis: (backend: Backend) => readonly Api[];
+  readonly logins: LoginOptions;
+  readonly memory: ClientMemory;
+  /** @default there is no audit log */
+  readonly audit?: Audit | undefined;
+  /** @default calls are not counted */
+  readonly meters?: Meters;
+  /** Answers requests for pages that belong to no API. @returns false: it is none of them */
+  readonly pages?: (exchange: Exchange, gateway: JsonGatewayDeps) => boolean;
+  /** etcd's limit for requests, if it raises that for messages. @default etcd's */
+  readonly requestBytesMax?: number;
+  /** Whether to accept the invalid `:authority` of old etcd clients. @default false */
+  readonly repairsAuthority?: boolean;
+}
+
+/** The replica in use, and the APIs that use it. */
+interface Served extends Backend {
+  readonly apis: readonly Api[];
+  /** By path, such as `/etcdserverpb.KV/Range`. */
+  readonly methods: ReadonlyMap<string, Method>;
+}
+
+/** A connection of HTTP/2, as the front sees it. */
+export interface Http2Connection {
+  /** Sends GOAWAY, and closes it after what is queued. */
+  leave(): void;
+  destroy(): void;
+}
+
+/** Serves the calls of such a connection. */
+export interface CallServer {
+  readonly account: Account;
+  open(stream: Http2Stream): StreamListener;
+  /** Call it when the connection has closed. */
+  closed(): void;
+}
+
+/** The front end for gRPC and JSON. */
+export class GrpcFront implements Front {
+  readonly #deps: GrpcFrontDeps;
+  readonly #options: JsonGatewayDeps;
+  readonly #connections = new Map<Http2Connection, GrpcCalls>();
+  readonly #http: Server;
+  /** The HTTP/1.1 connections. */
+  readonly #sockets = new Map<Socket, Pick<Exchange, 'client' | 'account'>>();
+  /** Those that came during a drain. Their clients may know no other server, so they stay. */
+  readonly #cameDrained = new WeakSet<Socket>();
+  #served: Served | null = null;
+
+  constructor(deps: GrpcFrontDeps) {
+    this.#deps = deps;
+    const raised = (deps.requestBytesMax ?? 0) + additionalBytes;
+    this.#options = {
+      clock: deps.clock,
+      apis: () => this.apis,
+      methodAt: (path) => this.#served?.methods.get(path),
+      leaderlessMillis: () => this.#served?.replica.leaderless()?.millis ?? null,
+      messageBytesMax: Math.max(messageBytesDefault, raised),
+      gunzip,
+      hostNames: deps.hostNames,
+      hostWhitelist: deps.hostWhitelist ?? [],
+    };
+    this.#http = createServer((request, response) => {
+      const connection = this.#sockets.get(request.socket);
+      const readAheadBytes = request.method === 'POST' ? socketReadBytes : 0;
+      if (this.#isDrained() && !this.#cameDrained.has(request.socket)) {
+        response.setHeader('connection', 'close');
+      }
+      if (connection) this.#answer({ request, response, ...connection }, readAheadBytes);
+    });
+  }
+
+  get clients(): number {
+    return this.#connections.size + this.#sockets.size;
+  }
+
+  /** Decides what the clients of this port may do; null: none is served now. */
+  get authorizer(): Authorizer | null {
+    return this.#served?.authorizer ?? null;
+  }
+
+  /** The APIs that are served now. */
+  get apis(): readonly Api[] {
+    return this.#served?.apis ?? [];
+  }
+
+  serve(replica: ReplicaApi): void {
+    const { clock, log, logins, audit, memory } = this.#deps;
+    const session = new ServerSession(replica, clock, { memory });
+    const local = new LocalState(replica, session, clock);
+    const parts = { replica, clock, session, local };
+    const backend = { ...parts, authorizer: new Authorizer({ ...parts, log, audit }, logins) };
+    // Scripts that start etcd wait for these words.
+    local.start(() => log.info({}, 'ready to serve client requests'));
+    const apis = this.#deps.apis(backend);
+    const methods = new Map<string, Method>();
+    for (const [service, ofService] of apis.flatMap(({ services }) => Object.entries(services))) {
+      for (const [name, method] of Object.entries(ofService)) {
+        const type = typeOf(method);
+        const meter = this.#deps.meters?.method({ protocol: 'grpc', service, method: name, type });
+        methods.set(`/${service}/${name}`, meter === undefined ? method : { ...method, meter });
+      }
+    }
+    this.#served = { ...backend, apis, methods };
+  }
+
+  /** Clients resume their watches at another server. */
+  leave(): void {
+    for (const api of this.apis) api.leave?.();
+    this.#served?.session.stop();
+    this.#served?.local.stop();
+    this.#served?.authorizer.stop();
+    this.#served = null;
+    for (const [connection, calls] of this.#connections) {
+      calls.leave();
+      connection.leave();
+    }
+    this.#connections.clear();
+    for (const socket of this.#sockets.keys()) socket.destroy();
+  }
+
+  usages(): readonly Usage[] {
+    return [this.#deps.memory.usage(), ...this.apis.flatMap((api) => api.usages?.() ?? [])];
+  }
+
+  /** Serves a connection until it closes. Its TLS handshake, if any, is complete. */
+  accept(socket: Socket, path: ClientPath): void {
+    const address = formatAddress({ host: path.host ?? 'unknown', port: socket.remotePort ?? 0 });
+    const disconnect = (): void => void socket.destroy();
+    // The event `close` may be over.
+    const activity = socket.destroyed ? undefined : this.#deps.meters?.activity;
+    const meter = activity?.open({ address, disconnect, socket });
+    const client = { ...path, meter };
+    socket.once('close', () => meter?.close());
+    socket.on('error', () => undefined);
+    // A watch may be silent for ever, and the machine of its client may be gone.
+    socket.setKeepAlive(true, keepAliveMillis);
+    const isBatch = 'alpnProtocol' in socket && socket.alpnProtocol === batchProtocol;
+    if (isBatch) return this.#acceptBatch(socket, client);
+    const isServed = client.rejection === undefined;
+    const limitMillis = isServed ? silentMillisMax : rejectedMillisMax;
+    const late = this.#deps.clock.after(limitMillis, () => socket.destroy());
+    socket.once('close', () => late.cancel());
+    socket.once('data', (first) => {
+      if (isServed) late.cancel();
+      socket.pause();
+      socket.unshift(first);
+      const isHttp2 = 'PRI '.startsWith(String(first.subarray(0, 4)));
+      const isHeld = (): boolean => isHttp2 && isServed && this.#isCatchingUp();
+      holdHandshake(socket, { clock: this.#deps.clock, isHeld }, () => {
+        if (this.#served === null) socket.destroy();
+        else if (isHttp2) this.#acceptHttp2(socket, client);
+        else this.#acceptHttp1(socket, client);
+      });
+    });
+    socket.resume();
+  }
+
+  /** Serves gRPC on a connection of any implementation of HTTP/2. */
+  acceptCalls(connection: Http2Connection, client: ClientPath): CallServer {
+    const account = this.#deps.memory.open(() => connection.destroy());
+    const calls = new GrpcCalls(this.#options, client, account);
+    this.#connections.set(connection, calls);
+    return {
+      account,
+      open: (stream) => calls.open(stream),
+      closed: () => {
+        this.#connections.delete(connection);
+        calls.leave();
+        account.close();
+      },
+    };
+  }
+
+  #isDrained(): boolean {
+    return this.#served?.replica.isDrained === true;
+  }
+
+  /** Whether calls would wait or fail, only because this server lacks data that others have. */
+  #isCatchingUp(): boolean {
+    if (this.#served === null || !this.#served.local.isCatchingUp) return false;
+    return (this.#served.replica.leaderless()?.millis ?? 0) < searchMillisMax;
+  }
+
+  #acceptHttp1(socket: Socket, client: ClientPath): void {
+    if (this.#isDrained()) this.#cameDrained.add(socket);
+    const account = this.#deps.memory.open(() => socket.destroy());
+    this.#sockets.set(socket, { client, account });
+    // Each open request listens for its end.
+    socket.setMaxListeners(0);
+    socket.once('close', () => {
+      this.#sockets.delete(socket);
+      account.close();
+    });
+    this.#http.emit('connection', socket);
+    // Otherwise Node's parser reads by itself, and floods of tiny reads are not seen.
+    socket.on('data', () => undefined);
+    socket.setTimeout(silentMillisMax);
+    socket.resume();
+  }
+
+  #acceptBatch(socket: Socket, client: ClientPath): void {
+    // The event `close` may be over.
+    if (this.#served === null || socket.destroyed) return void socket.destroy();
+    const call = new SocketCall(socket, this.#deps);
+    const { open, closed } = this.acceptCalls(call, client);
+    call.listen(open, closed);
+  }
+
+  #acceptHttp2(socket: Socket, client: ClientPath): void {
+    const { clock, log, repairsAuthority = false } = this.#deps;
+    const session: Http2Session = new Http2Session(socket, {
+      clock,
+      log,
+      repairsAuthority,
+      shouldBeLeft: () => this.#isDrained() || this.#isCatchingUp(),
+      call: (stream) => server.open(stream),
+      request: (request, response) => {
+        const exchange = { request, response, client, account: server.account } as unknown;
+        this.#answer(
+          exchange as Exchange,
+          request.stream.endAfterHeaders ? 0 : session.windowBytes,
+        );
+      },
+    });
+    const server: CallServer = this.acceptCalls(session, client);
+    socket.once('close', () => session.guard(server.closed));
+  }
+
+  /** Answers a request that is not gRPC. See `admit`. */
+  #answer(exchange: Exchange, readAheadBytes: number): void {
+    const { request, response, client, account } = exchange;
+    const { log, pages } = this.#deps;
+    const { authorizer } = this;
+    if (authorizer === null) return void response.destroy();
+    if (client.meter) client.meter.transport ??= 'json';
+    const sender = { client, token: request.headers.authorization };
+    if (!account.isAuthenticated && new Principal(authorizer, 'quorate.v1', sender).isLoggedIn) {
+      account.authenticate();
+    }
+    admit(exchange, readAheadBytes, () => {
+      if (pages?.(exchange, this.#options)) return;
+      answerJson(exchange, this.#options).catch((error: Error) => {
+        // A client may leave before it has sent its whole request.
+        if (!request.socket.destroyed) {
+          log.error({ error: error.stack ?? error.message }, 'a request could not be answered');
+        }
+        response.destroy();
+      });
+    });
+  }
+}
+
+function typeOf(method: Method): MethodName['type'] {
+  if ('open' in method) return 'bidi_stream';
+  return method.sendsMany ? 'server_stream' : 'unary';
+}
+
+function gunzip(bytes: Uint8Array, maxOutputLength: number): Uint8Array | null {
+  try {
+    return gunzipSync(bytes, { maxOutputLength });
+  } catch {
+    return null;
+  }
+}

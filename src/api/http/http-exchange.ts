@@ -1,0 +1,95 @@
+/**
+ * Admits a request that is not gRPC, over both versions of HTTP: JSON, metrics and the console.
+ * Source: docs/adr/0030.
+ *
+ * Invariant: whoever answers it, its body and its response are counted in the account of its
+ * connection.
+ */
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { type Account, Reservation } from '../admission/client-memory.js';
+import { type ClientPath, noMemory } from '../grpc/methods.js';
+
+/** Estimated memory of a request and its response, without their bodies, bytes. */
+const requestCost = 8192;
+
+/** A request, its response and its client. For HTTP/2, they are Node's compatible objects. */
+export interface Exchange {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly client: ClientPath;
+  readonly account: Account;
+}
+
+/** Calls `serve` when its client has room. Rejects the request if it has too many open ones.
+ * @param readAheadBytes what Node may read of a body before we ask for it */
+export function admit(exchange: Exchange, readAheadBytes: number, serve: () => void): void {
+  const { request, response, client, account } = exchange;
+  const announced = Number(request.headers['content-length'] ?? readAheadBytes);
+  const cost = requestCost + Math.min(announced, readAheadBytes);
+  const kept = new Reservation(account, 'kept');
+  if (client.rejection !== undefined) return reject(exchange, 403, client.rejection);
+  if (!kept.resize(cost)) return reject(exchange, 429, noMemory.message);
+  request.once('end', () => kept.resize(Math.min(kept.bytes, requestCost)));
+  const releaseWrites = countWrites(response, account);
+  let stopWaiting: (() => void) | undefined;
+  // One read from a socket may bring thousands of requests.
+  const cancel = account.pace(() => {
+    if (account.hasRoom(0)) serve();
+    else stopWaiting = account.wait(0, serve);
+  });
+  whenOver(exchange, () => {
+    cancel();
+    stopWaiting?.();
+    releaseWrites();
+    kept.resize(0);
+  });
+}
+
+/** Calls `then` once, when a response was sent or its client has left. */
+export function whenOver({ request: { socket }, response }: Exchange, then: () => void): void {
+  let isClosed = false;
+  const over = (): void => {
+    socket.off('close', over);
+    if (!isClosed) then();
+    isClosed = true;
+  };
+  if (socket.destroyed) return then();
+  // A response that waits behind another one on its connection gets no event when that closes.
+  socket.once('close', over);
+  response.once('finish', over);
+}
+
+function reject({ request, response }: Exchange, status: number, message: string): void {
+  if (request.httpVersionMajor === 1) response.setHeader('connection', 'close');
+  response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' }).end(`${message}\n`);
+}
+
+/** Counts what is written to a response until it has left. @returns a function that ends this */
+function countWrites(response: ServerResponse, account: Account): () => void {
+  const unsent = new Reservation(account, 'transit');
+  let isClosed = false;
+  const hold = (bytes: number): void => {
+    if (!isClosed) unsent.resize(unsent.bytes + bytes);
+  };
+  const lengthOf = (chunk: unknown): number => (chunk as { length?: number } | null)?.length ?? 0;
+  const write = response.write.bind(response) as (chunk: unknown, sent: () => void) => boolean;
+  const end = response.end.bind(response) as (chunk: unknown) => ServerResponse;
+  let isEnding = false;
+  response.write = (chunk: unknown) => {
+    const bytes = lengthOf(chunk);
+    // In HTTP/2, `end` calls `write`.
+    if (isEnding) return write(chunk, () => undefined);
+    hold(bytes);
+    return write(chunk, () => hold(-bytes));
+  };
+  response.end = (chunk?: unknown) => {
+    isEnding = true;
+    hold(lengthOf(chunk));
+    return end(chunk);
+  };
+  return () => {
+    unsent.resize(0);
+    isClosed = true;
+  };
+}

@@ -1,0 +1,286 @@
+/**
+ * Serves gRPC methods as JSON over HTTP, like etcd's gateway: each method is a POST to a path
+ * of its own, such as `/v3/kv/range`. The body of a stream may have several requests. Its responses
+ * are lines of `{"result":…}`. With `?text` after the path, bytes are UTF-8 text instead of base64.
+ * Each request is translated to a call of gRPC, so it has the same checks and limits.
+ */
+
+import type { ServerResponse } from 'node:http';
+import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
+import type { Api } from '../common/api.js';
+import { type HostRules, validateHost } from '../auth/foreign-page.js';
+import { smallMessageBytes } from '../admission/client-memory.js';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { descriptors } from '../../proto/descriptors.js';
+import { GrpcCalls, type GrpcOptions } from '../grpc/grpc-calls.js';
+import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
+import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
+import { messageLength, prefixBytes, prefixOf } from '../../proto/grpc/message-splitter.js';
+import { checkLogin, isStream, type Method } from '../grpc/methods.js';
+import { ProtobufError } from '../../proto/protobuf.js';
+import { ReplyRoom } from '../grpc/reply-room.js';
+import { type Exchange, whenOver } from './http-exchange.js';
+import { bytesOf, type JsonStyle, jsonOf, jsonValues } from './json-messages.js';
+
+const [jsonType, textType] = ['application/json', 'text/plain; charset=utf-8'];
+
+const tooLarge: GrpcError = {
+  code: statusCode.resourceExhausted,
+  message: 'the answer is too large for JSON: ask for less, or use gRPC',
+};
+
+/** The HTTP status for each gRPC status, as in etcd's gateway. */
+const httpStatus: Readonly<Record<number, number>> = {
+  [statusCode.cancelled]: 499,
+  [statusCode.invalidArgument]: 400,
+  [statusCode.deadlineExceeded]: 504,
+  [statusCode.notFound]: 404,
+  [statusCode.permissionDenied]: 403,
+  [statusCode.resourceExhausted]: 429,
+  [statusCode.failedPrecondition]: 400,
+  [statusCode.aborted]: 409,
+  [statusCode.outOfRange]: 400,
+  [statusCode.unimplemented]: 501,
+  [statusCode.unavailable]: 503,
+  [statusCode.unauthenticated]: 401,
+};
+
+/** What the gateway needs from its front. */
+export interface JsonGatewayDeps extends HostRules, GrpcOptions {
+  readonly apis: () => readonly Api[];
+}
+
+/** Answers one request. */
+export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Promise<void> {
+  const { request, response } = exchange;
+  const [path = '', search] = (request.url ?? '').split('?');
+  const query = new URLSearchParams(search);
+  const rejection = validateHost(request.headers, deps, exchange.client.usesTls);
+  if (rejection !== null) {
+    const { status, message } = rejection;
+    return send(response, status, { code: statusCode.permissionDenied, message });
+  }
+  // HTTP/2 allows a path like `constructor`, which would find a property that all objects have.
+  const apis = path.startsWith('/') ? deps.apis() : [];
+  const api = apis.find(({ jsonPaths, pages }) => jsonPaths[path] ?? pages?.[path]);
+  const page = api?.pages?.[path]?.(query, exchange.client, exchange.request.headers.authorization);
+  if (page !== undefined) return send(response, page.status, page.body);
+  const name = api?.jsonPaths[path] ?? '';
+  const method = deps.methodAt(`/${name}`);
+  if (api === undefined || method === undefined) {
+    return sendError(response, { code: statusCode.notFound, message: 'Not Found' });
+  }
+  // A page in a browser can send a GET request from an image, without Origin.
+  if (request.method !== 'POST') {
+    return sendError(response, { code: statusCode.unimplemented, message: 'Method Not Allowed' });
+  }
+  const requestBytesMax = 2 * deps.messageBytesMax;
+  const body = await bodyOf(exchange, method, requestBytesMax);
+  if (typeof body !== 'string') {
+    sendError(response, body);
+    // The rest is dropped, so that the connection can take the next request.
+    request.resume();
+    return;
+  }
+  // The answer may take long, and a stream may be silent. Afterwards the server sets its time limit
+  // for idle connections again.
+  request.socket.setTimeout(0);
+  const bytesAs = query.has('text') ? 'utf8' : 'base64';
+  const style = { bytesAs, isStrict: api.isStrict } as const;
+  const { input, output } = descriptorOf(name);
+  let messages: readonly Uint8Array[];
+  try {
+    messages = jsonValues(body || '{}').map((json) => bytesOf(input, json, style));
+    if (messages.length > 1 && 'handle' in method) {
+      throw new ProtobufError('this call has only one request');
+    }
+  } catch (error) {
+    if (!(error instanceof ProtobufError || error instanceof SyntaxError)) throw error;
+    return sendError(response, malformed(error.message));
+  }
+  const options = { ...deps, methodAt: () => ({ ...method, malformed, requestBytesMax }) };
+  const calls = new GrpcCalls(options, exchange.client, exchange.account);
+  new JsonStream(exchange, output, style, isStream(method)).serve(calls, messages);
+}
+
+function malformed(message: string): GrpcError {
+  return { code: statusCode.invalidArgument, message };
+}
+
+/** @param name such as `etcdserverpb.KV/Put` */
+function descriptorOf(name: string): DescMethod {
+  const [service = '', method] = name.split('/');
+  const methods = descriptors().getService(service)?.methods;
+  return methods?.find((each) => each.name === method) as DescMethod;
+}
+
+/** Reads a body. A large one needs a login, and waits for its memory. */
+async function bodyOf(
+  exchange: Exchange,
+  method: Method,
+  bytesMax: number,
+): Promise<string | GrpcError> {
+  const { request, client, account } = exchange;
+  const room = new ReplyRoom(account, () => undefined);
+  whenOver(exchange, () => room.close());
+  const sender = { client, token: request.headers.authorization };
+  const announced = Math.min(Number(request.headers['content-length'] ?? bytesMax), bytesMax);
+  let body = Buffer.allocUnsafe(Math.min(announced, smallMessageBytes));
+  let length = 0;
+  // The client should get the error, so the request outlasts the loop.
+  for await (const part of request.iterator({ destroyOnReturn: false })) {
+    if (length + part.length > bytesMax) {
+      const message = `the request has more than ${bytesMax} bytes`;
+      return { code: statusCode.resourceExhausted, message };
+    }
+    if (length + part.length > body.length) {
+      const error = await new Promise<GrpcError | null>((answer) => {
+        if (method.login?.isValid(sender)) answer(null);
+        else checkLogin(method, sender, undefined, answer);
+      });
+      if (error !== null) return error;
+      account.authenticate();
+      await new Promise<void>((reserved) => room.reserve(announced, reserved));
+      body = Buffer.concat([body], announced);
+    }
+    length += part.copy(body, length);
+    account.progress(part.length);
+  }
+  // From here on, the call counts its messages.
+  room.close();
+  return body.toString('utf8', 0, length);
+}
+
+/** Sends a whole response. A value that is not text is sent as JSON. */
+function send(
+  response: ServerResponse,
+  status: number,
+  value: string | object,
+  type = textType,
+): void {
+  if (typeof value !== 'string') return send(response, status, JSON.stringify(value), jsonType);
+  const body = Buffer.from(`${value}\n`);
+  response.writeHead(status, { 'content-type': type, 'content-length': body.length });
+  response.end(body);
+}
+
+/** Answers with an error, and its HTTP status. */
+export function sendError(response: ServerResponse, error: GrpcError): void {
+  send(response, httpStatus[error.code] ?? 500, errorJson(error));
+}
+
+function errorJson({ code, message, details }: GrpcError): object {
+  return { code, message, ...details };
+}
+
+/** Stands for the stream of a call, and sends its messages and its status as JSON. */
+class JsonStream implements Http2Stream {
+  readonly headers: Headers;
+  readonly rawHeaders: readonly string[];
+  readonly #exchange: Exchange;
+  readonly #textOf: (message: Uint8Array) => string;
+  readonly #sendsMany: boolean;
+  /** Null after its last event. */
+  #listener: StreamListener | null = null;
+  /** The length of the messages that wait for the client. */
+  #unsentBytes = 0;
+  /** What a reply in parts lacks to be complete. */
+  #closing: '' | '}\n' | ']}\n' = '';
+  #onTurn = (): void => undefined;
+
+  constructor(exchange: Exchange, output: DescMessage, style: JsonStyle, sendsMany: boolean) {
+    this.headers = { authorization: exchange.request.headers.authorization };
+    this.rawHeaders = exchange.request.rawHeaders;
+    this.#exchange = exchange;
+    this.#textOf = (message) => JSON.stringify(jsonOf(output, message, style));
+    this.#sendsMany = sendsMany;
+  }
+
+  get #isClosed(): boolean {
+    const { request, response } = this.#exchange;
+    return response.writableEnded || response.destroyed || request.socket.destroyed;
+  }
+
+  /** Makes the call with these requests. */
+  serve(calls: GrpcCalls, messages: readonly Uint8Array[]): void {
+    const { response } = this.#exchange;
+    const listener = calls.open(this);
+    this.#listener = listener;
+    response.once('socket', () => process.nextTick(() => this.#isClosed || this.#onTurn()));
+    response.on('drain', () => {
+      const bytes = this.#unsentBytes;
+      this.#unsentBytes = 0;
+      this.#listener?.sent(bytes);
+    });
+    whenOver(this.#exchange, () => {
+      this.#listener = null;
+      listener.closed();
+    });
+    listener.data(joinBytes(messages.flatMap((message) => [prefixOf(message.length), message])));
+    listener.ended();
+  }
+
+  respond({ ':status': _status, 'content-type': _type, ...status }: Headers, isLast: boolean) {
+    if (isLast) this.end(status);
+  }
+
+  /** @param bytes a message with its prefix, or a part of a reply */
+  send(bytes: Uint8Array): void {
+    if (this.#isClosed) return;
+    try {
+      if (!this.#write(bytes)) this.#unsentBytes += bytes.length;
+      else process.nextTick(() => this.#listener?.sent(bytes.length));
+    } catch (error) {
+      // The changes of one revision can be longer than the longest string.
+      if (!(error instanceof RangeError)) throw error;
+      this.#fail(tooLarge);
+    }
+  }
+
+  end({ 'grpc-status': code, 'grpc-message': text = '', ...rest }: Headers): void {
+    const details = rest as Readonly<Record<string, string>>;
+    if (this.#isClosed) return;
+    if (code === '0') this.#exchange.response.end(this.#closing);
+    else this.#fail({ code: Number(code), message: decodeURIComponent(text), details });
+  }
+
+  /** The body has been read already. */
+  setPaused(): void {}
+
+  widen(): void {}
+
+  waitsForTurn(then: () => void): boolean {
+    this.#onTurn = then;
+    return this.#exchange.response.socket === null;
+  }
+
+  /** @returns false: the call must wait for `drain` */
+  #write(bytes: Uint8Array): boolean {
+    const { response } = this.#exchange;
+    if (this.#closing !== '') return this.#writePart(this.#textOf(bytes));
+    const text = this.#textOf(bytes.subarray(prefixBytes));
+    const hasParts = messageLength(bytes) > bytes.length - prefixBytes;
+    if (!this.#sendsMany && !hasParts) {
+      send(response, 200, text, jsonType);
+      return true;
+    }
+    if (!response.headersSent) response.writeHead(200, { 'content-type': jsonType });
+    if (hasParts) this.#closing = '}\n';
+    return response.write(hasParts ? text.slice(0, -1) : `{"result":${text}}\n`);
+  }
+
+  /** @param text `{"name":[…]}`, or `{}` if its list is empty */
+  #writePart(text: string): boolean {
+    if (text === '{}') return true;
+    const start = this.#closing === '}\n' ? 1 : text.indexOf('[') + 1;
+    this.#closing = ']}\n';
+    return this.#exchange.response.write(Buffer.from(`,${text.slice(start, -2)}`));
+  }
+
+  #fail(error: GrpcError): void {
+    const { response } = this.#exchange;
+    if (!response.headersSent) sendError(response, error);
+    else if (this.#closing !== '') response.destroy();
+    else response.end(`${JSON.stringify({ error: errorJson(error) })}\n`);
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * Converts between JSON and encoded messages. Names are those of the `.proto` files. Source:
+ * protobuf.dev, "ProtoJSON format". We add bytes as text, and errors that say what to do.
+ */
+
+import {
+  type DescField,
+  type DescMessage,
+  fromBinary,
+  fromJson,
+  type JsonObject,
+  type JsonValue,
+  ScalarType,
+  toBinary,
+  toJson,
+} from '@bufbuild/protobuf';
+import { type ReflectMessage, reflect } from '@bufbuild/protobuf/reflect';
+import { ProtobufError } from '../../proto/protobuf.js';
+
+/** The choices of a call. */
+export interface JsonStyle {
+  readonly bytesAs: 'base64' | 'utf8';
+  /** Whether unknown fields are an error. Otherwise they are ignored. */
+  readonly isStrict: boolean;
+}
+
+/** Converts an encoded message to JSON. */
+export function jsonOf(type: DescMessage, bytes: Uint8Array, style: JsonStyle): JsonValue {
+  const message = fromBinary(type, bytes);
+  const taken: Buffer[] = [];
+  takeBytes(reflect(type, message, false), taken);
+  const json = toJson(type, message, { useProtoFieldName: true });
+  return mapScalars(type, json, style, ({ scalar }, value) => {
+    if (scalar !== ScalarType.BYTES) return value;
+    const position = Number(Buffer.from(value as string, 'base64').toString());
+    return (taken[position] as Buffer).toString(style.bytesAs);
+  });
+}
+
+/**
+ * Moves all values of `bytes` to a list, and leaves their positions in it, as decimal text. The
+ * library makes base64 one character at a time: each MiB would take 45 MiB of the heap.
+ */
+function takeBytes(message: ReflectMessage, taken: Buffer[]): void {
+  const take = (value: unknown): Uint8Array => {
+    const { buffer, byteOffset, length } = value as Uint8Array;
+    return Buffer.from(`${taken.push(Buffer.from(buffer, byteOffset, length)) - 1}`);
+  };
+  for (const field of message.fields) {
+    if ((!field.message && field.scalar !== ScalarType.BYTES) || !message.isSet(field)) continue;
+    if (field.fieldKind === 'message') takeBytes(message.get(field), taken);
+    else if (field.fieldKind === 'scalar') message.set(field, take(message.get(field)));
+    else if (field.fieldKind === 'list') {
+      const list = message.get(field);
+      for (const [at, item] of list.entries()) {
+        if (field.message) takeBytes(item as ReflectMessage, taken);
+        else list.set(at, take(item));
+      }
+    }
+  }
+}
+
+/** Encodes a message that is given as JSON. @throws ProtobufError */
+export function bytesOf(type: DescMessage, json: unknown, style: JsonStyle): Uint8Array {
+  try {
+    const standard = mapScalars(type, json as JsonValue, style, (field, value) => {
+      if (field.scalar === ScalarType.UINT64 && Number(value) < 0)
+        throw new Error(`${field.name} must be from 0 on`);
+      return typeof value === 'string' ? standardText(field, value, style) : value;
+    });
+    return toBinary(type, fromJson(type, standard));
+  } catch (error) {
+    throw new ProtobufError((error as Error).message);
+  }
+}
+
+/** Maps all scalars of a message, and drops its unknown fields. @throws Error */
+function mapScalars(
+  type: DescMessage,
+  json: JsonValue,
+  style: JsonStyle,
+  map: (field: DescField, value: JsonValue) => JsonValue,
+): JsonValue {
+  if (typeof json !== 'object' || json === null || Array.isArray(json)) {
+    throw new Error('a message is a JSON object');
+  }
+  const mapped: JsonObject = {};
+  for (const [name, value] of Object.entries(json)) {
+    const field = type.fields.find((each) => each.name === name || each.jsonName === name);
+    if (field === undefined && style.isStrict) {
+      const known = type.fields.map((each) => each.name).join(', ');
+      throw new Error(`unknown field "${name}": use ${known || 'none'}`);
+    }
+    if (field === undefined || value === null) continue;
+    const one = (item: JsonValue): JsonValue =>
+      field.message ? mapScalars(field.message, item, style, map) : map(field, item);
+    if (field.fieldKind !== 'list') mapped[name] = one(value);
+    else if (Array.isArray(value)) mapped[name] = value.map(one);
+    else throw new Error(`${name} is a list`);
+  }
+  return mapped;
+}
+
+/** A string as ProtoJSON has it. @throws Error */
+function standardText({ name, scalar }: DescField, text: string, style: JsonStyle): string {
+  if (scalar === ScalarType.BYTES) {
+    if (style.bytesAs === 'utf8') return Buffer.from(text).toString('base64');
+    // Padding is optional. One character alone encodes no byte.
+    if (/^[\w+/-]*={0,2}$/.test(text) && text.replace(/=+$/, '').length % 4 !== 1) return text;
+    throw new Error(`${name} is not base64: encode it, or add ?text to the path`);
+  }
+  if (scalar === ScalarType.STRING && /\p{Surrogate}/u.test(text)) {
+    throw new Error(`invalid value for ${name}: it has half of a surrogate pair`);
+  }
+  const is64Bits = scalar === ScalarType.INT64 || scalar === ScalarType.UINT64;
+  // As in etcd, no leading zero: it may be an id that was copied from a command, in hexadecimal.
+  if (!is64Bits) return text;
+  const number = /^-?(?:0|[1-9]\d{0,19})$/.test(text) ? BigInt(text) : null;
+  const wrap = scalar === ScalarType.INT64 ? BigInt.asIntN : BigInt.asUintN;
+  if (number !== null && wrap(64, number) === number) return text;
+  throw new Error(`invalid value for ${name}: write a decimal number of 64 bits`);
+}
+
+/** Most values in one text. */
+const valuesMax = 1000;
+
+/** Most objects, lists and commas in one text. Each takes microseconds and hundreds of bytes to
+ * convert. A transaction of `txnOpsMax` puts has 66,000. */
+const itemsMax = 100_000;
+
+/**
+ * Parses objects that follow each other. Long whole numbers become strings, because `JSON.parse`
+ * would round them, and etcd's clients send ids of 64 bits as numbers.
+ * @throws SyntaxError
+ */
+export function jsonValues(text: string): readonly unknown[] {
+  const values: unknown[] = [];
+  const tokens = /[{}[,"]|-?\d[\d.eE+-]*/g;
+  let [part, copied, depth, items] = ['', 0, 0, 0];
+  for (let found = tokens.exec(text); found !== null; found = tokens.exec(text)) {
+    const [token] = found;
+    if ('{[,'.includes(token) && ++items > itemsMax) {
+      throw new SyntaxError(`more than ${itemsMax} fields and items: send less, or use gRPC`);
+    }
+    if (token === '"') tokens.lastIndex = endOfString(text, tokens.lastIndex);
+    else if (token === '{') depth += 1;
+    else if (token === '}' && --depth === 0) {
+      values.push(JSON.parse(part + text.slice(copied, tokens.lastIndex)));
+      [part, copied] = ['', tokens.lastIndex];
+      if (values.length > valuesMax) throw new SyntaxError(`more than ${valuesMax} requests`);
+    } else if (/^-?[1-9]\d{15,19}$/.test(token)) {
+      part += `${text.slice(copied, found.index)}"${token}"`;
+      copied = tokens.lastIndex;
+    }
+  }
+  const rest = part + text.slice(copied);
+  return values.length > 0 && rest.trim() === '' ? values : [...values, JSON.parse(rest)];
+}
+
+/** The position behind the string whose characters begin at `from`. */
+function endOfString(text: string, from: number): number {
+  const marks = /"|\\./gs;
+  marks.lastIndex = from;
+  for (let found = marks.exec(text); found !== null; found = marks.exec(text)) {
+    if (found[0] === '"') return marks.lastIndex;
+  }
+  return text.length;
+}

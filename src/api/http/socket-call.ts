@@ -1,0 +1,93 @@
+/**
+ * One call of `Batch` directly on a TLS socket, for our own library. Its messages are those of
+ * gRPC, and take the same way through admission and permissions. Only HTTP/2 is left out.
+ * Source: docs/adr/0023.
+ *
+ * Invariant: an error in our code ends only the connection, not the server.
+ */
+
+import type { Socket } from 'node:net';
+import type { Clock } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import { batchHeaders, statusFrameOf } from '../../proto/grpc/batch-headers.js';
+import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
+import { BodyStream, lingerMillis } from './body-stream.js';
+
+/** The server's end of one such connection. A client that ends its side has cancelled the call:
+ * the end of its process looks the same. */
+export class SocketCall extends BodyStream<Socket> implements Http2Stream {
+  readonly headers: Headers = batchHeaders;
+  readonly rawHeaders = [];
+  readonly #deps: { readonly clock: Clock; readonly log: Log };
+  #listener: StreamListener | null = null;
+
+  constructor(socket: Socket, deps: { readonly clock: Clock; readonly log: Log }) {
+    super(socket);
+    this.#deps = deps;
+  }
+
+  /** Begins the call. @param closed called after the listener's last event */
+  listen(open: (stream: Http2Stream) => StreamListener, closed: () => void): void {
+    const socket = this.stream;
+    socket.on('data', (bytes) => this.#guard(() => this.#listener?.data(bytes)));
+    // Node would first wait until the client has read everything.
+    socket.once('end', () => this.destroy());
+    socket.once('close', () => {
+      this.#guard(() => this.#listener?.closed());
+      this.#guard(closed);
+    });
+    this.#guard(() => {
+      this.#listener = open(this);
+    });
+    socket.resume();
+  }
+
+  /** Only the status of a call that fails at once is sent. */
+  respond(headers: Headers, isLast: boolean): void {
+    if (!isLast || this.isClosed) return;
+    this.stream.write(statusFrameOf(headers));
+    this.end();
+  }
+
+  end(): void {
+    this.afterBody(() => {
+      this.stream.end();
+      this.leave();
+    });
+  }
+
+  /** TCP's own window applies. */
+  widen(): void {}
+
+  /** Closes the connection soon, if its client does not. */
+  leave(): void {
+    if (this.stream.destroyed) return;
+    const late = this.#deps.clock.after(lingerMillis, () => this.destroy());
+    this.stream.once('close', () => late.cancel());
+  }
+
+  destroy(): void {
+    this.stream.destroy();
+  }
+
+  protected get isClosed(): boolean {
+    return this.stream.destroyed;
+  }
+
+  protected get isReadable(): boolean {
+    return this.stream.readable;
+  }
+
+  protected sent(bytes: number): void {
+    this.#guard(() => this.#listener?.sent(bytes));
+  }
+
+  #guard(handle: () => void): void {
+    try {
+      handle();
+    } catch (error) {
+      this.#deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
+      this.destroy();
+    }
+  }
+}

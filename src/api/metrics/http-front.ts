@@ -1,0 +1,350 @@
+/**
+ * HTTP pages for monitoring: etcd's health checks, `/ready` for tools that start and replace
+ * servers, `/metrics` for Prometheus, `/status` for programs. They are read-only and contain no
+ * keys, values or records. While authentication is on, the last two need the action `metrics`. They
+ * have a port of their own. `/metrics` is also served on the ports for clients.
+ *
+ * Invariant: the number of open sockets is limited, and only the method and path of a request are
+ * kept.
+ */
+
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo, Server, Socket } from 'node:net';
+import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.js';
+import { type HostRules, validateHost } from '../auth/foreign-page.js';
+import type { Front } from '../common/front.js';
+import { assert } from '../../base/assert.js';
+import type { ClientPath } from '../../base/client-path.js';
+import type { Clock } from '../../base/clock.js';
+import { type ErrorInfo, QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { Meters } from '../../base/metrics/meters.js';
+import type { Usage } from '../../base/metrics/usage.js';
+import { type Address, formatAddress } from '../../base/encoding/addresses.js';
+import { action, toRead } from '../../state/commands/auth-commands.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import { statusForRemote } from '../../proto/client/remote-view.js';
+import { Sampler } from './sampler.js';
+
+/** Maximum number of open sockets. */
+const connectionsMax = 64;
+
+/** Most unanswered requests of a connection to the port. No budget counts their pages. */
+const pipelinedMax = 4;
+
+/** A request that is not complete after this time is dropped, milliseconds. */
+const requestMillisMax = 5000;
+
+const limits = {
+  handshakeTimeout: requestMillisMax,
+  requestTimeout: requestMillisMax,
+  headersTimeout: requestMillisMax,
+  maxHeaderSize: 8192,
+};
+
+const toMonitor = [toRead(action('metrics'))];
+
+/** HTTP's status by the code of a denial. @default 401 */
+const statusOf: Partial<Record<ErrorInfo['code'], number>> = {
+  PERMISSION_DENIED: 403,
+  OVERLOADED: 429,
+  NO_LEADER: 503,
+  STOPPING: 503,
+};
+
+type Client = Partial<ClientPath> & { readonly isOnOwnPort?: true };
+
+/** The response for a page. */
+interface Page {
+  readonly code: number;
+  readonly type: string;
+  readonly body: string | Buffer;
+}
+
+/** TLS for the port of these pages. */
+export interface MetricsTls {
+  /** Makes a server of HTTPS. */
+  createServer(options: typeof limits): Server;
+  /** Who a client is, after its handshake. */
+  clientOf(socket: Socket): ClientPath;
+}
+
+export interface HttpFrontDeps extends HostRules {
+  /** @default the port has no TLS */
+  readonly tls?: MetricsTls;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly meters: Meters;
+  /** That of the replica in use; null: there is none. */
+  readonly authorizer: () => Authorizer | null;
+  /** The answer of the ports for clients to one of etcd's health checks; undefined: none. */
+  readonly healthPage: (
+    path: string,
+    query: URLSearchParams,
+  ) => { readonly status: number; readonly body: object | string } | undefined;
+  /** How much of each limit of the server is used. */
+  readonly usages: () => readonly Usage[];
+}
+
+export class HttpFront implements Front {
+  /** No client stays connected: each answer is complete. */
+  readonly clients = 0;
+  readonly #deps: HttpFrontDeps;
+  #replica: ReplicaApi | null = null;
+  readonly #sampler: Sampler;
+  #server: Server | null = null;
+  #address: Address | null = null;
+  /** The page of metrics for all requests of this turn, which may be thousands. */
+  #nextMetrics: Promise<Page> | null = null;
+  /** The connections to the port, also those in a handshake. */
+  readonly #sockets = new Set<Socket>();
+
+  constructor(deps: HttpFrontDeps) {
+    this.#deps = deps;
+    this.#sampler = new Sampler(deps.clock, () => this.#served.details());
+  }
+
+  serve(replica: ReplicaApi): void {
+    this.#replica = replica;
+    this.#sampler.start();
+  }
+
+  /** The pages show the old replica until there is a new one. */
+  leave(): void {}
+
+  usages(): readonly Usage[] {
+    return [];
+  }
+
+  /** Serves the pages only at this address; null: nowhere. @throws QuorateError if the address is
+   * not available; the pages then stay where they were. */
+  async listen(address: Address | null): Promise<void> {
+    const before = this.#address;
+    await this.#closePort();
+    try {
+      await this.#open(address);
+    } catch (error) {
+      await this.#open(before);
+      throw error;
+    }
+  }
+
+  /** Counts the bytes of a client's connection. */
+  count(socket: Socket): void {
+    this.#sampler.count(socket);
+  }
+
+  /** Answers a request on a port for clients. @returns false: it is not for these pages. */
+  answers(request: IncomingMessage, response: ServerResponse, client: Client): boolean {
+    if (request.url?.split('?', 1)[0] !== '/metrics') return false;
+    void this.#answer(request, response, client);
+    return true;
+  }
+
+  /** Closes the port and every socket. */
+  close(): Promise<void> {
+    this.#sampler.stop();
+    return this.#closePort();
+  }
+
+  async #closePort(): Promise<void> {
+    const server = this.#server;
+    this.#server = null;
+    this.#address = null;
+    if (server === null) return;
+    await new Promise<void>((closed) => {
+      server.close(() => closed());
+      for (const socket of this.#sockets) socket.destroy();
+    });
+  }
+
+  async #open(address: Address | null): Promise<void> {
+    if (address === null) return;
+    const { tls, log } = this.#deps;
+    const server: Server = tls?.createServer(limits) ?? createServer(limits);
+    const tlsClients = new WeakMap<Socket, ClientPath | undefined>();
+    server.on('connection', (socket) => {
+      this.#sockets.add(socket);
+      socket.once('close', () => this.#sockets.delete(socket));
+    });
+    server.prependListener('secureConnection', (socket) => {
+      tlsClients.set(socket, tls?.clientOf(socket));
+    });
+    const unanswered = new WeakMap<Socket, Set<ServerResponse>>();
+    server.on('request', (request: IncomingMessage, response: ServerResponse) => {
+      const open = unanswered.get(request.socket) ?? new Set();
+      if (open.size === pipelinedMax) return void request.socket.destroy();
+      unanswered.set(request.socket, open.add(response));
+      response.once('finish', () => open.delete(response));
+      void this.#answer(request, response, {
+        host: request.socket.remoteAddress?.replace(/^::ffff:/, ''),
+        ...tlsClients.get(request.socket),
+        isOnOwnPort: true,
+      });
+    });
+    server.maxConnections = connectionsMax;
+    const where = await listening(server, address);
+    this.#server = server;
+    this.#address = address;
+    const fields = { address: where, tls: tls !== undefined };
+    log.info(fields, 'serving metrics, health and status over HTTP');
+  }
+
+  get #served(): ReplicaApi {
+    assert(this.#replica !== null, 'a replica is served before the port is open');
+    return this.#replica;
+  }
+
+  async #answer(request: IncomingMessage, response: ServerResponse, client: Client): Promise<void> {
+    const { code, type, body } = await this.#page(request, client).catch(this.#error);
+    response.writeHead(code, {
+      'content-type': type,
+      'content-length': Buffer.byteLength(body),
+      'cache-control': 'no-store',
+      'x-content-type-options': 'nosniff',
+      ...(code === 401 && { 'www-authenticate': 'Basic realm="Quorate", charset="UTF-8"' }),
+      ...(code === 405 && { allow: 'GET, HEAD' }),
+    });
+    response.end(request.method === 'HEAD' ? undefined : body);
+  }
+
+  /** It needs no leader, since metrics matter most while there is none.
+   * @param token the header `authorization`: a token, or a name and a password (RFC 7617) */
+  async #denial(path: string, { client, token }: Credentials): Promise<ErrorInfo | null> {
+    const authorizer = this.#deps.authorizer();
+    if (authorizer === null) {
+      const isOff = this.#served.auth?.state.tokenKey == null && !this.#served.isAuthPending();
+      const isOpen = isOff && !client.needsLogin;
+      return isOpen ? null : { code: 'STOPPING', message: 'this server is stopping' };
+    }
+    const [, basic] = /^Basic (.*)$/i.exec(token ?? '') ?? [];
+    const principal = new Principal(authorizer, 'metrics', {
+      client,
+      token: basic === undefined ? token : undefined,
+    });
+    const [name = '', ...parts] = String(Buffer.from(basic ?? '', 'base64')).split(':');
+    const failure = await new Promise<ErrorInfo | null>((resolve) => {
+      if (basic === undefined) resolve(null);
+      else principal.logIn(name, parts.join(':'), resolve);
+    });
+    return authorizer.decide(principal, path, failure ?? principal.denial(() => toMonitor));
+  }
+
+  async #page(request: IncomingMessage, client: Client): Promise<Page> {
+    const { method, url = '', headers, socket: requester } = request;
+    if (client.rejection !== undefined) return plain(403, client.rejection);
+    const isExempt = client.isOnOwnPort ?? client.usesTls ?? false;
+    const rejection = validateHost(headers, this.#deps, isExempt);
+    if (rejection !== null) return plain(rejection.status, rejection.message);
+    if (method !== 'GET' && method !== 'HEAD') return plain(405, 'only GET is allowed');
+    const [path = '', query] = url.split('?');
+    if (path === '/status' || path === '/metrics') {
+      const denial = await this.#denial(path, { client, token: headers.authorization });
+      if (denial !== null) return plain(statusOf[denial.code] ?? 401, denial.message);
+    }
+    const isCheck = /^\/(?:health|livez|readyz)\b/.test(path);
+    const check = isCheck ? this.#deps.healthPage(path, new URLSearchParams(query)) : undefined;
+    if (check !== undefined) return pageOf(check.status, check.body);
+    switch (path) {
+      // Between two replicas there are no checks, but the process is alive.
+      case '/livez':
+        return plain(200, 'ok');
+      case '/health':
+      case '/readyz':
+        return plain(503, 'this server serves no clients now');
+      case '/ready':
+        return this.#ready();
+      case '/status': {
+        const status = this.#served.status();
+        const isOnThisHost = requester.remoteAddress === requester.localAddress;
+        return pageOf(200, isOnThisHost ? status : statusForRemote(status));
+      }
+      case '/metrics':
+        this.#nextMetrics ??= this.#metricsPage();
+        return this.#nextMetrics;
+      default:
+        return plain(404, 'not found: use /health, /livez, /ready, /status or /metrics');
+    }
+  }
+
+  async #metricsPage(): Promise<Page> {
+    await new Promise<void>((later) => this.#deps.clock.afterTurn(later));
+    this.#nextMetrics = null;
+    // Loaded only here, because many servers are never asked.
+    const { metricsText, metricsType } = await import('./metrics.js');
+    const replica = this.#served;
+    const { roundTrips, traffic } = this.#sampler;
+    const body = await metricsText({
+      status: replica.status(),
+      details: replica.details(),
+      revision: replica.revision,
+      usages: this.#deps.usages(),
+      meters: this.#deps.meters,
+      roundTrips,
+      traffic,
+    });
+    return { code: 200, type: metricsType, body: Buffer.from(body) };
+  }
+
+  /** An error in a page affects only that page, not the server. */
+  readonly #error = (error: Error): Page => {
+    this.#deps.log.error({ error: error.stack ?? error.message }, 'an HTTP request failed');
+    return plain(500, 'internal error: see the log of the server');
+  };
+
+  /** Ready is a member that can serve clients now and is not drained, or a bootstrap member that
+   * waits for others to start. */
+  #ready(): Page {
+    if (this.#served.isDrained) {
+      return plain(503, 'not ready: it is drained until "quorate members undrain"');
+    }
+    const { leader, members, self } = this.#served.status();
+    // An operator who replaces the disks of one server after another must wait for this. Otherwise
+    // most voters would be former members that never come back.
+    const old = members.find(({ name, memberId, health }) => {
+      return name === self.name && memberId !== self.memberId && health !== 'alive';
+    });
+    if (old !== undefined) {
+      return plain(503, `not ready: it has not replaced its former member ${old.memberId} yet`);
+    }
+    // A new member's log begins with configurations from before its admission.
+    const isIn = members.some(({ memberId }) => memberId === self.memberId);
+    if (leader !== null && isIn) {
+      // Meanwhile it holds back gRPC's handshakes, and a rolling restart must not go on.
+      if (this.#deps.authorizer()?.local.isCatchingUp) {
+        return plain(503, 'not ready: it is catching up');
+      }
+      return plain(200, `ready: ${leader.name} leads`);
+    }
+    const line = `waits for ${self.waitingFor ?? (leader === null ? 'its start' : 'its log')}`;
+    if (this.#served.isEarly) return plain(200, `ready to be found by others: ${line}`);
+    return plain(503, `not ready: ${line}`);
+  }
+}
+
+/** Opens the port. @returns the address in use, `host:port`. */
+async function listening(server: Server, { host, port }: Address): Promise<string> {
+  await new Promise<void>((resolve, reject) => {
+    const failed = ({ code, message }: NodeJS.ErrnoException): void => {
+      const where = formatAddress({ host, port });
+      const why = code === 'EADDRINUSE' ? 'the port is taken: choose another' : message;
+      reject(new QuorateError('BAD_REQUEST', `metrics-listen: cannot listen at ${where}: ${why}`));
+    };
+    server.once('error', failed);
+    server.listen(port, host, () => {
+      server.off('error', failed);
+      resolve();
+    });
+  });
+  const { address, port: actual } = server.address() as AddressInfo;
+  return formatAddress({ host: address, port: actual });
+}
+
+function pageOf(code: number, body: object | string): Page {
+  if (typeof body === 'string') return plain(code, body);
+  return { code, type: 'application/json; charset=utf-8', body: `${JSON.stringify(body)}\n` };
+}
+
+function plain(code: number, line: string): Page {
+  return { code, type: 'text/plain; charset=utf-8', body: `${line}\n` };
+}

@@ -1,0 +1,74 @@
+/**
+ * Measures what no request causes, a few times a minute: the round trips to the other members. It
+ * also sums up the bytes of connections, which their sockets count anyway.
+ */
+
+import type { Socket } from 'node:net';
+import type { Clock, Timer } from '../../base/clock.js';
+import { Histogram } from '../../base/metrics/meters.js';
+import type { ReplicaDetails } from '../../replica/api.js';
+
+/** The time between two samples, milliseconds. */
+const sampleMillis = 5000;
+
+export class Sampler {
+  readonly #clock: Clock;
+  readonly #details: () => ReplicaDetails;
+  #roundTrips = new Map<string, Histogram>();
+  readonly #sockets = new Set<Socket>();
+  readonly #closed = { received: 0, sent: 0 };
+  #timer: Timer | null = null;
+
+  constructor(clock: Clock, details: () => ReplicaDetails) {
+    this.#clock = clock;
+    this.#details = details;
+  }
+
+  /** By the name of the member. */
+  get roundTrips(): ReadonlyMap<string, Histogram> {
+    return this.#roundTrips;
+  }
+
+  /** The bytes of all sockets that were given to `count`. */
+  get traffic(): { readonly received: number; readonly sent: number } {
+    let { received, sent } = this.#closed;
+    for (const { bytesRead, bytesWritten } of this.#sockets) {
+      received += bytesRead;
+      sent += bytesWritten;
+    }
+    return { received, sent };
+  }
+
+  count(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.once('close', () => {
+      this.#sockets.delete(socket);
+      this.#closed.received += socket.bytesRead;
+      this.#closed.sent += socket.bytesWritten;
+    });
+  }
+
+  /** No effect if it runs. */
+  start(): void {
+    this.#timer ??= this.#clock.after(sampleMillis, () => {
+      this.#timer = null;
+      this.#sample();
+      this.start();
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  #sample(): void {
+    const before = this.#roundTrips;
+    this.#roundTrips = new Map();
+    for (const { name, roundTripMillis } of this.#details().peers) {
+      const times = before.get(name) ?? new Histogram();
+      if (roundTripMillis !== null) times.add(roundTripMillis);
+      this.#roundTrips.set(name, times);
+    }
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * Verifies the identities that a client claims: with `auth`, or with SASL's DIGEST-MD5. Passwords
+ * stay in this server. Only identities go into the log. Source: DigestAuthenticationProvider.java
+ * of Apache ZooKeeper; RFC 2831.
+ */
+
+import type { Principal } from '../auth/authorizer.js';
+import { byteText, textBytes } from '../../base/text/byte-text.js';
+import { toHex } from '../../base/text/hex.js';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
+import { type Identity, zkError } from '../../state/zookeeper/znode-commands.js';
+import { opCode, type Proof, type Read, type Write } from './requests.js';
+
+/** The realm that ZooKeeper's clients expect. */
+const realm = 'zk-sasl-md5';
+
+/** RFC 2831 limits a response to this. It also limits `user:password`. */
+const proofBytesMax = 4096;
+
+/** What authentication needs of the server. */
+export interface AuthenticationDeps {
+  readonly hash: (algorithm: 'md5' | 'sha1', bytes: Uint8Array) => Uint8Array;
+  /** Bytes that nobody can predict. */
+  readonly randomBytes: (count: number) => Uint8Array;
+  /** The `user:hash` that no ACL restricts; null: there is none. */
+  readonly superDigest: string | null;
+  /** The passwords of SASL's users, by name; null: SASL is not set up. */
+  readonly saslUsers: ReadonlyMap<string, string> | null;
+}
+
+const failed: Read = { kind: 'known', error: zkError.authFailed };
+
+/** The authentication of one connection. */
+export class Authentication {
+  readonly #deps: AuthenticationDeps;
+  readonly #access: Pick<Principal, 'claim'>;
+  /** That of the challenge which the client has not answered yet. */
+  #nonce: string | null = null;
+
+  constructor(deps: AuthenticationDeps, access: Pick<Principal, 'claim'>) {
+    this.#access = access;
+    this.#deps = deps;
+  }
+
+  /** Checks a proof. @param own what the connection itself proves
+   * @returns the write that adds the identities, or the answer if there is nothing to add */
+  check(proof: Proof, own: readonly Identity[]): Read | Write {
+    const bytes = proof.bytes ?? new Uint8Array(0);
+    if (bytes.length > proofBytesMax) return failed;
+    if (proof.kind === 'sasl') return this.#sasl(bytes);
+    if (proof.scheme === 'digest') return adding(opCode.auth, this.#digest(bytes));
+    const isOwn = ['ip', 'x509'].includes(proof.scheme);
+    const has = isOwn && own.some(({ scheme }) => scheme === proof.scheme);
+    return has ? { kind: 'known', error: zkError.none } : failed;
+  }
+
+  /** Any password is accepted. A wrong one gives an identity that is in no ACL. */
+  #digest(bytes: Uint8Array): readonly Identity[] {
+    const [user] = (decodeUtf8(bytes) ?? byteText(bytes)).split(':', 1);
+    const id = `${user}:${btoa(byteText(this.#deps.hash('sha1', bytes)))}`;
+    const identity = { scheme: 'digest', id };
+    return id === this.#deps.superDigest ? [{ scheme: 'super', id: '' }, identity] : [identity];
+  }
+
+  #sasl(token: Uint8Array): Read | Write {
+    const { saslUsers, randomBytes } = this.#deps;
+    // ZooKeeper without SASL answers so, and Java's client then goes on without it.
+    if (saslUsers === null) return { kind: 'known', error: zkError.none, token: null };
+    const nonce = this.#nonce;
+    if (nonce === null) {
+      this.#nonce = toHex(randomBytes(20));
+      const rest = 'qop="auth",charset=utf-8,algorithm=md5-sess';
+      const challenge = utf8Bytes(`realm="${realm}",nonce="${this.#nonce}",${rest}`);
+      return { kind: 'known', error: zkError.none, token: challenge };
+    }
+    this.#nonce = null;
+    const fields = fieldsOf(decodeUtf8(token) ?? byteText(token));
+    const user = fields.get('username') ?? '';
+    const password = saslUsers.get(user);
+    if (password === undefined || (fields.get('authzid') ?? user) !== user) {
+      this.#access.claim('', false);
+      return failed;
+    }
+    const responseTo = (method: string): string => {
+      return this.#response(fields, { nonce, password, method });
+    };
+    // Each nonce allows one attempt, so the time of this comparison is of no use to an attacker.
+    const isRight = fields.get('response') === responseTo('AUTHENTICATE');
+    if (!this.#access.claim(user, isRight)) return failed;
+    const write = adding(opCode.sasl, [{ scheme: 'sasl', id: user }]);
+    return { ...write, token: utf8Bytes(`rspauth=${responseTo('')}`) };
+  }
+
+  /** RFC 2831, section 2.1.2.1. */
+  #response(
+    fields: ReadonlyMap<string, string>,
+    { nonce, password, method }: Readonly<Record<'nonce' | 'password' | 'method', string>>,
+  ): string {
+    const md5 = (text: string): Uint8Array => this.#deps.hash('md5', textBytes(text));
+    const utf8 = (text: string): string => byteText(utf8Bytes(text));
+    const field = (name: string): string => utf8(fields.get(name) ?? '');
+    const secret = [fields.get('username') ?? '', fields.get('realm') ?? '', password]
+      .map((text) => (/[^\0-\xff]/.test(text) ? utf8(text) : text))
+      .join(':');
+    const authzid = fields.has('authzid') ? `:${field('authzid')}` : '';
+    const first = toHex(md5(`${byteText(md5(secret))}:${nonce}:${field('cnonce')}${authzid}`));
+    const second = toHex(md5(`${method}:${field('digest-uri')}`));
+    return toHex(md5(`${first}:${nonce}:${field('nc')}:${field('cnonce')}:auth:${second}`));
+  }
+}
+
+function adding(code: number, identities: readonly Identity[]): Write {
+  return { kind: 'write', code, request: { op: 'auth', identities } };
+}
+
+/** Reads `name=value,name="value"`. */
+function fieldsOf(text: string): ReadonlyMap<string, string> {
+  const fields = new Map<string, string>();
+  const pair = /[\s,]*([\w-]+)=(?:"((?:[^"\\]|\\.)*)"|([^,]*))/gy;
+  for (const [, name = '', quoted, plain = ''] of text.matchAll(pair)) {
+    fields.set(name.toLowerCase(), quoted?.replace(/\\(.)/g, '$1') ?? plain);
+  }
+  return fields;
+}

@@ -1,0 +1,598 @@
+/**
+ * The connection of one ZooKeeper client. Its writes go to the log without waiting for each other,
+ * and the machine reports each result while it applies the entry. Reads are answered from this
+ * server's tree, at once unless an earlier request is still open. Source: docs/adr/0026.
+ *
+ * Invariants:
+ *  - Replies have the order of the requests. Only pings overtake.
+ *  - A read sees all earlier writes of its connection, and none of the later ones.
+ *  - An event is sent before any reply that shows its change.
+ *  - Nothing is sent unless the session is certain to be alive, except in read-only mode.
+ *  - If the outcome of a write is unknown, the connection ends. That is how ZooKeeper reports it.
+ */
+
+import type { Authorizer } from '../auth/authorizer.js';
+import type { ClientMeter } from '../../base/metrics/activity.js';
+import type { Account } from '../admission/client-memory.js';
+import type { ZooKeeperPath } from '../../base/client-path.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import type { RequestMeter } from '../../base/metrics/meters.js';
+import { ViewEndedError } from '../../base/store.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import {
+  type Identity,
+  type ZkError,
+  type ZnodeRequest,
+  zkError,
+} from '../../state/zookeeper/znode-commands.js';
+import type { Znode } from '../../state/zookeeper/znode.js';
+import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
+import { isPassword, passwordBytes, type ZnodeView } from '../../state/zookeeper/znodes.js';
+import { ZooKeeperAccess } from './access.js';
+import { Admission } from './admission.js';
+import { Authentication } from './authentication.js';
+import { JuteReader, type JuteWriter, WriterFull } from './jute.js';
+import { type Arrived, type Open, OpenRequests, requestCost } from './open-requests.js';
+import { type LongLists, Output } from './output.js';
+import { inReadOnlyMode } from './read-only.js';
+import {
+  answerBytes,
+  answerRead,
+  isHeavy,
+  isLongList,
+  missingBytes,
+  type Reader,
+} from './reads.js';
+import { type Renewals, type Renewed, renewed } from './renewals.js';
+import { writeConnected, writePong, writeWritten } from './replies.js';
+import {
+  type Connect,
+  connectBytesMax,
+  opCode,
+  opNames,
+  type Proof,
+  type Read,
+  readConnect,
+  readRequest,
+  type Write,
+} from './requests.js';
+import { ended, errorName, Traffic } from './traffic.js';
+import type { Watches } from './watches.js';
+import { deleteBytes, type WriteBatches } from './write-batches.js';
+import {
+  type ByteSocket,
+  closeSoon,
+  type ZooKeeperDeps,
+  type ZooKeeperSettings,
+} from './zookeeper-ports.js';
+
+/** Why connections are closed when a snapshot replaces their tree. */
+export const outdatedReason = 'this server installs a snapshot';
+
+/** How long a connection may take to get its session, milliseconds. */
+const connectMillisMax = 10_000;
+
+/** One connection, or all that have events, may block the event loop this long, milliseconds. */
+export const sliceMillis = 4;
+
+/** Reads of one node between two checks of the clock. */
+const readsBetweenLooks = 64;
+
+const rejected: Read = { kind: 'known', error: zkError.noAuth };
+
+/** What the connections of one tree share. */
+export interface ConnectionHost {
+  readonly settings: ZooKeeperSettings;
+  readonly deps: ZooKeeperDeps;
+  readonly authorizer: Authorizer;
+  readonly znodes: ZnodeView;
+  /** Whether a snapshot replaces `znodes`, whose rows cannot be read any more. */
+  readonly isOutdated: boolean;
+  readonly watches: Watches;
+  readonly lists: LongLists;
+  readonly batches: WriteBatches;
+  readonly renewals: Renewals;
+  readonly traffic: Traffic;
+  /** Whether there has been no leader for longer than a failover takes. */
+  readonly isCutOff: boolean;
+  /** The meter of an operation, by its name. */
+  meterOf(operation: string): RequestMeter;
+  /** Calls `work` after this turn of the event loop. */
+  schedule(connection: Connection): void;
+  /** A client was rejected because it has seen this zxid, which the cluster has not reached. */
+  fromElsewhere(remoteAddress: string, zxid: number): void;
+  closed(connection: Connection): void;
+}
+
+/** `ending`: no more requests are read, and it closes after the last reply. */
+type Phase = 'new' | 'connecting' | 'serving' | 'readOnly' | 'ending' | 'closed';
+
+/** Serves one ZooKeeper client, and replies in the order of its requests. */
+export class Connection implements Reader, Renewed {
+  readonly host: ConnectionHost;
+  readonly client: ZooKeeperPath;
+  readonly access: ZooKeeperAccess;
+  /** See `ZnodeWrite`. */
+  readonly attachment: number;
+  readonly output: Output;
+  readonly out: JuteWriter;
+  readonly watched = new Set<string>();
+  readonly traffic = new Traffic();
+  /** When it was accepted, milliseconds since 1970. */
+  readonly establishedAt: number;
+  session: LeaseId = 0;
+  timeoutMillis = 0;
+  identities: readonly Identity[];
+  aliveUntil: number;
+  readonly account: Account;
+  readonly #admission: Admission;
+  readonly #meter: ClientMeter;
+  readonly #socket: ByteSocket;
+  readonly #in = new JuteReader();
+  readonly #open = new OpenRequests();
+  readonly #authentication: Authentication;
+  #phase: Phase = 'new';
+  #connect: (Connect & { readonly sentAt: number }) | null = null;
+  #sequence = 0;
+  /** The last open request is a read that can take long, or has no memory for its answer. */
+  #isLastHeavy = false;
+  #isPaused = false;
+  /** A password or a permission is being checked, or a `sync` waits. Later requests must wait. */
+  #isChecking = false;
+  /** How often bytes have arrived, and how often they had when this server last began to catch up.
+   * So all calls of `sync` that arrive together share one read index. */
+  #receptions = 0;
+  #syncedReceptions = 0;
+  /** The user is over its rate limit. A delay and a check can overlap, so neither is a phase. */
+  #isDelayed = false;
+
+  constructor(socket: ByteSocket, client: ZooKeeperPath, attachment: number, host: ConnectionHost) {
+    this.host = host;
+    this.#socket = socket;
+    this.output = new Output(socket, host.lists);
+    this.out = this.output.writer;
+    this.client = client;
+    this.attachment = attachment;
+    this.identities = client.identities;
+    this.access = new ZooKeeperAccess(host.authorizer, client);
+    this.account = host.deps.memory.open(() => this.close('it holds memory without progress'));
+    const disconnect = (): void => this.close('an operator has disconnected it');
+    const address = client.remoteAddress;
+    this.#meter = host.deps.meters.activity.open({ address, disconnect, socket });
+    this.#meter.protocol = 'zookeeper';
+    this.#admission = new Admission(this.account, this.access, this.#wake);
+    this.#authentication = new Authentication(host.deps, this.access.principal);
+    this.establishedAt = Math.floor(host.deps.clock.wallMillis());
+    this.aliveUntil = host.deps.clock.monotonicMillis() + connectMillisMax;
+    socket.on('close', () => {
+      this.output.discard();
+      if (!this.#closeIfDone()) this.#later();
+    });
+    socket.on('drain', () => {
+      this.account.progress(this.output.drained());
+      this.work();
+    });
+  }
+
+  /** Requests without a reply. */
+  get outstanding(): number {
+    return this.#open.length;
+  }
+
+  get isReadOnly(): boolean {
+    return this.#phase === 'readOnly';
+  }
+
+  received(bytes: Uint8Array): void {
+    if (this.#phase === 'closed' || this.#phase === 'ending') return;
+    this.#in.push(bytes);
+    this.#receptions += 1;
+    // A ping counts also while it waits behind events. But it must not keep a list open for ever.
+    if (!this.output.hasList) this.#received(this.host.deps.clock.monotonicMillis());
+    if (!this.output.isBlocked) this.account.progress(bytes.length);
+    this.work();
+  }
+
+  /** Ends the connection at once. Its session stays. */
+  close(reason: string): void {
+    if (this.#end(reason)) this.#socket.destroy();
+  }
+
+  /** Ends the connection after the replies to the requests that it has read. Its session stays. */
+  finish(): void {
+    if (this.#phase === 'serving') this.#phase = 'ending';
+    this.#later();
+  }
+
+  /** Reads and answers what it can, and sends the result. */
+  work(): void {
+    this.#admission.inTurn(this.#in, this.#work);
+  }
+
+  readonly #work = (hasTurn: boolean): void => {
+    if (this.#phase === 'closed') return;
+    if (this.host.isOutdated) return this.close(outdatedReason);
+    const now = this.host.deps.clock.monotonicMillis();
+    if (now >= this.aliveUntil) return this.close('its session may have expired');
+    try {
+      this.#answerOpenReads();
+      const isPaused = !(hasTurn && this.#readRequests(now)) && !this.#readsAhead();
+      if (this.output.isDiscarded && this.#closeIfDone()) return;
+      if (isPaused && !this.#isPaused) this.#socket.pause();
+      else if (!isPaused && this.#isPaused) this.#socket.resume();
+      this.#isPaused = isPaused;
+      this.#flush();
+    } catch (error) {
+      this.#failed(error);
+    }
+    this.#account();
+  };
+
+  /** As in ZooKeeper, the writes of a client that has left are done, such as `closeSession`. */
+  #closeIfDone(): boolean {
+    const isDone = this.#phase !== 'serving' || !(this.#isChecking || this.#in.hasFrame);
+    if (isDone) this.close('the client has left');
+    return isDone;
+  }
+
+  notify(frame: Uint8Array): void {
+    // An event cannot wait. One entry may cause thousands, before even a fast client reads any.
+    if (!this.account.hasUrgentRoom(frame.length)) return this.close('its events have no memory');
+    try {
+      this.out.raw(frame);
+      this.#sent();
+    } catch (error) {
+      this.#failed(error);
+    }
+    this.#later();
+  }
+
+  /** The machine has given this connection its session. */
+  connected({ id, password }: Readonly<ZnodeSession>, timeoutMillis: number): void {
+    this.session = id;
+    this.timeoutMillis = timeoutMillis;
+    this.aliveUntil = 0;
+    renewed(this, this.#connect?.sentAt ?? 0, timeoutMillis);
+    this.#serverHello('serving', password);
+    this.#later();
+  }
+
+  /** Its session has ended. */
+  ended(): void {
+    const last = this.#open.last()?.request;
+    const isExpected = last?.kind === 'write' && last.code === opCode.closeSession;
+    if (!isExpected) this.close('its session has ended');
+  }
+
+  /** The machine has applied or rejected the first open write. */
+  written(error: ZkError, nodes: readonly Znode[]): void {
+    if (this.#phase === 'connecting') return this.#rejected(error);
+    if (error === zkError.sessionExpired || error === zkError.sessionMoved) {
+      return this.close('its session has ended or moved');
+    }
+    try {
+      const open = this.#open.shift();
+      const { xid, request, cameAt, audited } = open;
+      audited?.(errorName(error) ?? 'ok');
+      const write = request as Write;
+      writeWritten(this.out, write, { xid, zxid: this.host.znodes.zxid, error, nodes });
+      this.#sent();
+      const millis = this.host.deps.clock.monotonicMillis() - cameAt;
+      for (const traffic of [this.traffic, this.host.traffic]) traffic.time(millis);
+      this.traffic.answered(open, this.host.znodes.zxid, millis);
+      this.#meter.count(ended(open, error, this.access.principal, 0));
+      if (write.request.op === 'auth') {
+        this.identities = this.host.znodes.sessions.get(this.session)?.identities ?? [];
+        if (error !== zkError.none) this.#phase = 'ending';
+      }
+      this.#answerOpenReads();
+    } catch (problem) {
+      this.#failed(problem);
+    }
+    this.#later();
+  }
+
+  /** @returns whether it waits for more bytes. */
+  #readRequests(now: number): boolean {
+    for (let count = 1; this.#mayRead(); count++) {
+      const bytesMax = this.#phase === 'new' ? connectBytesMax : this.host.settings.requestBytesMax;
+      if (!this.#admission.mayRead(this.#in, bytesMax)) return false;
+      if (!this.#nextFrame()) return true;
+      if (this.#phase === 'new') {
+        this.#begin(readConnect(this.#in), now);
+        continue;
+      }
+      if (count === 1) this.#received(now);
+      const isLight = this.#request(now);
+      this.#account();
+      if (isLight && count % readsBetweenLooks !== 0) continue;
+      if (this.host.deps.clock.monotonicMillis() - now < sliceMillis) continue;
+      this.host.schedule(this);
+      return false;
+    }
+    return false;
+  }
+
+  /** While requests wait, only a socket that is read shows pings, or that the client has left. */
+  #readsAhead(): boolean {
+    return this.#phase !== 'ending' && this.#admission.mayReadAhead(this.#in, this.output.isBusy);
+  }
+
+  /** Moves to the next request. @returns false if it is not complete. */
+  #nextFrame(): boolean {
+    if (!this.#in.nextFrame()) return false;
+    this.traffic.received += 1;
+    this.host.traffic.received += 1;
+    return true;
+  }
+
+  #received(now: number): void {
+    if (this.isReadOnly) this.aliveUntil = now + this.timeoutMillis;
+    else if (this.#phase === 'serving') this.host.renewals.received(this, now);
+  }
+
+  #mayRead(): boolean {
+    const phase = this.#phase;
+    if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
+    if (this.#isChecking || this.#isDelayed || this.#open.isFull) return false;
+    // Many such reads between two writes would block the machine.
+    if (this.#isLastHeavy && this.#open.length > 0) return false;
+    return !this.output.isBusy;
+  }
+
+  #begin(connect: Connect, now: number): void {
+    const { settings, deps, isCutOff } = this.host;
+    const { lastZxid, session } = connect;
+    // The copy lets go of the buffer that the request came in.
+    const given = Uint8Array.from(connect.password);
+    const password = session === 0 ? deps.randomBytes(passwordBytes) : given;
+    const asked = Math.max(connect.timeoutMillis, settings.timeoutMillisMin);
+    const timeoutMillis = Math.min(asked, settings.timeoutMillisMax);
+    this.#connect = { ...connect, password, timeoutMillis, sentAt: now };
+    this.session = session;
+    if (isCutOff) return this.#beginReadOnly(this.#connect, now);
+    this.#phase = 'connecting';
+    const { identities } = this;
+    this.#submit({ op: 'connect', password, timeoutMillis, lastZxid, identities }, connectBytesMax);
+  }
+
+  /** A session that begins here exists only in this server. */
+  #beginReadOnly({ mayBeReadOnly, lastZxid, password, timeoutMillis }: Connect, now: number): void {
+    const { znodes } = this.host;
+    const known = znodes.sessions.get(this.session);
+    const isForeign = known !== undefined && !isPassword(known, password);
+    if (mayBeReadOnly !== true || lastZxid > znodes.zxid || isForeign || this.access.isUnsure) {
+      return this.close('this server has no leader');
+    }
+    this.session ||= this.attachment;
+    this.timeoutMillis = timeoutMillis;
+    this.aliveUntil = now + timeoutMillis;
+    this.#serverHello('readOnly', password);
+  }
+
+  #rejected(error: ZkError): void {
+    if (error === zkError.connectionLoss) {
+      this.host.fromElsewhere(this.client.remoteAddress, this.#connect?.lastZxid ?? 0);
+    }
+    if (error !== zkError.sessionExpired) return this.close(`no session: error ${error}`);
+    this.session = 0;
+    this.#serverHello('ending', new Uint8Array(passwordBytes));
+    this.#later();
+  }
+
+  #serverHello(phase: Phase, password: Uint8Array): void {
+    const isReadOnly = this.#connect?.mayBeReadOnly === null ? null : phase === 'readOnly';
+    const { session: id, timeoutMillis } = this;
+    this.#phase = phase;
+    writeConnected(this.out, { timeoutMillis, id, password, isReadOnly });
+    this.#sent();
+  }
+
+  /** Handles the current frame. @returns false if that may have taken long. */
+  #request(cameAt: number): boolean {
+    const bytes = requestCost + this.#in.remaining;
+    const [xid, code] = [this.#in.int(), this.#in.int()];
+    if (code === opCode.ping) {
+      writePong(this.out, this.host.znodes.zxid);
+      this.#sent();
+      return true;
+    }
+    const read = readRequest(code, this.#in);
+    if (this.output.isDiscarded && read.kind !== 'write' && read.kind !== 'auth') return true;
+    const operation = opNames.get(code) ?? 'unknown';
+    const request = this.access.decide(operation) === null ? this.#prepare(read) : rejected;
+    const arrived = { xid, code, bytes, cameAt, operation, read };
+    // A permission may be newer than the state of this server.
+    const isDenied = request.kind === 'write' && this.access.firstDenied(request.request) >= 0;
+    const mustSync = request.kind === 'sync' && this.#syncedReceptions < this.#receptions;
+    if (!isDenied && !mustSync) return this.#serve(arrived, request);
+    this.#isChecking = true;
+    this.#syncedReceptions = this.#receptions;
+    this.host.authorizer.local.catchUp(
+      this.#checked(() => {
+        if (request.kind !== 'write') return void this.#serve(arrived, request);
+        const at = this.access.firstDenied(request.request);
+        if (at >= 0) this.access.audited(operation, request.request)?.('noAuth');
+        this.#serve(arrived, at < 0 ? request : { kind: 'denied', write: request, at });
+      }),
+    );
+    return true;
+  }
+
+  /** Answers a request, or adds it to the open ones. @returns see `#request` */
+  #serve(arrived: Arrived, request: Read | Write): boolean {
+    const { xid, code, bytes, cameAt, operation, read } = arrived;
+    const { tree } = this.host.znodes;
+    const error = request.kind === 'known' ? request.error : zkError.none;
+    const isLast = error === zkError.authFailed || error === zkError.unimplemented;
+    if (isLast || code === opCode.closeSession) this.#phase = 'ending';
+    const meter = this.host.meterOf(operation);
+    const audited =
+      request.kind === 'write' ? this.access.audited(operation, request.request) : undefined;
+    const begun = meter.begin();
+    const open = { xid, code, request, bytes, reservedBytes: 0, cameAt, meter, begun, audited };
+    this.#delay(this.access.delay());
+    this.#isLastHeavy = request.kind !== 'write' && isHeavy(tree, request);
+    if (request.kind !== 'write' && this.#open.length === 0 && this.#mayAnswer(request, 0)) {
+      this.#answer(open, request);
+      // In read-only mode, a proof is no write.
+      if (read.kind === 'auth' && !isLast) this.#logIn(read, () => undefined);
+      return request.kind === 'node' && !this.#isLastHeavy;
+    }
+    if (request.kind !== 'write' && !this.#isLastHeavy) {
+      // If a write follows, its answer cannot wait for memory.
+      const wanted = answerBytes(tree, request, this.#open.writtenBytes);
+      if (this.account.hasRoom(wanted)) open.reservedBytes = wanted;
+      else this.#isLastHeavy = true;
+    }
+    this.#open.push(open);
+    if (request.kind !== 'write') return true;
+    this.#sequence += 1;
+    if (read.kind !== 'auth' || !this.#logIn(read, () => this.#submit(request.request, bytes))) {
+      this.#submit(request.request, bytes);
+    }
+    return true;
+  }
+
+  /** Reads no further request for this time, milliseconds. */
+  #delay(millis: number): void {
+    if (millis === 0) return;
+    this.#isDelayed = true;
+    this.host.deps.clock.after(millis, () => {
+      this.#isDelayed = false;
+      this.work();
+    });
+  }
+
+  /** Calls `then` when the password is checked. @returns false: the proof has none to check */
+  #logIn(proof: Proof, then: () => void): boolean {
+    this.#isChecking = this.access.logIn(proof, this.#checked(then));
+    return this.#isChecking;
+  }
+
+  /** Makes the function that ends a check. After an error, the client should try another server. */
+  #checked(then: () => void): (error: ErrorInfo | null) => void {
+    return (error) => {
+      // The machine may be applying an entry now.
+      this.host.deps.clock.afterTurn(() => {
+        this.#isChecking = false;
+        if (error !== null) return this.close(error.message);
+        if (this.host.isOutdated) return this.close(outdatedReason);
+        try {
+          if (this.#phase !== 'closed') then();
+        } catch (thrown) {
+          this.#failed(thrown);
+        }
+        this.work();
+      });
+    };
+  }
+
+  /** Verifies proofs. In read-only mode it also replaces writes by their answers. */
+  #prepare(read: ReturnType<typeof readRequest>): Read | Write {
+    const isProof = read.kind === 'auth' || read.kind === 'sasl';
+    const checked = isProof ? this.#authentication.check(read, this.client.identities) : read;
+    return this.isReadOnly ? inReadOnlyMode(checked, this) : checked;
+  }
+
+  /** Sends a write to the log. Without a login that is only one for a session, and it may wait. */
+  #submit(request: ZnodeRequest, bytes: number): void {
+    const millis = request.op === 'close' ? 0 : this.access.sessionDelay(bytes);
+    if (millis === null) return this.close('too many sessions begin without a login');
+    if (millis === 0) return this.#propose(request, bytes);
+    const checked = this.#checked(() => this.#propose(request, bytes));
+    this.#isChecking = true;
+    this.host.deps.clock.after(millis, () => checked(null));
+  }
+
+  #propose(asked: ZnodeRequest, bytes: number): void {
+    const { session, attachment } = this;
+    const { batches, znodes } = this.host;
+    const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
+    const request = caller === undefined ? asked : { ...asked, caller };
+    // Sessions with many ephemeral nodes must not end in one command.
+    const deleted = request.op === 'close' ? znodes.tree.ephemerals.loadOf(session) : 0;
+    const write = { session, attachment, sequence: this.#sequence, request };
+    batches.add(write, bytes + deleted * deleteBytes);
+  }
+
+  /** Answers the reads before the first open write. If there is one, they cannot wait for a slow
+   * client: they must not see that write. */
+  #answerOpenReads(): void {
+    while (this.#open.writes > 0 || !this.output.isBusy) {
+      const { request, reservedBytes = 0 } = this.#open.at(0) ?? {};
+      if (request === undefined || request.kind === 'write') return;
+      if (!this.#mayAnswer(request, reservedBytes)) return;
+      this.#answer(this.#open.shift(), request);
+      this.#account();
+    }
+  }
+
+  /** False: the read must wait for memory, or until another long list has ended. */
+  #mayAnswer(read: Read, reservedBytes: number): boolean {
+    const { znodes, lists } = this.host;
+    const missing = missingBytes(this, read, reservedBytes);
+    if (this.#open.writes > 0) return this.#admission.requireRoom(missing);
+    if (missing > 0 && !this.#admission.hasRoom(missing)) return false;
+    return !isLongList(znodes.tree, read) || lists.mayBegin(this.#wake);
+  }
+
+  readonly #wake = (): void => this.host.schedule(this);
+
+  #answer(open: Open, read: Read): void {
+    const before = this.output.heldBytes;
+    const error = answerRead(this, open, read);
+    this.#meter.count(ended(open, error, this.access.principal, this.output.heldBytes - before));
+    this.#sent();
+    this.traffic.answered(open, this.host.znodes.zxid, 0);
+  }
+
+  #sent(): void {
+    this.traffic.sent += 1;
+    this.host.traffic.sent += 1;
+  }
+
+  #flush(): void {
+    if (this.#phase === 'closed') return;
+    if (this.output.flush()) this.host.schedule(this);
+    const owesReply = this.#isChecking || this.#open.length > 0 || !this.output.isEmpty;
+    if (this.#phase !== 'ending' || owesReply) return;
+    if (this.#end('it has its last reply')) closeSoon(this.#socket, this.host.deps.clock);
+  }
+
+  #later(): void {
+    this.host.schedule(this);
+    this.#account();
+  }
+
+  #account(): void {
+    this.#meter.watches = this.watched.size;
+    this.#admission.holds(this.#in, this.output.heldBytes + this.#open.heldBytes);
+  }
+
+  /** An error in our code ends only the connection, not the server. */
+  #failed(error: unknown): void {
+    if (error instanceof WriterFull) return this.close(`${error.message} wait for the client`);
+    if (error instanceof WireError || error instanceof ViewEndedError)
+      return this.close(error.message);
+    this.host.deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
+    this.close('an internal error');
+  }
+
+  /** @returns false if it had ended before. */
+  #end(reason: string): boolean {
+    if (this.#phase === 'closed') return false;
+    this.#phase = 'closed';
+    const { deps, watches } = this.host;
+    deps.log.debug({ client: this.client.remoteAddress, reason }, 'ZooKeeper client gone');
+    // These writes may still be applied.
+    for (let at = 0; at < this.#open.length; at++) this.#open.at(at)?.audited?.('unknown');
+    watches.removeAll(this);
+    this.output.close();
+    this.host.closed(this);
+    this.account.close();
+    this.#meter.close();
+    return true;
+  }
+}

@@ -1,0 +1,258 @@
+/**
+ * All connections that use one tree. It passes on what the machine reports, sends the output of the
+ * connections in slices, and closes those that this server can no longer serve.
+ */
+
+import type { Authorizer } from '../auth/authorizer.js';
+import type { ServerSession } from '../common/server-session.js';
+import type { ZooKeeperPath } from '../../base/client-path.js';
+import type { Timer } from '../../base/clock.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import type { RequestMeter } from '../../base/metrics/meters.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
+import type { ZkError, ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
+import { softQuotaExceeded } from '../../state/zookeeper/quotas.js';
+import type { Znode } from '../../state/zookeeper/znode.js';
+import { eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.js';
+import { configPath } from '../../state/zookeeper/znode-path.js';
+import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
+import type { ZnodeListener, ZnodeView } from '../../state/zookeeper/znodes.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import { Connection, type ConnectionHost, outdatedReason, sliceMillis } from './connection.js';
+import { configText } from './members.js';
+import { LongLists } from './output.js';
+import { Renewals } from './renewals.js';
+import type { Traffic } from './traffic.js';
+import { Watches } from './watches.js';
+import { WriteBatches } from './write-batches.js';
+import type { ByteSocket, ZooKeeperDeps, ZooKeeperSettings } from './zookeeper-ports.js';
+
+/** How often connections are checked, milliseconds. */
+const tickMillis = 250;
+
+/** After this time without a leader, clients should try another server, milliseconds. It is longer
+ * than an election. */
+const leaderlessMillisMax = 900;
+
+/** A drained server keeps a connection at least this long, milliseconds. Tools that make a few
+ * requests do not connect again. */
+const drainedMillisMin = 2000;
+
+/** The rate of attempts to write `/zookeeper/config`, and that of each warning. */
+const configRate = { burst: 1, perSecond: 1 };
+const warningRate = { burst: 1, perSecond: 1 / 60 };
+
+/** What lasts longer than a tree. */
+export interface Surroundings {
+  readonly settings: ZooKeeperSettings;
+  readonly deps: ZooKeeperDeps;
+  readonly replica: ReplicaApi;
+  readonly session: ServerSession;
+  readonly traffic: Traffic;
+}
+
+/** Holds the connections of one tree. */
+export class Connections implements ConnectionHost, ZnodeListener {
+  readonly settings: ZooKeeperSettings;
+  readonly deps: ZooKeeperDeps;
+  readonly traffic: Traffic;
+  readonly authorizer: Authorizer;
+  readonly meterOf: (operation: string) => RequestMeter;
+  readonly znodes: ZnodeView;
+  readonly watches = new Watches();
+  readonly lists = new LongLists();
+  readonly batches: WriteBatches;
+  readonly renewals: Renewals;
+  /** By attachment. */
+  readonly all = new Map<number, Connection>();
+  readonly #around: Surroundings;
+  readonly #stopChecks: () => void;
+  readonly #bySession = new Map<LeaseId, Connection>();
+  readonly #scheduled = new Set<Connection>();
+  /** The sessions that were sent away during this drain. */
+  readonly #sentAway = new Set<LeaseId>();
+  #willWork = false;
+  #lastAttachment: number;
+  #timer: Timer | null = null;
+  readonly #rates = new KeyedTokenBucket(() => this.deps.clock.monotonicMillis());
+
+  constructor(znodes: ZnodeView, authorizer: Authorizer, around: Surroundings) {
+    const { deps, replica, session } = around;
+    const { clock } = deps;
+    this.settings = around.settings;
+    this.deps = deps;
+    this.traffic = around.traffic;
+    this.znodes = znodes;
+    this.#around = around;
+    this.authorizer = authorizer;
+    this.meterOf = deps.meters.protocol('zookeeper');
+    // 52 random bits: two servers, or two runs of one, do not use the same numbers.
+    const [high = 0, ...low] = deps.randomBytes(7);
+    this.#lastAttachment = low.reduce((number, byte) => number * 256 + byte, high % 16);
+    this.renewals = new Renewals({ clock, session, replica });
+    this.batches = new WriteBatches({
+      clock,
+      session,
+      replica,
+      failed: (writes, { message }) => {
+        for (const { attachment } of writes) this.all.get(attachment)?.close(message);
+      },
+    });
+    znodes.listener = this;
+    let hadUsers = authorizer.hasUsers;
+    this.#stopChecks = replica.onAuthChanged(() => {
+      if (this.isOutdated) return this.stop(outdatedReason);
+      for (const one of this.all.values()) {
+        // No password was checked so far. Clients send theirs again on a new connection.
+        if (authorizer.hasUsers && !hadUsers) one.close('it must log in');
+        else if (!authorizer.hasUsers && one.client.needsLogin)
+          one.close('it cannot log in any more');
+        else if (znodes.isRevoked(one.session)) one.close('its user has lost its permissions');
+      }
+      hadUsers = authorizer.hasUsers;
+    });
+  }
+
+  get isOutdated(): boolean {
+    const { replica } = this.#around;
+    return replica.znodes !== this.znodes;
+  }
+
+  get isCutOff(): boolean {
+    return isCutOff(this.#around.replica);
+  }
+
+  add(socket: ByteSocket, client: ZooKeeperPath): Connection {
+    this.#lastAttachment += 1;
+    const connection = new Connection(socket, client, this.#lastAttachment, this);
+    this.all.set(connection.attachment, connection);
+    this.#timer ??= this.deps.clock.after(tickMillis, () => this.#tick());
+    return connection;
+  }
+
+  /** Closes all connections. Their clients continue their sessions on new ones. */
+  stop(reason: string): void {
+    this.znodes.listener = null;
+    this.#stopChecks();
+    this.#timer?.cancel();
+    this.renewals.stop();
+    for (const connection of this.all.values()) connection.close(reason);
+  }
+
+  // ---- for the machine ----
+
+  get hasClients(): boolean {
+    return this.all.size > 0;
+  }
+
+  changed(event: ZnodeEvent): void {
+    this.watches.trigger(event);
+    if (event.type !== eventType.created && event.type !== eventType.dataChanged) return;
+    const path = softQuotaExceeded(this.znodes.tree, event.node.path);
+    if (path !== null) this.#warn({ path }, 'znodes exceed their soft quota');
+  }
+
+  connected(session: Readonly<ZnodeSession>, timeoutMillis: number): void {
+    this.#bySession.get(session.id)?.close('its session has a new connection');
+    const connection = this.all.get(session.attachment);
+    if (connection === undefined) return;
+    this.#bySession.set(session.id, connection);
+    connection.connected(session, timeoutMillis);
+  }
+
+  written({ attachment }: ZnodeWrite, error: ZkError, nodes: readonly Znode[]): void {
+    this.all.get(attachment)?.written(error, nodes);
+  }
+
+  ended(session: LeaseId): void {
+    this.#sentAway.delete(session);
+    this.#bySession.get(session)?.ended();
+  }
+
+  // ---- for the connections ----
+
+  schedule(connection: Connection): void {
+    this.#scheduled.add(connection);
+    if (this.#willWork) return;
+    this.#willWork = true;
+    this.deps.clock.afterTurn(this.#work);
+  }
+
+  fromElsewhere(client: string, zxid: number): void {
+    const event = 'a ZooKeeper client has seen the data of another cluster: restart the client';
+    this.#warn({ client, itsZxid: zxid, zxid: this.znodes.zxid }, event);
+  }
+
+  closed(connection: Connection): void {
+    const { attachment, session } = connection;
+    this.all.delete(attachment);
+    if (this.#bySession.get(session) === connection) this.#bySession.delete(session);
+  }
+
+  /** An event for thousands of connections must not delay heartbeats. */
+  readonly #work = (): void => {
+    const { clock } = this.deps;
+    const until = clock.monotonicMillis() + sliceMillis;
+    // One that schedules itself again waits for the next turn.
+    let left = this.#scheduled.size;
+    for (const connection of this.#scheduled) {
+      this.#scheduled.delete(connection);
+      connection.work();
+      left -= 1;
+      if (left === 0 || clock.monotonicMillis() >= until) break;
+    }
+    this.#willWork = this.#scheduled.size > 0;
+    if (this.#willWork) clock.afterTurn(this.#work);
+  };
+
+  #tick(): void {
+    const { clock } = this.deps;
+    const { replica } = this.#around;
+    // Changes in a snapshot have no events. Clients find them when they set their watches again.
+    if (this.isOutdated) return this.stop(outdatedReason);
+    const now = clock.monotonicMillis();
+    const [hasLeader, { isCutOff }] = [replica.leaderless() === null, this];
+    for (const connection of this.all.values()) {
+      if (now >= connection.aliveUntil) connection.close('its session may have expired');
+      else if (connection.isReadOnly && hasLeader) connection.close('there is a leader again');
+      else if (!connection.isReadOnly && isCutOff) connection.close('this server has no leader');
+    }
+    if (!replica.isDrained) this.#sentAway.clear();
+    else if (hasLeader) this.#sendAway();
+    if (hasLeader && this.znodes.isConfigOld) this.#writeConfig();
+    this.#timer = this.all.size === 0 ? null : clock.after(tickMillis, () => this.#tick());
+  }
+
+  /** Clients continue their sessions at the next server of their list. One that comes back may know
+   * no other, so it stays. */
+  #sendAway(): void {
+    const latest = this.deps.clock.wallMillis() - drainedMillisMin;
+    for (const [session, connection] of this.#bySession) {
+      if (this.#sentAway.has(session) || connection.establishedAt > latest) continue;
+      this.#sentAway.add(session);
+      connection.finish();
+    }
+  }
+
+  /** Each server that has clients may write it. The first write for a configuration counts. */
+  #writeConfig(): void {
+    if (this.#rates.take(configPath, configRate) > 0) return;
+    const status = this.#around.replica.status();
+    const text = configText(status);
+    if (text === null || (text === '' && this.znodes.tree.find(configPath)?.dataBytes === 0))
+      return;
+    const data = utf8Bytes(text);
+    const request = { op: 'setConfig', index: status.configurationIndex, data } as const;
+    this.batches.add({ session: 0, attachment: 0, sequence: 0, request }, data.length);
+  }
+
+  #warn(fields: Readonly<Record<string, string | number>>, event: string): void {
+    if (this.#rates.take(event, warningRate) === 0) this.deps.log.warn(fields, event);
+  }
+}
+
+/** Whether a server has had no leader for longer than a failover takes. */
+export function isCutOff(replica: ReplicaApi): boolean {
+  return (replica.leaderless()?.millis ?? 0) > leaderlessMillisMax;
+}

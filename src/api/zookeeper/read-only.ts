@@ -1,0 +1,25 @@
+/**
+ * The requests of a connection in read-only mode, whose server cannot reach the log.
+ */
+
+import { type Identity, zkError } from '../../state/zookeeper/znode-commands.js';
+import { withIdentities } from '../../state/zookeeper/acl.js';
+import type { Read, Write } from './requests.js';
+
+const notReadOnly: Read = { kind: 'known', error: zkError.notReadOnly };
+
+/** Replaces a write or a `sync` by its answer. A proof adds to the identities of the connection. */
+export function inReadOnlyMode(
+  checked: Read | Write,
+  connection: { identities: readonly Identity[] },
+): Read {
+  if (checked.kind === 'sync') return notReadOnly;
+  if (checked.kind !== 'write') return checked;
+  const { request, token } = checked;
+  if (request.op === 'close') return { kind: 'known', error: zkError.none };
+  if (request.op !== 'auth') return notReadOnly;
+  const identities = withIdentities(connection.identities, request.identities);
+  if (identities === null) return { kind: 'known', error: zkError.authFailed };
+  connection.identities = identities;
+  return { kind: 'known', error: zkError.none, ...(token && { token }) };
+}

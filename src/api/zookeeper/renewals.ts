@@ -1,0 +1,92 @@
+/**
+ * Keeps sessions alive. Every request of a client counts, also a read on a follower. About once a
+ * second, one command renews the leases of all sessions that this server has heard from.
+ *
+ * Invariant: a session counts as renewed only when this server has applied the renewal, and only
+ * from the moment at which it was sent. So a server that is cut off or behind stops serving a
+ * client before the cluster can end its session.
+ */
+
+import type { ServerSession } from '../common/server-session.js';
+import type { Clock, Timer } from '../../base/clock.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { leasesPerCommandMax } from '../../base/limits.js';
+import type { ReplicaApi } from '../../replica/api.js';
+
+/** How long a sign of life waits for others, milliseconds. A longer wait would leave a client whose
+ * server disappears too little time to reconnect. */
+const gatherMillis = 1000;
+
+/** A session with less time left is renewed at once, milliseconds. */
+const urgentMillis = 2 * gatherMillis;
+
+/** The share of a timeout that is certain, although the leader's clock may run faster. */
+const certainShare = 0.95;
+
+/** A connection with a session. */
+export interface Renewed {
+  readonly session: LeaseId;
+  /** Until when its session is certain to be alive, monotonic milliseconds. */
+  aliveUntil: number;
+}
+
+export interface RenewalsDeps {
+  readonly clock: Clock;
+  readonly session: Pick<ServerSession, 'executeRepeatable'>;
+  readonly replica: Pick<ReplicaApi, 'whenApplied'>;
+}
+
+/** Notes that a request, sent at `sentAt`, has given a session its full timeout. */
+export function renewed(connection: Renewed, sentAt: number, timeoutMillis: number): void {
+  connection.aliveUntil = Math.max(connection.aliveUntil, sentAt + timeoutMillis * certainShare);
+}
+
+/** Renews the leases of all active sessions of a server, about once a second. */
+export class Renewals {
+  readonly #deps: RenewalsDeps;
+  readonly #active = new Set<Renewed>();
+  #timer: Timer | null = null;
+  #dueAt = Number.POSITIVE_INFINITY;
+
+  constructor(deps: RenewalsDeps) {
+    this.#deps = deps;
+  }
+
+  /** A client has sent something. @param now monotonic milliseconds */
+  received(connection: Renewed, now: number): void {
+    this.#active.add(connection);
+    // Not quite at once: a busy client would cause one command for each request.
+    const waitMillis =
+      connection.aliveUntil - now < urgentMillis ? gatherMillis / 20 : gatherMillis;
+    if (this.#dueAt <= now + waitMillis) return;
+    this.#dueAt = now + waitMillis;
+    this.#timer?.cancel();
+    this.#timer = this.#deps.clock.after(waitMillis, () => this.#renewAll());
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #renewAll(): void {
+    this.#dueAt = Number.POSITIVE_INFINITY;
+    const all = [...this.#active];
+    this.#active.clear();
+    while (all.length > 0) this.#renew(all.splice(0, leasesPerCommandMax));
+  }
+
+  /** An error needs no handling: the next sign of life causes the next renewal. */
+  #renew(connections: readonly Renewed[]): void {
+    const { clock, session, replica } = this.#deps;
+    const sentAt = clock.monotonicMillis();
+    const leases = connections.map((connection) => connection.session);
+    session.executeRepeatable({ op: 'renewLeases', leases }, (outcome) => {
+      if (!outcome.ok || outcome.value.kind !== 'leasesRenewed') return;
+      const { index, ttls } = outcome.value;
+      replica.whenApplied(index, (error) => {
+        if (error !== null) return;
+        for (const [at, each] of connections.entries()) renewed(each, sentAt, ttls[at] ?? 0);
+      });
+    });
+  }
+}

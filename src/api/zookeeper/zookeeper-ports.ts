@@ -1,0 +1,56 @@
+/**
+ * What ZooKeeper's front end needs of the server and of the network. It uses nothing else, so it
+ * also runs in the simulator.
+ */
+
+import type { Authorizer } from '../auth/authorizer.js';
+import type { ClientMemory } from '../admission/client-memory.js';
+import type { Clock } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import type { Meters } from '../../base/metrics/meters.js';
+import type { AuthenticationDeps } from './authentication.js';
+
+/** Settings of the front end. */
+export interface ZooKeeperSettings {
+  /** The timeout that a client asks for is limited to this range, milliseconds. */
+  readonly timeoutMillisMin: number;
+  readonly timeoutMillisMax: number;
+  /** A longer request ends its connection, bytes. */
+  readonly requestBytesMax: number;
+  readonly connectionsMax: number;
+}
+
+export interface ZooKeeperDeps extends AuthenticationDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly meters: Meters;
+  readonly memory: ClientMemory;
+  /** That of the replica in use. */
+  readonly authorizer: () => Authorizer | null;
+  /** Lines for the four-letter words `conf`, `envi` and `mntr` that only the server knows. */
+  readonly describe: (word: 'conf' | 'envi' | 'mntr') => Readonly<Record<string, string | number>>;
+}
+
+/** The part of Node's `Socket` that the front end uses. */
+export interface ByteSocket {
+  readonly bytesRead?: number;
+  readonly bytesWritten?: number;
+  on(event: 'data', listener: (bytes: Uint8Array) => void): unknown;
+  on(event: 'drain' | 'close' | 'error', listener: () => void): unknown;
+  write(bytes: Uint8Array): boolean;
+  setNoDelay(): unknown;
+  pause(): unknown;
+  resume(): unknown;
+  destroySoon(): void;
+  destroy(): unknown;
+}
+
+/** How long a client may take to read its last bytes, milliseconds. */
+const lingerMillis = 5000;
+
+/** Closes a socket after the bytes that were written to it. */
+export function closeSoon(socket: ByteSocket, clock: Clock): void {
+  const late = clock.after(lingerMillis, () => socket.destroy());
+  socket.on('close', () => late.cancel());
+  socket.destroySoon();
+}

@@ -1,0 +1,32 @@
+/**
+ * Lists of the addresses of one server. Every writer cuts its lists here, and every reader accepts
+ * this length, so no reader ever rejects one. transport/network/own-addresses.ts makes the lists,
+ * with the best addresses first.
+ */
+
+/** Most addresses of one server, wherever they are sent or stored. */
+export const addressesMax = 10;
+
+/** Longest address, bytes: a DNS name of 253, a colon and a port, with space for brackets. */
+export const addressBytesMax = 262;
+
+/** Any value that lists the addresses of one server. */
+export interface Addressed {
+  readonly addresses: readonly string[];
+}
+
+/** The first addresses, as many as may be sent. */
+export function addressList(addresses: readonly string[]): readonly string[] {
+  return addresses.slice(0, addressesMax);
+}
+
+/** A copy of the value, with a list that may be sent. */
+export function withAddressList<T extends Addressed>(value: T): T {
+  return { ...value, addresses: addressList(value.addresses) };
+}
+
+/** Where a peer can be dialled. */
+export interface PeerAddresses {
+  readonly peerId: string;
+  readonly addresses: readonly string[];
+}

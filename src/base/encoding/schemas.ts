@@ -1,0 +1,78 @@
+/**
+ * Checks structured data from a file or another server against a schema. The result is a new object
+ * with only the fields of the schema. Errors are a WireError that names the field, and never quote
+ * the input.
+ */
+
+import * as v from 'valibot';
+import { isOneLine } from '../text/one-line.js';
+import { decodeUtf8, utf8Length } from '../text/utf8.js';
+import { WireError } from './wire-error.js';
+
+/** Checks a value, and returns it as a `T`. */
+export type Schema<T> = v.GenericSchema<unknown, T>;
+
+/** @param name describes the value in errors @throws WireError */
+export function validated<T>(schema: Schema<T>, value: unknown, name: string): T {
+  const result = v.safeParse(schema, value, { abortEarly: true, message: 'is missing or wrong' });
+  if (result.success) return result.output;
+  const [issue] = result.issues;
+  const path = v.getDotPath(issue);
+  throw new WireError(`${name}${path === null ? '' : `.${path}`} ${issue.message}`);
+}
+
+/** The same for JSON, as text or in UTF-8. @throws WireError */
+export function parseJson<T>(schema: Schema<T>, json: Uint8Array | string, name: string): T {
+  let value: unknown;
+  try {
+    value = JSON.parse(typeof json === 'string' ? json : (decodeUtf8(json) ?? ''));
+  } catch (cause) {
+    // The engine's message may quote several lines of the input, so it is only the cause.
+    throw new WireError(`${name} is not JSON`, { cause });
+  }
+  return validated(schema, value, name);
+}
+
+/** @throws WireError if there are more than `bytesMax` */
+export function withinSize(bytes: Uint8Array, bytesMax: number, name: string): Uint8Array {
+  if (bytes.length <= bytesMax) return bytes;
+  throw new WireError(`${name} has ${bytes.length} bytes, more than the ${bytesMax} allowed`);
+}
+
+/** A whole number from `min` to 2⁵³−1. */
+function wholeFrom(min: number): Schema<number> {
+  const message = `is not a whole number from ${min} to 2^53 - 1`;
+  return v.pipe(v.number(message), v.safeInteger(message), v.minValue(min, message));
+}
+
+/** A whole number from 0. */
+export const counter = wholeFrom(0);
+
+/** A whole number from 1. */
+export const positive = wholeFrom(1);
+
+/** At most `bytesMax` bytes of UTF-8, without control characters. */
+export function line(bytesMax: number): Schema<string> {
+  const fits = (text: string) => text.length <= bytesMax && utf8Length(text) <= bytesMax;
+  return v.pipe(
+    v.string(),
+    v.check(fits, `has more than ${bytesMax} bytes`),
+    v.check(isOneLine, 'has control characters'),
+  );
+}
+
+/** A `line` that is not empty. */
+export function label(bytesMax: number): Schema<string> {
+  return v.pipe(line(bytesMax), v.nonEmpty('is empty'));
+}
+
+/** From `min` to `max` hexadecimal digits, in lower case. */
+export function hex(min: number, max: number): Schema<string> {
+  const message = `is not ${min} to ${max} hexadecimal digits`;
+  return v.pipe(v.string(message), v.regex(new RegExp(`^[0-9a-f]{${min},${max}}$`), message));
+}
+
+/** At most `countMax` items. */
+export function list<T>(item: Schema<T>, countMax: number): Schema<readonly T[]> {
+  return v.pipe(v.array(item), v.maxLength(countMax, `has more than ${countMax} items`));
+}

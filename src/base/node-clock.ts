@@ -1,0 +1,49 @@
+/**
+ * The clock of a process: it implements base/clock with Node's timers. Servers and clients use no
+ * other clock, so tests can replace it. A server's timers keep the process alive. A client's do
+ * not: client/connect.ts keeps it alive while a caller waits.
+ */
+
+import type { Clock, Timer } from './clock.js';
+
+/** Longest delay of Node's timers. They change a longer one to 1 ms. */
+const timerMillisMax = 2 ** 31 - 1;
+
+class NodeTimer implements Timer {
+  #handle: ReturnType<typeof setTimeout>;
+
+  constructor(delayMillis: number, then: () => void, keepsAlive: boolean) {
+    this.#handle = this.#start(delayMillis, then, keepsAlive);
+  }
+
+  /** Starts a timer. A delay over the limit takes several timers, one after the other. */
+  #start(delayMillis: number, then: () => void, keepsAlive: boolean) {
+    const isLong = delayMillis > timerMillisMax;
+    const goOn = () => {
+      this.#handle = this.#start(delayMillis - timerMillisMax, then, keepsAlive);
+    };
+    const handle = isLong ? setTimeout(goOn, timerMillisMax) : setTimeout(then, delayMillis);
+    if (!keepsAlive) handle.unref();
+    return handle;
+  }
+
+  cancel(): void {
+    clearTimeout(this.#handle);
+  }
+}
+
+/** The clock of this process. */
+export const nodeClock: Clock = {
+  monotonicMillis: () => performance.now(),
+  wallMillis: () => Date.now(),
+  after: (delayMillis, then) => new NodeTimer(delayMillis, then, true),
+  afterTurn: (then) => {
+    setImmediate(then);
+  },
+};
+
+/** The same clock, but its timers do not keep the process alive. */
+export const backgroundClock: Clock = {
+  ...nodeClock,
+  after: (delayMillis, then) => new NodeTimer(delayMillis, then, false),
+};

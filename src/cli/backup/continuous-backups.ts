@@ -1,0 +1,190 @@
+/**
+ * The commands of `quorate snapshot` for the place that `backup-to` names. Two are not for people:
+ * a server runs them in processes of their own.
+ */
+
+import { statSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import type { LogPoint, RestorableSpan } from '../../tools/backup/continuous/backup-folder.js';
+import type { RecoveryListener } from '../../tools/backup/continuous/recovery.js';
+import type { RestoreArguments } from '../../tools/backup/restore-backup.js';
+import { CommandError } from '../../base/errors.js';
+import { printable } from '../../base/text/one-line.js';
+import type { RestoreReport } from '../../server/backup/restore-at-start.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { print, printJson, warn } from '../common/context.js';
+import { exitCodes } from '../common/error-text.js';
+import type { Values } from '../common/parameters.js';
+import { sizeText, withProgress } from '../common/progress.js';
+import { table } from '../text/table.js';
+
+const keyFile = { '--key-file <file>': kind.name('key of encrypted backups') };
+
+/** The options of a restore from continuous backups. */
+export const pointParameters = {
+  '--to-time <time>': kind.since('restore this moment: 2026-11-20T06:00Z, or 10m (ago)', {
+    conflicts: ['toRevision'],
+  }),
+  '--to-revision <n>': kind.count('restore the moment when this revision was made'),
+  ...keyFile,
+};
+
+/** Whether a name is that of a place with continuous backups, and not of one file. */
+export function isLocation(name: string): boolean {
+  return name.startsWith('s3://') || !!statSync(name, { throwIfNoEntry: false })?.isDirectory();
+}
+
+async function open(location: string, keys?: string) {
+  const { BackupFolder } = await import('../../tools/backup/continuous/backup-folder.js');
+  return BackupFolder.open(location, keys);
+}
+
+/** Restores continuous backups, and shows the progress. */
+export async function restoreLocation(
+  location: string,
+  { toTime, toRevision, keyFile: keys }: Values<typeof pointParameters>,
+  options: RestoreArguments,
+) {
+  const { onlyCluster, restoreToPoint } = await import('../../tools/backup/continuous/recovery.js');
+  const folder = await onlyCluster(await open(location, keys));
+  const target = { timeMillis: toTime, revision: toRevision };
+  return withProgress('restoring:', (update, remove) => {
+    let shown = '';
+    const listener: RecoveryListener = {
+      progress(step, done, total) {
+        if (step !== shown) remove();
+        shown = step;
+        update(done, total, `${step} ${step === 'replayed' ? `${done} files` : sizeText(done)}`);
+      },
+      warn(line) {
+        remove();
+        warn(printable(line));
+      },
+    };
+    return restoreToPoint(folder, { ...options, target }, listener);
+  });
+}
+
+const list = command({
+  description: 'show which times and revisions can be restored',
+  parameters: { '<location>': kind.name('the backup-to of the servers') },
+  examples: ['snapshot list s3://bucket/prefix', 'snapshot list /mnt/backup'],
+  async run({ location }, context) {
+    const { restorableSpans } = await import('../../tools/backup/continuous/backup-folder.js');
+    const { noBackups } = await import('../../tools/backup/continuous/recovery.js');
+    const root = await open(location);
+    const clusters: { location: string; spans: readonly RestorableSpan[] }[] = [];
+    for (const folder of await root.clusters()) {
+      const spans = await restorableSpans(folder);
+      if (spans.length > 0) clusters.push({ location: folder.location, spans });
+    }
+    if (clusters.length === 0) throw noBackups(root);
+    if (context.json) return printJson(clusters);
+    const texts = clusters.map(async (each) => {
+      const heads = ['', 'FROM', 'TO', 'REVISIONS', 'FULL BACKUPS'];
+      return `${printable(each.location)}\n${await table(heads, spanRows(each.spans))}`;
+    });
+    print((await Promise.all(texts)).join('\n\n'));
+  },
+});
+
+function spanRows(spans: readonly RestorableSpan[]): string[][] {
+  const time = ({ timeMillis }: LogPoint): string => new Date(timeMillis).toISOString();
+  return spans.flatMap(({ from, to, fullBackups }, at) => {
+    const revisions = `${from.revision} to ${to.revision}`;
+    const row = ['restorable', time(from), time(to), revisions, String(fullBackups)];
+    const before = spans[at - 1];
+    return before === undefined ? [row] : [['GAP', time(before.to), time(from), '-', '-'], row];
+  });
+}
+
+const key = command({
+  description: 'create a key that encrypts continuous backups',
+  parameters: { '<file>': kind.name('file to create') },
+  examples: ['snapshot key backup.key'],
+  async run({ file }, context) {
+    const { generateBackupKey } = await import('../../server/backup/backup-keys.js');
+    const { text, publicKey } = await generateBackupKey();
+    await writeFile(file, text, { flag: 'wx', mode: 0o600, flush: true }).catch((error) => {
+      const { code, message } = error as NodeJS.ErrnoException;
+      throw new CommandError(code === 'EEXIST' ? `${file} exists: choose another name` : message);
+    });
+    const advice = 'keep a copy apart from the cluster: without it, no backup can be restored';
+    context.report({ file, publicKey }, `${printable(file)} has the key ${publicKey}\n${advice}`);
+  },
+});
+
+/** Ends this process when the server has ended, even if that was killed. */
+function endWithServer(): void {
+  process.stdin.on('close', () => process.exit(exitCodes.interrupted)).resume();
+}
+
+const agent = command({
+  description: 'ship the log of a server, and take full backups',
+  hidden: true,
+  parameters: {
+    '--location <location>': kind.name('as backup-to'),
+    '--every <time>': kind.age('as backup-every'),
+    '--retention <time>': kind.age('as backup-retention'),
+    '--temporary <dir>': kind.name('directory to create for each full backup'),
+    ...keyFile,
+  },
+  async run(given, { connect, limits, options }) {
+    const { location, every, retention, temporary } = given as Required<typeof given>;
+    endWithServer();
+    // Ctrl-C and systemd signal the server's whole group. The server ends the agent after its last
+    // round, by closing its standard input.
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+      process.removeAllListeners(signal).on(signal, () => {});
+    }
+    const { runAgent } = await import('../../tools/backup/continuous/agent.js');
+    const { connectionOptions, reportProgress } = await import('../../server/backup/commands.js');
+    // All that the agent waits for has a deadline, so it need only show that it runs.
+    setInterval(reportProgress, 2000);
+    const [client, root] = await Promise.all([connect(), open(location, given.keyFile)]);
+    const { cluster } = await client.status(limits());
+    const clusterId = String(client.clusterId);
+    const readLog = async (from: number) => {
+      const read = await client.readLog(from, limits());
+      if (client.clusterId !== clusterId) throw new CommandError('the cluster was replaced');
+      return read;
+    };
+    const connection = connectionOptions(client.address, clusterId, options.secretFile ?? null);
+    const folder = root.ofCluster(cluster, clusterId);
+    // The server writes a line when it is about to stop.
+    const onHurry = (hurry: () => void): void => void process.stdin.on('data', hurry);
+    await runAgent(
+      { clusterId, everyMillis: every, retentionMillis: retention },
+      { folder, readLog, connection, temporaryDirectory: temporary, report: printJson, onHurry },
+    );
+  },
+});
+
+const restoreOnce = command({
+  description: 'carry out the setting restore-from',
+  hidden: true,
+  parameters: {
+    '--location <location>': kind.name('as restore-from'),
+    '--data <dir>': kind.name('data directory of the server'),
+    '--id <name>': kind.name('name of the server'),
+    '--cluster <name>': kind.name('name of the cluster'),
+    ...pointParameters,
+  },
+  async run(given) {
+    const { location, data, id, cluster } = given as Required<typeof given>;
+    endWithServer();
+    const order = await import('../../tools/backup/continuous/restore-order.js');
+    const report: (line: RestoreReport) => void = printJson;
+    const target = { timeMillis: given.toTime, revision: given.toRevision };
+    const listener: RecoveryListener = {
+      progress: (step, done, total) => report({ step, done, total }),
+      warn: (warning) => report({ warning }),
+    };
+    const folder = await open(location, given.keyFile);
+    report(await order.restoreOnce(folder, { data, id, cluster, target }, listener));
+  },
+});
+
+/** These subcommands of `snapshot`. */
+export const continuousCommands = { list, key, agent, 'restore-once': restoreOnce };

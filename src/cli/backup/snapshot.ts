@@ -1,0 +1,235 @@
+/**
+ * `quorate snapshot …`: backups as files, from a running server or from a stopped one's data
+ * directory. Verifying and restoring them needs no server, and neither do continuous backups.
+ */
+
+import type { BackupSummary, Reported } from '../../tools/backup/backup.js';
+import type { RestoreArguments, RestoredCluster } from '../../tools/backup/restore-backup.js';
+import { printable } from '../../base/text/one-line.js';
+import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
+import { defined, kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { type CommandContext, print, printJson, timeLimitOf, warn } from '../common/context.js';
+import { UsageError } from '../common/error-text.js';
+import { oneOf, type Values } from '../common/parameters.js';
+import { sizeText, withProgress } from '../common/progress.js';
+import { counted } from '../text/folded.js';
+import {
+  continuousCommands,
+  isLocation,
+  pointParameters,
+  restoreLocation,
+} from './continuous-backups.js';
+import { toStandardOutput, validateOutputFile, withInputFile } from './standard-streams.js';
+
+const orInput = '; "-" is standard input';
+
+const save = command({
+  description: 'save a backup of the cluster',
+  parameters: {
+    '<file>': kind.name('backup file; "-" is standard output'),
+    '--stale': kind.flag('what the asked server has, without asking the leader'),
+    '--force': kind.flag('replace an existing file, when the new one is complete'),
+    '--data <dir>': kind.name('back up this data directory of a stopped server instead'),
+    '--format <name>': oneOf(['quorate', 'etcd'])('etcd: a file from which etcd can start', {
+      default: 'quorate',
+    }),
+  },
+  examples: ['snapshot save monday.backup', 'snapshot save b -t db2:5555'],
+  async run({ file, stale, force = false, data, format }, context) {
+    validateTarget(file, force);
+    const save = await saverOf(context, data, stale);
+    const write = (path: string) =>
+      withProgress('saved', async (update) => {
+        const { reportProgress } = await import('../../server/backup/commands.js');
+        const reported = (bytes: number, total: number): void => {
+          reportProgress();
+          update(bytes, total);
+        };
+        if (format === 'quorate') return save(path, reported);
+        const { exportEtcd } = await import('../../tools/migrate/etcd/etcd-export.js');
+        return exportEtcd(path, (backup) => save(backup, reported), reported);
+      });
+    const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
+    const tell = file === '-' ? (line: string) => process.stderr.write(`${line}\n`) : print;
+    if (context.json) return void tell(JSON.stringify(summary));
+    const name = file === '-' ? 'standard output' : printable(file);
+    tell(`${name} contains ${summaryText(summary)}`);
+    if (format === 'quorate') return;
+    tell(
+      `etcd cannot hold streams (${summary.streams}), their consumer groups, idempotency keys ` +
+        'and the policy: they are not in the file',
+    );
+  },
+});
+
+const verify = command({
+  description: 'check a backup, and show what it contains',
+  parameters: { '<file>': kind.name(`backup file${orInput}`) },
+  examples: ['snapshot verify monday.backup'],
+  async run({ file }, context) {
+    const { verifyBackup } = await import('../../tools/backup/backup.js');
+    const { isEtcdSnapshot, verifyEtcd } = await import('../../tools/migrate/etcd/etcd-import.js');
+    const summary = await withInputFile(file, context, (path) =>
+      withProgress('verified', async (reported) =>
+        isEtcdSnapshot(path) ? verifyEtcd(path, reported) : verifyBackup(path, reported),
+      ),
+    );
+    const name = file === '-' ? 'standard input' : printable(file);
+    const text = `${name} is not damaged: it contains ${summaryText(summary)}`;
+    context.report({ ...summary, file }, text);
+  },
+});
+
+const restoreParameters = {
+  '<file>': kind.name(`backup file, also of etcd, or the backup-to of the servers${orInput}`),
+  ...pointParameters,
+  '--data <dir>': kind.name('data directory to create (default: data/<id>)'),
+  '-i, --id <name>': kind.name('name of the server (default: the one that made it)'),
+  '--cluster <name>': kind.name('name of the cluster (default: as in the backup)'),
+  '--replace': kind.flag('the old cluster is lost: let its clients switch to this one'),
+  '--replace-also <id,...>': kind.names(
+    'ids of other lost clusters whose clients switch to this one',
+  ),
+  '--bump-revision <n>': kind.whole('raise the revision by at least this much'),
+  '--name <name>': kind.name('etcd: --id, with the data in <name>.etcd', { conflicts: ['id'] }),
+  '--data-dir <dir>': kind.name('etcd: as --data', { conflicts: ['data'] }),
+  '--initial-cluster-token <name>': kind.name('etcd: as --cluster', { conflicts: ['cluster'] }),
+  '--initial-cluster <name=url,...>': kind.name('etcd: all members, if the start names none'),
+  '--initial-advertise-peer-urls <urls>': kind.name('etcd: not needed: the start sets them'),
+  '--mark-compacted': kind.flag('etcd: not needed: lost revisions always count as compacted'),
+};
+
+const restore = command({
+  description: 'create a server of a new cluster from a backup',
+  parameters: restoreParameters,
+  examples: [
+    'snapshot restore monday.backup',
+    'snapshot restore monday.backup --replace',
+    'snapshot restore s3://bucket/prefix --to-time 2026-11-20T06:00Z',
+  ],
+  async run(given, context) {
+    const { file } = given;
+    const options = await restoreOptions(given);
+    const isContinuous = isLocation(file);
+    if (!isContinuous && (given.toTime ?? given.toRevision ?? given.keyFile) !== undefined) {
+      const flags = '--to-time, --to-revision and --key-file';
+      throw new UsageError(`${flags} need the backup-to of the servers: s3://…, or a directory`);
+    }
+    const { restoreBackup } = await import('../../tools/backup/restore-backup.js');
+    const restored = isContinuous
+      ? await restoreLocation(file, given, options)
+      : await withInputFile(file, context, (path) =>
+          withProgress('restored', (reported) => restoreBackup(path, options, reported)),
+        );
+    if (options.bumpRevision === undefined) warnOfClock(restored);
+    if (context.json) return printJson({ ...restored, from: { ...restored.from, file } });
+    print(`${printable(restored.data)} contains ${summaryText(restored.from, isContinuous)}`);
+    print(startLines(restored).toSpliced(1, 0, clientsText(restored)).join('\n'));
+  },
+});
+
+export const snapshot = command({
+  description: 'save, verify and restore backups',
+  examples: ['snapshot save monday.backup'],
+  subcommands: { save, verify, restore, ...continuousCommands },
+});
+
+/** Translates the flags. Those of etcd bring the defaults of `quorate etcd`. */
+async function restoreOptions(flags: Values<typeof restoreParameters>): Promise<RestoreArguments> {
+  const { replace = false, replaceAlso, bumpRevision, name, dataDir } = flags;
+  const isEtcd = (name ?? dataDir ?? flags.initialCluster) !== undefined;
+  const id = flags.id ?? name ?? (isEtcd ? 'default' : undefined);
+  const data = flags.data ?? dataDir ?? (isEtcd ? `${id}.etcd` : undefined);
+  const cluster = flags.cluster ?? flags.initialClusterToken;
+  const replaces = replaceAlso ?? (replace ? [] : undefined);
+  const { initialCluster } = await import('../../tools/migrate/etcd/etcd-flags.js');
+  const { peers } = initialCluster(flags.initialCluster, id ?? '');
+  return defined({ id, data, cluster, replaces, peers, bumpRevision });
+}
+
+/** Prevents replacing a backup by accident, or a device at all. */
+function validateTarget(file: string, mayReplace: boolean): void {
+  if (file !== '-') validateOutputFile(file, mayReplace);
+  else if (process.stdout.isTTY) {
+    throw new UsageError('a backup is not for a terminal: redirect the output, or name a file');
+  }
+}
+
+/**
+ * Returns a function that writes a backup to a file.
+ * @param data the data directory of a stopped server; undefined: request it from a running one
+ */
+export async function saverOf(
+  { connect, limits, options, signal }: CommandContext,
+  data: string | undefined,
+  isStale = false,
+): Promise<(file: string, reported: Reported) => Promise<BackupSummary>> {
+  if (data !== undefined) {
+    const { saveStopped } = await import('../../tools/backup/stopped-backup.js');
+    return (file, reported) => saveStopped(file, data, reported);
+  }
+  const { saveBackup } = await import('../../tools/backup/backup.js');
+  const client = await connect();
+  const consistency = isStale ? 'stale' : 'linearizable';
+  const sent = await client.backup({ timeoutMillis: timeLimitOf(options), signal, consistency });
+  // Must be second: the server that answers now also makes the backup.
+  const { cluster, version, self } = await client.status(limits());
+  const from = { cluster, server: self.name, version };
+  return (file, reported) => saveBackup(file, from, sent, reported);
+}
+
+/** Warns if the clock could not keep revisions above those of earlier restores. */
+export function warnOfClock({ isClockBehind }: RestoredCluster<unknown>): void {
+  if (!isClockBehind) return;
+  warn(
+    "the data is ahead of this machine's clock, so revisions may be below those of an " +
+      'earlier restore: correct the clock and restore again, or use snapshot restore --bump-revision',
+  );
+}
+
+/** Names a new cluster, and says how to start it. */
+export function startLines(restored: RestoredCluster<unknown>): readonly string[] {
+  const { cluster, clusterId, server, data } = restored;
+  const start = `quorate start --id ${server} --cluster ${cluster} --data ${data}`;
+  return [
+    `${printable(server)} is the first server of a new cluster "${printable(cluster)}" (${clusterId})`,
+    ...(restored.hasAuthentication ? [authenticationText] : []),
+    `start it with your usual options:   ${printable(start)}`,
+    'then start the other servers with empty data directories and --peers set to this one',
+    'or restore the same data on each of them, and start all with --peers set to the others',
+  ];
+}
+
+const authenticationText =
+  'authentication is on: start the servers with --secret-file, or anyone can join as a server';
+
+function clientsText({ from, revision, replaces }: RestoredCluster): string {
+  if ('format' in from)
+    return `its revisions continue at ${revision}, above all that etcd has used`;
+  return replaces.length === 0
+    ? 'clients of the old cluster will not use it; if it is lost, restore with --replace'
+    : `clients of the old cluster will switch to it: never start cluster ${replaces[0]} again`;
+}
+
+/** @param isReplayed it describes the state after the log, and no file */
+function summaryText(summary: BackupSummary | EtcdSummary, isReplayed = false): string {
+  const file = `${sizeText(summary.bytes)}, SHA-256 ${summary.sha256}`;
+  if ('format' in summary) {
+    const { revision, oldestRevision, keys, leases } = summary;
+    const counts = `${counted(keys, 'key')}, ${counted(leases, 'lease')}`;
+    return `a snapshot of etcd with revisions ${oldestRevision} to ${revision}, ${counts}, ${file}`;
+  }
+  const { cluster, clusterId, index, term, revision, keys, streams, leases, time } = summary;
+  const whose = `cluster "${printable(cluster)}" (${clusterId.slice(0, 12)})`;
+  return [
+    `${whose} up to entry ${index} of term ${term}`,
+    `revision ${revision}`,
+    counted(keys, 'key'),
+    counted(streams, 'stream'),
+    counted(leases, 'lease'),
+    isReplayed
+      ? `last written ${time}`
+      : `taken ${time} from ${printable(summary.server)}, ${file}`,
+  ].join(', ');
+}

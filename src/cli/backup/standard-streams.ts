@@ -1,0 +1,74 @@
+/**
+ * Backups on standard input and output, for the file name `-`. They pass through a temporary file:
+ * a backup is verified before it is handed out, and a restore reads it twice.
+ *
+ * Invariant: only this user can read the temporary file, and it is removed when the command ends.
+ */
+
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { temporaryPath } from '../../tools/temporary-path.js';
+import { CommandError } from '../../base/errors.js';
+import { type CommandContext, taken, warn } from '../common/context.js';
+import { exitCodes } from '../common/error-text.js';
+import { redirectedInput } from '../text/input.js';
+
+/** @throws CommandError if a new file must not get this name */
+export function validateOutputFile(file: string, mayReplace: boolean): void {
+  if (fs.lstatSync(file, { throwIfNoEntry: false }) === undefined) return;
+  // A link may point to a disk that is not mounted.
+  const target = fs.statSync(file, { throwIfNoEntry: false });
+  if (!target?.isFile() || /^\/dev\/(stdout|fd\/)/.test(file)) {
+    throw new CommandError(`${file} is not a regular file: name one, or "-" for standard output`);
+  }
+  if (mayReplace) return;
+  throw new CommandError(`${file} exists: choose another name, or replace it with --force`);
+}
+
+/** Lets `write` create a file, and copies that to standard output. */
+export function toStandardOutput<T>(write: (path: string) => Promise<T>): Promise<T> {
+  return withTemporaryFile('standard-output', async (path) => {
+    const result = await write(path);
+    // For other commands, a reader that leaves early is no error. Half a backup is one.
+    const cutOff = (): void => {
+      warn('the backup is incomplete: standard output did not take it');
+      process.exit(exitCodes.rejected);
+    };
+    process.stdout.prependOnceListener('error', cutOff);
+    await pipeline(fs.createReadStream(path), process.stdout, { end: false });
+    await taken();
+    process.stdout.off('error', cutOff);
+    return result;
+  });
+}
+
+/** Lets `read` read a file, or a copy of standard input if its name is `-`. */
+export function withInputFile<T>(
+  file: string,
+  context: CommandContext,
+  read: (path: string) => Promise<T>,
+): Promise<T> {
+  if (file !== '-') {
+    if (!fs.existsSync(file) || !fs.statSync(file).isFIFO()) return read(file);
+    throw new CommandError(`${file} is a pipe: name "-", and redirect it to standard input`);
+  }
+  const input = redirectedInput(context);
+  return withTemporaryFile('standard-input', async (path) => {
+    await pipeline(input, fs.createWriteStream(path)).catch(failed);
+    return read(path);
+  });
+}
+
+async function withTemporaryFile<T>(name: string, use: (path: string) => Promise<T>): Promise<T> {
+  const created = await fs.promises.mkdtemp(join(tmpdir(), 'quorate-')).catch(failed);
+  using directory = temporaryPath(created);
+  return await use(join(directory.path, name));
+}
+
+function failed({ message }: Error): never {
+  throw new CommandError(
+    `no temporary file for the backup: ${message}; set TMPDIR, or name a file`,
+  );
+}

@@ -1,0 +1,196 @@
+/**
+ * What all commands share: the global options, a client that is open while the command runs, and
+ * standard output. The time limit includes connecting.
+ */
+
+import type { Client } from '../../client/client.js';
+import { defaultTargets, splitTargets } from '../../client/default-targets.js';
+import type { CallOptions } from '../../client/types/calls.js';
+import { terminalText } from '../text/printable.js';
+import { UsageError } from './error-text.js';
+import type { GlobalOptions } from './global-options.js';
+
+/** What the shell provides to its commands. */
+export interface ShellSide {
+  /** The shell's own options: the defaults for its commands. */
+  readonly options: GlobalOptions;
+  /** Defaults for other parameters, by their keys. */
+  readonly defaults: Readonly<Record<string, unknown>>;
+  /** Returns the shell's only connection, opened on first use. */
+  client(): Promise<Client>;
+  /** Aborted by Ctrl-C, which ends the command but not the shell. */
+  readonly signal: AbortSignal;
+}
+
+const timeoutMillisDefault = 5000;
+/** Time for a request when connecting took nearly the whole time limit. */
+const requestMillisMin = 200;
+const closeMillisMax = 300;
+
+/** For `connect` in a command that only shows a state. */
+export const anyCluster: GlobalOptions = { clusterId: 'any' };
+
+/** What a running command works with. Commands may take its functions out of it. */
+export class CommandContext {
+  /** The options on the line of this command. */
+  readonly ownOptions: GlobalOptions;
+  /** The same, with those of the shell as defaults. */
+  readonly options: GlobalOptions;
+  readonly json: boolean;
+  /** The shell that runs the command, if any. */
+  readonly shell: ShellSide | undefined;
+  /** In the shell, Ctrl-C aborts it. Elsewhere Ctrl-C ends the process. */
+  readonly signal: AbortSignal | undefined;
+  #ownClient: Client | null = null;
+  /** Time that connecting took, until the first request has been charged with it. */
+  #spentMillis = 0;
+
+  constructor(ownOptions: GlobalOptions, shell?: ShellSide) {
+    this.ownOptions = ownOptions;
+    this.options = { ...shell?.options, ...ownOptions };
+    this.json = ownOptions.json === true;
+    this.shell = shell;
+    this.signal = shell?.signal;
+  }
+
+  /**
+   * Returns the client, which the first call opens. A command of the shell uses the shell's
+   * connection, unless its options name servers, a cluster, a secret or a user.
+   */
+  readonly connect = async (overrides: GlobalOptions = {}): Promise<Client> => {
+    if (this.#ownClient !== null) return this.#ownClient;
+    // The time limit does not include the time to type a password.
+    await credentialsOf(this.options);
+    const startMillis = performance.now();
+    const { targets, secretFile, clusterId, user, tlsCert } = this.ownOptions;
+    const own = targets ?? secretFile ?? clusterId ?? user ?? tlsCert;
+    const lent = own === undefined ? await this.shell?.client() : undefined;
+    const client = lent ?? (await openClient({ ...this.options, ...overrides }, this.signal));
+    if (client !== lent) this.#ownClient = client;
+    this.#spentMillis = Math.round(performance.now() - startMillis);
+    return client;
+  };
+
+  /**
+   * The options for the next request. The first one gets the rest of the time limit, and each later
+   * one all of it.
+   * @param longMillis the limit without --timeout, for a request that takes longer than most
+   */
+  readonly limits = (longMillis?: number): Required<CallOptions> => {
+    const leftMillis = Math.max(requestMillisMin, timeLimitOf(this.options) - this.#spentMillis);
+    this.#spentMillis = 0;
+    const isSet = this.options.timeout !== undefined;
+    return {
+      timeoutMillis: isSet ? leftMillis : (longMillis ?? leftMillis),
+      signal: this.signal,
+    };
+  };
+
+  /** Prints a result: `value` with --json, and `text` otherwise. */
+  readonly report = (value: unknown, text: string): void => {
+    if (this.json) printJson(value);
+    else print(text);
+  };
+
+  /** Prints data: as text on a terminal or in the shell, elsewhere as its exact bytes. */
+  readonly printData = (data: Uint8Array): void => {
+    if (process.stdout.isTTY || this.shell !== undefined) print(terminalText(data));
+    else process.stdout.write(data);
+  };
+
+  /** Closes the client, unless it is the shell's. */
+  async close(): Promise<void> {
+    const client = this.#ownClient;
+    if (client === null) return;
+    this.#ownClient = null;
+    await Promise.race([client.close(), new Promise((go) => setTimeout(go, closeMillisMax))]);
+  }
+}
+
+/** Connects to the servers that the options name. */
+export async function openClient(options: GlobalOptions, signal?: AbortSignal): Promise<Client> {
+  const { connect } = await import('../../client/connect.js');
+  const targets = await checkedTargets(targetsOf(options));
+  const secret = await credentialsOf(options);
+  const timeoutMillis = timeLimitOf(options);
+  // A command is too short for a move to the leader to pay off. People mean the first server.
+  const habits = { preferLeader: false, inOrder: true };
+  // Null: the first cluster that it reaches.
+  const clusterId = options.clusterId ?? (process.env['QUORATE_CLUSTER_ID'] || null);
+  return await connect({ targets, timeoutMillis, clusterId, signal, ...habits, ...secret });
+}
+
+/** The time limit of a command, milliseconds. */
+export function timeLimitOf(options: GlobalOptions): number {
+  return options.timeout ?? timeoutMillisDefault;
+}
+
+/** Targets with defaults filled in. @throws UsageError that lists all errors. */
+export async function checkedTargets(named: readonly string[]): Promise<readonly string[]> {
+  const { resolveTargets } = await import('../../client/options.js');
+  const errors: string[] = [];
+  const targets = resolveTargets(named, errors);
+  if (errors.length > 0) throw new UsageError(`-t: ${errors.join('; ')}`);
+  return targets;
+}
+
+/** The servers to try: -t, QUORATE_TARGETS, or this machine. */
+export function targetsOf(options: GlobalOptions): readonly string[] {
+  const targets = options.targets ?? defaultTargets();
+  if (targets.length > 0) return targets;
+  // "$A,$B" with unset variables does not mean this machine.
+  const named = process.env['QUORATE_TARGETS'];
+  throw new UsageError(`QUORATE_TARGETS="${named}" has no server: expected HOST:PORT`);
+}
+
+/** Only the servers that -t or QUORATE_TARGETS name: possibly none. */
+export async function namedTargets(options: GlobalOptions): Promise<readonly string[]> {
+  const named = options.targets ?? splitTargets(process.env['QUORATE_TARGETS'] ?? '');
+  return named.length === 0 ? [] : checkedTargets(named);
+}
+
+/**
+ * The secret of a closed cluster, for `connect`: from the file that --secret-file or
+ * QUORATE_SECRET_FILE names.
+ */
+export async function secretOf(options: GlobalOptions): Promise<{ secret?: string }> {
+  const path = options.secretFile ?? process.env['QUORATE_SECRET_FILE'] ?? '';
+  if (path === '') return {};
+  const { readSecretFile } = await import('../../server/auth/secret-file.js');
+  try {
+    return { secret: readSecretFile(path) };
+  } catch (error) {
+    throw new UsageError(`secret-file: ${(error as Error).message}`);
+  }
+}
+
+/** The secret, the login and the certificates, for `connect`. It may ask for a password. */
+export async function credentialsOf(options: GlobalOptions) {
+  const { loginOf } = await import('./login.js');
+  return { ...(await secretOf(options)), ...(await loginOf(options)) };
+}
+
+/** Writes a line to standard output. */
+export function print(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+/** Writes a line to standard error. */
+export function warn(line: string): void {
+  process.stderr.write(`quorate: ${line}\n`);
+}
+
+/** Writes a value as one line of JSON. A bigint becomes a string: parsers would round a number. */
+export function printJson(value: unknown): void {
+  print(JSON.stringify(value, (_name, part) => (typeof part === 'bigint' ? String(part) : part)));
+}
+
+/**
+ * Waits until all output has been written. Writes to a pipe are asynchronous: without this, a slow
+ * reader would lose the end, or the waiting output would fill the memory.
+ */
+export function taken(): Promise<void> {
+  const { stdout } = process;
+  if (stdout.writableLength === 0) return Promise.resolve();
+  return new Promise((resolve) => stdout.write('', () => resolve()));
+}

@@ -1,0 +1,52 @@
+/**
+ * Reports outages on standard error while a command waits for changes. Otherwise the command would
+ * print nothing, as if nothing had changed. Each outage is reported once, with its reason, and once
+ * more when it has ended.
+ */
+
+import { printable } from '../../base/text/one-line.js';
+import type { Client } from '../../client/client.js';
+import { warn } from './context.js';
+import { describeError } from './error-text.js';
+
+/** Interval of the checks, milliseconds. */
+const askMillis = 3000;
+
+/** Runs a command that continues until Ctrl-C. @param everyMillis interval of the checks */
+export async function withOutageNotice(
+  client: Client,
+  command: () => Promise<void>,
+  everyMillis = askMillis,
+): Promise<void> {
+  const ending = new AbortController();
+  void notice(client, everyMillis, ending.signal);
+  try {
+    await command();
+  } finally {
+    ending.abort();
+  }
+}
+
+/** Reports an outage at the second failed check in a row: by then an election has ended. */
+async function notice(client: Client, everyMillis: number, signal: AbortSignal): Promise<void> {
+  let looksInVain = 0;
+  for (;;) {
+    await new Promise((resolve) => setTimeout(resolve, everyMillis).unref());
+    if (signal.aborted) return;
+    const outage = await outageAt(client, everyMillis);
+    if (signal.aborted) return;
+    if (outage === null && looksInVain > 1) warn(`${client.address} is available again`);
+    looksInVain = outage === null ? 0 : looksInVain + 1;
+    if (outage !== null && looksInVain === 2) warn(outage);
+  }
+}
+
+/** Why no changes can arrive; null: they can. */
+async function outageAt(client: Client, timeoutMillis: number): Promise<string | null> {
+  try {
+    const { waitingFor } = (await client.status({ timeoutMillis })).self;
+    return waitingFor === null ? null : `waiting for ${printable(waitingFor)}`;
+  } catch (error) {
+    return `waiting: ${describeError(error)}`;
+  }
+}

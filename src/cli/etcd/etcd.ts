@@ -1,0 +1,49 @@
+/**
+ * `quorate etcd`: starts a server with etcd's flags. tools/migrate/etcd/etcd-flags.ts translates them.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import { etcdVersion } from '../../api/etcd/etcd-version.js';
+import { programVersion } from '../../server/program-version.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { UsageError } from '../common/error-text.js';
+
+export const etcd = command({
+  description: "start a server with etcd's flags and environment variables",
+  parameters: {
+    '[flags...]': kind.name('such as --name s1 --listen-client-urls http://localhost:2379'),
+  },
+  notes: `
+It also reads ETCD_* variables and --config-file. Flags without a meaning for Quorate cause a
+warning. For Quorate's other settings, use QUORATE_* variables.`,
+  examples: [
+    'etcd',
+    'etcd --name s1 --data-dir /var/lib/quorate --listen-client-urls http://localhost:2379',
+    'etcd --config-file /etc/etcd/etcd.yaml',
+  ],
+  customize: (parser) => parser.allowUnknownOption(),
+  async run({ flags: args }, { options: { secretFile } }) {
+    const { translateEtcdFlags } = await import('../../tools/migrate/etcd/etcd-flags.js');
+    const hasSecret = Boolean(secretFile ?? process.env['QUORATE_SECRET_FILE']);
+    let translation: ReturnType<typeof translateEtcdFlags>;
+    try {
+      translation = translateEtcdFlags({ args, environment: process.env, hasSecret });
+    } catch (error) {
+      throw error instanceof QuorateError ? new UsageError(error.message) : error;
+    }
+    const { runServer } = await import('../../server/process/run.js');
+    const { flags, warnings } = translation;
+    return runServer({ ...flags, secretFile }, warnings);
+  },
+});
+
+/** What `quorate etcd --version` prints. Scripts that start etcd read the first line. */
+export function etcdVersionText(): string {
+  return `etcd Version: ${etcdVersion}\nQuorate Version: ${programVersion()}\n`;
+}
+
+/** etcd's flags may have one dash. The parser would read `-trusted-ca-file` as our `-t`. */
+export function withTwoDashes(args: readonly string[]): readonly string[] {
+  return args.map((argument) => argument.replace(/^-(?=[a-z][a-z\d-]{2,}(?:=|$))/, '--'));
+}

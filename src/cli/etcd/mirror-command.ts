@@ -1,0 +1,83 @@
+/**
+ * The options of `quorate mirror`, and the lines that it prints. What it does is in mirror.ts.
+ */
+
+import { InvalidArgumentError } from 'commander';
+import type { SourceAddress } from '../../tools/migrate/etcd/etcd-source.js';
+import { printable } from '../../base/text/one-line.js';
+import { kind, readName } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { UsageError } from '../common/error-text.js';
+import { withOutageNotice } from '../common/outage-notice.js';
+import { kindOf } from '../common/parameters.js';
+import { type TlsFlags, tlsOf } from '../common/tls-flags.js';
+import type { MirrorState } from '../../tools/migrate/etcd/mirror.js';
+
+/** Least time between two lines of the same state. */
+const lineMillis = 2000;
+
+/** The command `mirror`. */
+export const mirror = command({
+  description: 'copy a running etcd into this cluster, and follow its changes',
+  parameters: {
+    '--from <url>': kindOf(readUrl)('address of etcd, such as http://localhost:2379', {
+      required: true,
+    }),
+    '--overwrite': kind.flag('replace the keys and leases that this cluster has'),
+    '--idle <time>': kind.duration('it is ready when etcd has had no write for this time', {
+      default: 5000,
+      defaultText: '5s',
+    }),
+    '--until-ready': kind.flag('exit when it is ready'),
+    '--cacert <file>': kind.name("certificate of the authority that signed etcd's"),
+    '--cert <file>': kind.name('client certificate for etcd'),
+    '--key <file>': kind.name('private key of the client certificate'),
+  },
+  notes: 'If etcd has users, set ETCDCTL_USER to NAME:PASSWORD.',
+  examples: ['mirror --from http://localhost:2379'],
+  async run({ overwrite = false, idle, untilReady = false, ...given }, context) {
+    const from = await addressOf(given.from, given);
+    const client = await context.connect();
+    const { mirror } = await import('../../tools/migrate/etcd/mirror.js');
+    let last = { state: '', line: '', at: 0 };
+    const report = (now: MirrorState): boolean => {
+      const isClosed = now.state === 'ready' && untilReady;
+      const line = lineOf(now, isClosed);
+      const at = performance.now();
+      const isCopied = now.state === 'copying' && now.keys === now.total;
+      const isDue = now.state !== last.state || isCopied || at - last.at >= lineMillis;
+      if (isDue && line !== last.line) {
+        last = { state: now.state, line, at };
+        context.report(now, line);
+      }
+      return !isClosed;
+    };
+    const plan = { from, mayOverwrite: overwrite, idleMillis: idle, report };
+    await withOutageNotice(client, () => mirror(client, plan));
+  },
+});
+
+function readUrl(text: string): string {
+  const whole = readName(text).includes('://') ? text : `http://${text}`;
+  if (/^https?:\/\/[^,@]+$/.test(whole) && URL.canParse(whole)) return whole;
+  throw new InvalidArgumentError('Expected one address, such as http://localhost:2379.');
+}
+
+async function addressOf(url: string, flags: TlsFlags): Promise<SourceAddress> {
+  const tls = await tlsOf(flags);
+  if (Object.keys(tls).length > 0 && !url.startsWith('https:')) {
+    throw new UsageError('certificates need TLS: let --from begin with https://');
+  }
+  const [name = '', ...rest] = (process.env['ETCDCTL_USER'] ?? '').split(':');
+  const password = process.env['ETCDCTL_PASSWORD'] ?? rest.join(':');
+  return { url, tls, ...(name === '' ? {} : { user: { name, password } }) };
+}
+
+function lineOf(now: MirrorState, isClosed: boolean): string {
+  if (now.state === 'copying') return `copied ${now.keys} of ${now.total} keys`;
+  if (now.state === 'waiting') return `waiting for etcd: ${printable(now.reason)}`;
+  const at = `at revision ${now.revision} of etcd`;
+  if (now.state === 'following') return `following ${at}, ${now.behind} behind`;
+  const next = `${isClosed ? '' : 'press Ctrl-C, then '}start them with Quorate's endpoints`;
+  return `ready ${at}: if its clients are stopped, it is safe to switch: ${next}`;
+}

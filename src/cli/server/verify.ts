@@ -1,0 +1,75 @@
+/**
+ * `quorate inspect` and `verify`, which read the data directory of a stopped server. `verify`
+ * prints one line for each error, with advice. Its exit code 0 means that everything reads back as
+ * it was written.
+ */
+
+import type { Finding } from '../../tools/verify/verify.js';
+import { CommandError } from '../../base/errors.js';
+import { printable } from '../../base/text/one-line.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { print, printJson } from '../common/context.js';
+import { sizeText, withProgress } from '../common/progress.js';
+import { counted } from '../text/folded.js';
+
+const parameters = { '<data-dir>': kind.name('data directory of a stopped server') };
+
+/** Prints the log. */
+export const inspect = command({
+  description: "print a stopped server's log as JSON lines",
+  parameters,
+  examples: ['inspect data/server1', 'inspect data/server1 | tail -n 3'],
+  async run({ dataDir }) {
+    const { inspectDirectory } = await import('../../tools/verify/inspect.js');
+    const isSound = await inspectDirectory(dataDir, printJson);
+    if (!isSound)
+      throw new CommandError(`the log in ${dataDir} is damaged: see the objects of type damage`);
+  },
+});
+
+/** Verifies a directory. As JSON: one object for each finding, then one for the directory. */
+export const verify = command({
+  description: 'check the data directory of a stopped server for damage',
+  parameters,
+  examples: ['verify data/server1', 'verify data/server1 --json'],
+  async run({ dataDir: path }, { json, report }) {
+    const { verifyDirectory } = await import('../../tools/verify/verify.js');
+    const verified = await withProgress('verified', (progress, removeBar) => {
+      const found = (finding: Finding): void => {
+        removeBar();
+        report(finding, printable(findingText(finding)));
+      };
+      return verifyDirectory(path, { found, progress });
+    });
+    const { isWhole, bytes, membership, log, snapshots } = verified;
+    if (json) {
+      const { clusterId = null, memberId = null } = membership ?? {};
+      printJson({
+        type: isWhole ? 'whole' : 'damaged',
+        clusterId,
+        memberId,
+        log,
+        snapshots,
+        bytes,
+      });
+    }
+    if (!isWhole)
+      throw new CommandError(`${path} is damaged: ${json ? 'see the objects above' : 'see above'}`);
+    if (json) return;
+    const entries = log === null ? 'no log' : `log up to entry ${log.last}`;
+    const count = counted(snapshots, 'snapshot');
+    print(`${printable(path)} is not damaged: ${entries}, ${count}, ${sizeText(bytes)}`);
+  },
+});
+
+function findingText({ type, file, offset, entries, reason, todo }: Finding): string {
+  const at = offset === null ? '' : `, byte ${offset}`;
+  return `${type}: ${file}${at}${entriesText(entries)}: ${reason}; ${todo}`;
+}
+
+function entriesText(entries: Finding['entries']): string {
+  if (entries === null) return '';
+  const { first, last } = entries;
+  return last === null ? `, entries from ${first}` : `, entries ${first} … ${last}`;
+}

@@ -1,0 +1,78 @@
+/**
+ * `quorate zk import` and `export`: from ZooKeeper's data directory to a new cluster, and back.
+ */
+
+import { tmpdir } from 'node:os';
+import type { ZooKeeperSummary } from '../../tools/migrate/zookeeper/zookeeper-files.js';
+import { formatZooKeeperId } from '../../base/lease-id.js';
+import { printable } from '../../base/text/one-line.js';
+import type { Store } from '../../base/store.js';
+import { kind } from '../common/arguments.js';
+import { command } from '../common/command.js';
+import { print, printJson } from '../common/context.js';
+import { withProgress } from '../common/progress.js';
+import { saverOf, startLines, warnOfClock } from '../backup/snapshot.js';
+import { counted } from '../text/folded.js';
+
+/** Creates the data directory of a new cluster's first server. */
+export const importZnodes = command({
+  description: "create the first server of a new cluster from ZooKeeper's data",
+  parameters: {
+    '<data-dir>': kind.name('the dataDir of a stopped ZooKeeper server'),
+    '--log-dir <dir>': kind.name("ZooKeeper's dataLogDir, if it has one"),
+    '--without-log': kind.flag('accept a snapshot without any transaction log'),
+    '--data <dir>': kind.name('data directory to create (default: data/<id>)'),
+    '-i, --id <name>': kind.name('name of the server (default: server1)'),
+    '--cluster <name>': kind.name('name of the cluster (default: quorate)'),
+  },
+  examples: ['zk import /var/lib/zookeeper'],
+  async run({ dataDir: directory, ...flags }, { json }) {
+    const { importZooKeeper } = await import('../../tools/migrate/zookeeper/zookeeper-import.js');
+    const { restoreFrom } = await import('../../tools/backup/restore-backup.js');
+    const { ImportRows } = await import('../../tools/migrate/import-rows.js');
+    const { withStoreIn } = await import('../../tools/temporary-store.js');
+    const read = async (store: Store) => {
+      const rows = new ImportRows(store);
+      const { summary: from, machine } = await importZooKeeper({ ...flags, directory }, rows);
+      const origin = `ZooKeeper at zxid ${formatZooKeeperId(from.zxid)}`;
+      const fingerprint = summaryText(from);
+      return { from, machine, origin, fingerprint, replaces: [], backup: null };
+    };
+    const restored = await withProgress('imported', (reported) =>
+      withStoreIn(tmpdir(), (store) => restoreFrom(() => read(store), flags, reported)),
+    );
+    warnOfClock(restored);
+    if (json) return printJson(restored);
+    const { data, from } = restored;
+    print(`${printable(data)} contains ZooKeeper's state at ${summaryText(from)}`);
+    print(startLines(restored).join('\n'));
+  },
+});
+
+/** Writes a data directory for ZooKeeper. */
+export const exportZnodes = command({
+  description: 'write a data directory from which ZooKeeper can start',
+  parameters: {
+    '<data-dir>': kind.name('the dataDir to create'),
+    '--data <dir>': kind.name('export this data directory of a stopped server instead'),
+  },
+  examples: ['zk export back', 'zk export back --data data/server1'],
+  async run({ dataDir: directory, data }, context) {
+    const save = await saverOf(context, data);
+    const { exportZooKeeper } = await import('../../tools/migrate/zookeeper/zookeeper-export.js');
+    const summary = await withProgress('exported', (reported) =>
+      exportZooKeeper(directory, (backup) => save(backup, reported), reported),
+    );
+    if (context.json) return printJson(summary);
+    print(`${printable(directory)} contains a snapshot for ZooKeeper with ${summaryText(summary)}`);
+    print('copy its directory version-2 into the dataDir of each ZooKeeper server');
+    if (summary.hasTtlNodes) {
+      print('set extendedTypesEnabled=true there, or ZooKeeper deletes nodes with a time to live');
+    }
+  },
+});
+
+function summaryText({ zxid, znodes, ephemerals, sessions }: ZooKeeperSummary): string {
+  const nodes = `${counted(znodes, 'znode')} (${ephemerals} ephemeral)`;
+  return `zxid ${formatZooKeeperId(zxid)}: ${nodes}, ${counted(sessions, 'session')}`;
+}

@@ -1,0 +1,170 @@
+/**
+ * The client's end of a call of `quorate.v1.Quorate/Batch`, on a TLS connection of its own. Each
+ * frame of the stream is one message of gRPC. The messages are directly on TLS, unless the other
+ * end is a proxy, which needs HTTP/2. Source: docs/adr/0023.
+ */
+
+import { type ClientHttp2Session, connect } from 'node:http2';
+import type { Duplex } from 'node:stream';
+import type { TLSSocket } from 'node:tls';
+import { batchProtocol } from '../../base/client-path.js';
+import type { Clock } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
+import { frameBytesMax } from '../../base/limits.js';
+import { batchHeaders, statusIn } from '../../proto/grpc/batch-headers.js';
+import { statusCode } from '../../proto/grpc/grpc-status.js';
+import type { Headers } from '../../proto/grpc/http2-stream.js';
+import { MessageSplitter, prefixOf } from '../../proto/grpc/message-splitter.js';
+import { asBuffer } from '../../base/as-buffer.js';
+import { dialError } from '../../transport/network/dial-error.js';
+import type { ClientStream } from '../../transport/transport.js';
+
+/** The client reads all that comes, so flow control would only slow a distant server down. */
+const windowBytes = 16 * 1024 * 1024;
+
+/** Bytes that may wait before `send` rejects. */
+const queuedBytesMax = 16 * 1024 * 1024;
+
+/** Time limit for a closing stream to send its queue, milliseconds. */
+const closeMillisMax = 5000;
+
+/** What a stream works with. */
+export interface BatchStreamInit {
+  /** Its handshake is complete. */
+  readonly socket: TLSSocket;
+  readonly address: string;
+  readonly clientId: string;
+  readonly clock: Clock;
+}
+
+/** One call of Batch. */
+export class BatchStream implements ClientStream {
+  readonly clientId: string;
+  /** Resolves when the server has accepted the call. Rejects with UNAUTHENTICATED if it does not
+   * serve this client. */
+  readonly opened: Promise<void>;
+  /** Resolves with the reason, one line. */
+  readonly closed: Promise<string>;
+  receivedBytes = 0;
+  readonly #clock: Clock;
+  readonly #socket: TLSSocket;
+  /** Null: the stream is the socket itself. */
+  readonly #session: ClientHttp2Session | null;
+  readonly #stream: Duplex;
+  #receivedAtMillis: number;
+  #reason: string | null = null;
+
+  constructor({ socket, address, clientId, clock }: BatchStreamInit) {
+    this.clientId = clientId;
+    this.#clock = clock;
+    this.#socket = socket;
+    this.#receivedAtMillis = clock.monotonicMillis();
+    const session = socket.alpnProtocol === batchProtocol ? null : sessionOn(socket, address);
+    const stream: Duplex = session?.request(batchHeaders) ?? socket;
+    [this.#session, this.#stream] = [session, stream];
+    this.opened = new Promise((resolve, reject) => {
+      const failed = (error: Error): void => {
+        this.#reason ??= dialError(error);
+        reject(error);
+      };
+      session?.on('error', failed);
+      stream.on('error', failed);
+      stream.once('close', () => failed(new Error('the connection was closed')));
+      const answered = ({ 'grpc-status': code, 'grpc-message': message }: Headers): void => {
+        if (code === undefined) resolve();
+        else failed(errorOf(address, Number(code), String(message)));
+      };
+      if (session === null) peek(socket, (first) => answered(statusIn(first)));
+      stream.once('response', (headers) => {
+        if (headers[':status'] === 200) answered(headers);
+        else failed(new Error('it answers, but not as a Quorate server'));
+      });
+    });
+    stream.once('end', () => this.cut('the other side closed the stream'));
+    this.closed = new Promise((resolve) => {
+      stream.once('close', () => {
+        this.cut('the connection was closed');
+        resolve(this.#reason as string);
+      });
+    });
+  }
+
+  get silentMillis(): number {
+    return this.#clock.monotonicMillis() - this.#receivedAtMillis;
+  }
+
+  send(frames: readonly Uint8Array[]): boolean {
+    const stream = this.#stream;
+    if (!stream.writable || stream.writableLength > queuedBytesMax) return false;
+    const parts: Uint8Array[] = [];
+    for (const frame of frames) parts.push(prefixOf(frame.length), frame);
+    stream.write(Buffer.concat(parts));
+    return true;
+  }
+
+  onFrames(handler: (frames: readonly Uint8Array[]) => void): void {
+    const splitter = new MessageSplitter();
+    this.#stream.resume().on('data', (chunk: Uint8Array) => {
+      this.#receivedAtMillis = this.#clock.monotonicMillis();
+      this.receivedBytes += chunk.length;
+      const frames = splitter.add(chunk);
+      if (frames.length > 0) handler(frames.map(asBuffer));
+      if (splitter.wanted > 2 * frameBytesMax) this.cut('it has sent a message that is too large');
+    });
+  }
+
+  onDrain(handler: () => void): void {
+    this.#stream.on('drain', handler);
+  }
+
+  onClose(handler: (reason: string) => void): void {
+    void this.closed.then(handler);
+  }
+
+  close(): void {
+    if (!this.#stream.writable) return;
+    this.#reason ??= 'the stream was closed here';
+    // The server ends its side when it has read the last calls. Without HTTP/2, it drops those that
+    // would have to wait. Callers do not wait for them any more.
+    this.#stream.end().resume();
+    const late = this.#clock.after(closeMillisMax, () => this.cut('it did not end in time'));
+    void this.closed.then(() => late.cancel());
+  }
+
+  /** Closes at once, and drops queued frames. */
+  cut(reason: string): void {
+    this.#reason ??= reason;
+    this.#session?.destroy();
+    // The session would wait until a server that does not read has taken its last bytes.
+    this.#socket.destroy();
+  }
+}
+
+/** Shows the first bytes of a socket, and leaves it paused with these unread. */
+function peek(socket: TLSSocket, look: (first: Uint8Array) => void): void {
+  socket.once('data', (first) => {
+    socket.pause().unshift(first);
+    look(first);
+  });
+}
+
+function sessionOn(socket: TLSSocket, address: string): ClientHttp2Session {
+  const session = connect(`https://${address}`, {
+    createConnection: () => socket,
+    settings: { initialWindowSize: windowBytes, enablePush: false },
+    // In megabytes. Node counts the queue too.
+    maxSessionMemory: 1024,
+  });
+  return session.once(
+    'connect',
+    () => session.destroyed || session.setLocalWindowSize(windowBytes),
+  );
+}
+
+function errorOf(address: string, code: number, encoded: string): Error {
+  // Unlike `decodeURIComponent`, this does not throw.
+  const message = new URLSearchParams(`m=${encoded.replace(/[&+]/g, encodeURIComponent)}`).get('m');
+  const isRejected = code === statusCode.permissionDenied || code === statusCode.unauthenticated;
+  if (isRejected) return new QuorateError('UNAUTHENTICATED', `${address}: ${message}`);
+  return new Error(message ?? '');
+}

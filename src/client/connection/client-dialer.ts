@@ -1,0 +1,187 @@
+/**
+ * The network of a client program: one encrypted connection to each server that it dials. A server
+ * accepts a connection at once, but its part of the handshake may take long when many clients
+ * connect. So the two have different time limits.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { createConnection, isIP, type Socket } from 'node:net';
+import {
+  type ConnectionOptions,
+  connect,
+  createSecureContext,
+  type SecureContext,
+  type SecureContextOptions,
+  type TLSSocket,
+} from 'node:tls';
+import { batchProtocol } from '../../base/client-path.js';
+import { afterEvents, type Clock } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
+import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.js';
+import { clientProtocol, clientTls, offerOf } from '../../transport/network/client-encryption.js';
+import { asDialError, handshakeError } from '../../transport/network/dial-error.js';
+import { socketLookup } from '../../transport/network/names.js';
+import type { NetworkSecret } from '../../transport/network/network-secret.js';
+import type { ClientDialer, ClientStream } from '../../transport/transport.js';
+import { BatchStream } from './batch-stream.js';
+
+/** Options of `createClientDialer`. */
+export interface ClientDialerOptions {
+  /** The secret of a closed cluster. @default null: the cluster is open */
+  readonly secret?: NetworkSecret | null;
+  /** Certificates as PEM, to use instead of the secret. @default null: none */
+  readonly tls?: Pick<SecureContextOptions, 'ca' | 'cert' | 'key'> | null;
+}
+
+const defaults = { secret: null, tls: null };
+
+/** Limit until the connection is accepted, milliseconds. */
+const acceptMillisMax = 3000;
+
+/** Limit for the handshake after that, milliseconds. */
+const handshakeMillisMax = 15_000;
+
+/** When the client is closed, queued frames have this long to be sent, milliseconds. */
+const stopMillisMax = 1000;
+
+/** If a name has several addresses, the next one is tried after half a second. An idle stream is
+ * silent, and firewalls forget such connections. */
+const socketOptions = {
+  lookup: socketLookup,
+  autoSelectFamily: true,
+  autoSelectFamilyAttemptTimeout: 500,
+  noDelay: true,
+  keepAlive: true,
+  keepAliveInitialDelay: 15_000,
+};
+
+/** It has no certificate authorities, so no certificate is ever accepted. Made once, because it
+ * takes long. */
+let secureContext: SecureContext | null = null;
+
+/** Makes the network of a client; nothing is opened before the first dial. */
+export function createClientDialer(
+  options: ClientDialerOptions,
+  deps: { readonly clock: Clock },
+): ClientDialer {
+  return new TlsClientDialer({ ...defaults, ...options }, deps.clock);
+}
+
+class TlsClientDialer implements ClientDialer {
+  readonly #clientId = randomBytes(8).toString('hex');
+  readonly #options: Required<ClientDialerOptions>;
+  /** Null: it uses a pre-shared key. */
+  readonly #certificates: SecureContext | null;
+  readonly #clock: Clock;
+  readonly #streams = new Set<BatchStream>();
+  #isStopped = false;
+
+  constructor(options: Required<ClientDialerOptions>, clock: Clock) {
+    this.#options = options;
+    this.#certificates =
+      options.tls && createSecureContext({ ...options.tls, minVersion: 'TLSv1.3' });
+    this.#clock = clock;
+  }
+
+  async dial(
+    address: string,
+    signal: AbortSignal,
+    accepted = (): void => undefined,
+  ): Promise<ClientStream> {
+    const parsed = parseAddress(address);
+    if (!parsed.ok) throw new QuorateError('BAD_REQUEST', parsed.error);
+    try {
+      const stream = await this.#open(parsed.address, signal, accepted);
+      if (!this.#isStopped) return stream;
+      stream.cut('the client is closed');
+      throw new QuorateError('STOPPING', 'the client is closed');
+    } catch (error) {
+      throw asDialError(address, error);
+    }
+  }
+
+  /** Closes every stream, after sending what is queued. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    if (this.#streams.size === 0) return;
+    for (const stream of this.#streams) stream.close();
+    const late = this.#clock.after(stopMillisMax, () => {
+      for (const stream of this.#streams) stream.cut('the server did not close it');
+    });
+    await Promise.all([...this.#streams].map(({ closed }) => closed));
+    late.cancel();
+  }
+
+  #open({ host, port }: Address, signal: AbortSignal, accepted: () => void): Promise<BatchStream> {
+    return new Promise((resolve, reject) => {
+      const key = this.#options.secret === null ? 'nothing' : 'secret';
+      const proof = this.#certificates === null ? key : 'certificates';
+      // TLS begins only after the server has accepted: a refused dial then costs a third less.
+      let socket: Socket = createConnection({ host, port, ...socketOptions });
+      // The process may end while the connection is open (client/connect.ts).
+      socket.unref();
+      const giveUp = (): void => fail(new Error('no answer in time'));
+      const cleanUp = (): void => {
+        late.cancel();
+        signal.removeEventListener('abort', giveUp);
+        socket.off('error', fail);
+      };
+      let isAccepted = false;
+      const fail = (error: Error): void => {
+        cleanUp();
+        socket.on('error', () => undefined);
+        socket.destroy();
+        const isOfHandshake = isAccepted && !(error instanceof QuorateError);
+        reject(isOfHandshake ? handshakeError(formatAddress({ host, port }), error, proof) : error);
+      };
+      let late = afterEvents(this.#clock, acceptMillisMax, giveUp);
+      signal.addEventListener('abort', giveUp);
+      socket.on('error', fail);
+      socket.once('connect', () => {
+        isAccepted = true;
+        late.cancel();
+        late = afterEvents(this.#clock, handshakeMillisMax, giveUp);
+        // Node's default comes from the environment, where an application may have turned it off.
+        const secure = connect({
+          socket,
+          host,
+          rejectUnauthorized: true,
+          ...this.#encryption(host),
+        });
+        socket = secure.on('error', fail);
+        secure.once('secureConnect', () => {
+          const stream = this.#streamOn(secure, formatAddress({ host, port }));
+          // In TLS 1.3 a server rejects a client's certificate only after the client has finished.
+          stream.opened.then(() => {
+            cleanUp();
+            resolve(stream);
+          }, fail);
+        });
+        accepted();
+      });
+      if (signal.aborted) giveUp();
+    });
+  }
+
+  #streamOn(socket: TLSSocket, address: string): BatchStream {
+    const stream = new BatchStream({
+      socket,
+      address,
+      clientId: this.#clientId,
+      clock: this.#clock,
+    });
+    this.#streams.add(stream);
+    void stream.closed.then(() => this.#streams.delete(stream));
+    return stream;
+  }
+
+  #encryption(host: string): ConnectionOptions {
+    if (this.#certificates !== null) {
+      const name = isIP(host) === 0 && { servername: host };
+      return { secureContext: this.#certificates, ALPNProtocols: [batchProtocol, 'h2'], ...name };
+    }
+    secureContext ??= createSecureContext({ ...clientTls, ca: [] });
+    const pskCallback = () => offerOf(this.#options.secret);
+    return { secureContext, ALPNProtocols: [batchProtocol, clientProtocol], pskCallback };
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * Which cluster a client belongs to: the one that the program named, or the first one that it
+ * reaches. It checks the welcome of every server before anything is sent there.
+ *
+ * Invariant: once a client has a cluster, it changes only to one that replaced it, unless the
+ * program allows any cluster.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import type { ReplacedCluster, ServerHello } from '../../proto/client/client-messages.js';
+
+/** Value of the option `clusterId` that accepts every cluster. */
+const anyCluster = 'any';
+
+/** A move of the client from one cluster to another. */
+export interface ClusterMove {
+  /** What happened, one line. */
+  readonly reason: string;
+  /** The two clusters have the same log up to this entry; null: they have nothing in common. */
+  readonly sharedIndex: number | null;
+}
+
+export class ClusterBinding {
+  readonly #isAny: boolean;
+  /** An id or its beginning; null: the client has reached no cluster yet. */
+  #clusterId: string | null;
+
+  /** @param wanted an id or its beginning; `any`; or null for the first cluster reached. */
+  constructor(wanted: string | null) {
+    this.#isAny = wanted === anyCluster;
+    this.#clusterId = this.#isAny ? null : wanted;
+  }
+
+  /** The id of the client's cluster; null: it has reached none yet. */
+  get clusterId(): string | null {
+    return this.#clusterId;
+  }
+
+  /** Why the client must not use a server; null: it may. WRONG_CLUSTER names both ids. */
+  error(address: string, serverHello: ServerHello): QuorateError | null {
+    const own = this.#clusterId;
+    const { clusterId } = serverHello;
+    if (this.#isAny || own === null) return null;
+    if (clusterId === null)
+      return new QuorateError('NOT_MEMBER', 'it has not joined a cluster yet');
+    if (clusterId.startsWith(own) || replacement(own, serverHello) !== undefined) return null;
+    const message =
+      `${address} is in cluster ${clusterId}, but this client belongs to cluster ${own}: ` +
+      'to use the other cluster, connect again';
+    return new QuorateError('WRONG_CLUSTER', message);
+  }
+
+  /** The client begins to use a server that it did not reject. @returns the move, if the cluster is
+   * another one; otherwise null. */
+  enter(serverHello: ServerHello): ClusterMove | null {
+    const own = this.#clusterId;
+    const { clusterId } = serverHello;
+    if (clusterId === null) return null;
+    this.#clusterId = clusterId;
+    if (own === null || clusterId.startsWith(own)) return null;
+    const replaced = replacement(own, serverHello);
+    const how = replaced === undefined ? 'the client has left' : 'another cluster replaced';
+    const reason = `${how} cluster ${own}: it uses cluster ${clusterId} now`;
+    return { reason, sharedIndex: replaced?.sharedIndex ?? null };
+  }
+}
+
+/** The former cluster, if the welcome shows that this one replaced it. */
+function replacement(lost: string, { replaces }: ServerHello): ReplacedCluster | undefined {
+  return replaces.find(({ clusterId }) => clusterId.startsWith(lost));
+}

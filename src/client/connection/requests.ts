@@ -1,0 +1,293 @@
+/**
+ * Requests outside sessions: reads, status, administration. Repeating them is harmless, so each is
+ * sent again, here and elsewhere, until it is answered, finally rejected or out of time. Invariant:
+ * every request is settled exactly once, and only open ones are in `#open`.
+ *
+ * A read that promises fresh data first waits for the writes of this client that are in doubt.
+ * Otherwise a program would read, miss its write, and repeat it, and both would take effect.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
+import { Queue } from '../../base/collections/queue.js';
+import type { Rng } from '../../base/rng.js';
+import { type EncodedCall, responseOf } from '../../proto/client/api.js';
+import type { Consistency } from '../../proto/client/client-messages.js';
+import { withPriority } from '../../proto/client/priority.js';
+import { AbortWatch, abortReason } from '../support/abort.js';
+import type { Link, Receiver, Reply } from './link.js';
+import { isFinal, nextStep, timeoutOf } from './routing.js';
+
+/** A request before it has an id. */
+export interface Query extends EncodedCall {
+  /** @default it is no read */
+  readonly consistency?: Consistency | undefined;
+  /** It removes this member. @default it does not */
+  readonly removes?: string | undefined;
+}
+
+/** Deadline and abort signal of a request. */
+export interface RequestLimits {
+  readonly deadlineMillis: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** What requests need to know of the session. */
+interface Writes {
+  /** The positions of its writes in doubt. */
+  readonly doubts: ReadonlySet<number>;
+  readonly trouble: string;
+}
+
+/** A request and its caller. */
+interface PlainRequest extends Receiver {
+  readonly query: Query;
+  readonly deadlineMillis: number;
+  readonly resolve: (response: unknown) => void;
+  readonly reject: (error: unknown) => void;
+  /** The id of the attempt that awaits its reply; 0: there is none. */
+  id: number;
+  /** How often it was sent. */
+  attempts: number;
+  /** The last error that caused a retry. */
+  error?: ErrorInfo;
+  /** The outcome of an attempt is unknown: a change may still take effect. */
+  isInDoubt?: boolean;
+  /** It waits until no write up to this position is in doubt; null: it may be sent. */
+  awaits: number | null;
+  watch?: AbortWatch;
+}
+
+/** What requests and sessions work with. */
+export interface RequestsDeps {
+  readonly link: Link;
+  readonly clock: Clock;
+  readonly rng: Rng;
+}
+
+/** All open requests outside sessions. */
+export class Requests {
+  readonly #link: Link;
+  readonly #deps: RequestsDeps;
+  readonly #writes: Writes;
+  readonly #open = new Set<PlainRequest>();
+  /** Requests that wait for room in the window, the oldest first. Some may have ended since. */
+  readonly #unsent = new Queue<PlainRequest>();
+  #again: Timer | null = null;
+  #failures = 0;
+
+  constructor(deps: RequestsDeps, writes: Writes) {
+    this.#writes = writes;
+    this.#link = deps.link;
+    this.#deps = deps;
+  }
+
+  get size(): number {
+    return this.#open.size;
+  }
+
+  /**
+   * Repeats a request until it is answered.
+   * @returns the decoded response
+   * @throws QuorateError a final error, or the reason why it timed out. If aborted, the signal's
+   *   reason.
+   */
+  ask(query: Query, limits: RequestLimits): Promise<unknown> {
+    const { signal } = limits;
+    if (signal?.aborted) return Promise.reject(abortReason(signal));
+    const isFresh = (query.consistency ?? 'stale') !== 'stale';
+    const { doubts } = this.#writes;
+    const awaits = isFresh && doubts.size > 0 ? Math.max(...doubts) : null;
+    return new Promise((resolve, reject) => {
+      const request: PlainRequest = {
+        kind: withPriority.has(query.method) ? 'priority' : 'request',
+        replied: (reply) => this.#replied(request, reply),
+        query,
+        deadlineMillis: limits.deadlineMillis,
+        resolve,
+        reject,
+        id: 0,
+        attempts: 0,
+        awaits,
+      };
+      this.#open.add(request);
+      if (signal) {
+        const abort = () => this.#fail(request, abortReason(signal));
+        request.watch = new AbortWatch(signal, abort);
+      }
+      this.#put(request);
+    });
+  }
+
+  /** A new stream is open: sends every open request again. */
+  opened(): void {
+    this.#putAll();
+  }
+
+  /** Sends the requests for which the window has room. */
+  drained(): void {
+    const { window, isOpen } = this.#link;
+    for (let first = this.#unsent.at(0); isOpen && first; first = this.#unsent.at(0)) {
+      const isWanted = this.#open.has(first);
+      if (isWanted && !window.hasRoom('request')) return;
+      this.#unsent.shift();
+      if (isWanted) this.#send(first);
+    }
+  }
+
+  /** Writes are no longer in doubt: sends the reads that waited for them. */
+  doubtsEnded(): void {
+    const firstDoubt = Math.min(...this.#writes.doubts);
+    for (const request of this.#open) {
+      if (request.awaits === null || request.awaits >= firstDoubt) continue;
+      request.awaits = null;
+      this.#put(request);
+    }
+  }
+
+  closed(): void {
+    this.#unsent.drain();
+    for (const request of this.#open) {
+      request.isInDoubt ||= request.id !== 0;
+      request.id = 0;
+    }
+  }
+
+  /** Rejects requests that timed out. */
+  expire(nowMillis: number): void {
+    const { window } = this.#link;
+    const marginMillis = window.marginMillis(nowMillis);
+    for (const request of this.#open) {
+      const { kind, id, awaits, deadlineMillis } = request;
+      const isUnsent = kind === 'request' && id === 0 && awaits === null;
+      if (deadlineMillis > nowMillis + (isUnsent ? marginMillis : 0)) continue;
+      const congestion = isUnsent ? window.expired(nowMillis) : null;
+      // The server's own rejection explains more.
+      const isExplained = congestion === null || request.error !== undefined;
+      this.#fail(request, isExplained ? this.#lateness(request) : congestion);
+    }
+    if (this.#unsent.length > 2 * this.#open.size)
+      this.#unsent.filter((one) => this.#open.has(one));
+  }
+
+  /** Rejects all requests. */
+  end(error: QuorateError): void {
+    this.#again?.cancel();
+    for (const request of this.#open) this.#fail(request, error);
+  }
+
+  #replied(request: PlainRequest, { error, response }: Reply): void {
+    if (!this.#open.has(request)) return;
+    if (error === null) {
+      this.#succeed(request, responseOf(request.query.responseType, response));
+      this.#failures = 0;
+      this.#link.served();
+      return;
+    }
+    request.id = 0;
+    if (isFinal(error.code)) {
+      const done = doneBefore(request, error);
+      if (done) this.#succeed(request, done);
+      else this.#fail(request, QuorateError.from(error));
+      return;
+    }
+    request.error = error;
+    // A leader that stops may have proposed the change already.
+    request.isInDoubt ||= errorTable[error.code].retry === 'session' || error.code === 'STOPPING';
+    // Errors that come together count as one failure.
+    if (this.#again === null) this.#failures += 1;
+    const step = nextStep(error, this.#failures, this.#deps.rng);
+    if (step.move) this.#link.move(error.message);
+    else this.#putLater(step.delayMillis);
+  }
+
+  #put(request: PlainRequest): void {
+    if (request.awaits !== null) return;
+    if (!this.#link.isOpen) {
+      this.#link.open();
+      return;
+    }
+    if (request.kind === 'priority') {
+      this.#send(request);
+      // The program may block the event loop before this turn ends.
+      this.#link.flush();
+    } else {
+      this.#unsent.push(request);
+      this.drained();
+    }
+  }
+
+  #putAll(): void {
+    this.#unsent.drain();
+    for (const request of this.#open) if (request.id === 0) this.#put(request);
+  }
+
+  #send(request: PlainRequest): void {
+    request.id = this.#link.expect(request);
+    request.attempts += 1;
+    const { method, request: bytes } = request.query;
+    const timeoutMillis = timeoutOf(request.deadlineMillis, this.#deps.clock.monotonicMillis());
+    this.#link.post({ id: request.id, method, request: bytes, timeoutMillis });
+  }
+
+  #putLater(delayMillis: number): void {
+    this.#again ??= this.#deps.clock.after(delayMillis, () => {
+      this.#again = null;
+      this.#putAll();
+    });
+  }
+
+  #succeed(request: PlainRequest, response: unknown): void {
+    this.#open.delete(request);
+    request.watch?.stop();
+    request.resolve(response);
+  }
+
+  #fail(request: PlainRequest, error: unknown): void {
+    if (!this.#open.delete(request)) return;
+    request.watch?.stop();
+    request.reject(error);
+  }
+
+  #lateness(request: PlainRequest): QuorateError {
+    const { error, query } = request;
+    const { said } = this.#link;
+    if (changes.has(query.method) && (request.isInDoubt || request.id !== 0)) {
+      const why = error?.message ?? said ?? `no answer from ${this.#link.address}`;
+      return new QuorateError(
+        'TIMEOUT',
+        `not confirmed in time; it may still take effect (${why})`,
+      );
+    }
+    const isLinearizable = query.consistency === 'linearizable';
+    const other = isLinearizable ? '; a stale read (--stale) needs no leader' : '';
+    if (request.awaits !== null && this.#link.lostCluster === null) {
+      const why = `an earlier write of this client is still in doubt (${this.#writes.trouble})`;
+      return new QuorateError('NO_LEADER', `nothing was read: ${why}${other}`);
+    }
+    if (error?.code === 'NO_LEADER')
+      return QuorateError.from({ ...error, message: `${error.message}${other}` });
+    if (error) return QuorateError.from(error);
+    if (said !== null) return new QuorateError('NO_LEADER', `${said}${other}`);
+    if (request.attempts > 0 && this.#link.isOpen) {
+      return new QuorateError('TIMEOUT', `${this.#link.address} did not answer in time`);
+    }
+    return this.#link.unserved('no server could be reached');
+  }
+}
+
+/** Requests for a change. One that was sent may take effect without an answer. */
+const changes: ReadonlySet<string> = new Set([
+  'SetPolicy',
+  'Leave',
+  'TransferLeader',
+  'RemoveMember',
+  'Drain',
+  'Undrain',
+]);
+
+/** If a repeated removal does not find the member, the attempt in doubt has removed it. */
+function doneBefore({ query: { removes }, isInDoubt }: PlainRequest, error: ErrorInfo) {
+  if (removes === undefined || error.code !== 'NOT_FOUND' || !isInDoubt) return null;
+  return { message: `${removes} is not a member any more` };
+}

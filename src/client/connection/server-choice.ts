@@ -1,0 +1,283 @@
+/**
+ * Moves the client to a better server: away from one that asks for it, to the leader for requests
+ * that only the leader can answer, or to a much nearer one. It decides by the status of the server
+ * in use, which also tells the members' addresses. It asks again when that server reports a change,
+ * or is silent while only follows are open, or while there may be a better server.
+ * Source: docs/adr/0024.
+ *
+ * Invariant: the stream in use serves until the next one is open. So a move that fails does no
+ * harm: any server accepts any request.
+ */
+
+import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
+import type { Rng } from '../../base/rng.js';
+import { methods, responseOf, statusOf } from '../../proto/client/api.js';
+import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
+import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.js';
+import type { ClientSettings } from '../options.js';
+import type { Link, Receiver, Reply } from './link.js';
+import type { Targets } from './search.js';
+
+const probeEveryMillis = 2000;
+/** A status costs a server as much as several writes. So a client waits longer if the server has
+ * many clients. It does not if a keepalive of the server is late. */
+const probeMillisEach = 100;
+const probeMillisMax = 30_000;
+const silentMillisMax = 1500;
+/** A client that needed the leader within this time has a reason to move there. */
+const leaderWantedMillis = 10_000;
+/** If the client has to leave a server within this time, the move there has failed: that server may
+ * be full. */
+const stayMillisMin = 5000;
+const vainMillisFirst = 4000;
+const vainMillisMax = 300_000;
+/** Moves are spread over time. Nothing waits for them, and each costs both ends a handshake: the
+ * leader spends a few percent of its time on them. */
+const moveMillisEach = 30;
+const moveMillisMax = 60_000;
+/** Servers whose round trips differ by less are equally near. The nearer one is better than a
+ * leader beyond that: it forwards requests on an open connection, and its stale reads are fast. */
+const sameDistanceMillis = 25;
+
+/** The reasons for a move, the most important first. */
+const goals = ['away', 'leader', 'near'] as const;
+
+type Goal = (typeof goals)[number];
+
+/** What the choice works with. */
+export interface ServerChoiceDeps {
+  readonly link: Link;
+  readonly clock: Clock;
+  readonly targets: Targets;
+  readonly rng: Rng;
+}
+
+/** Chooses the server of one client, and moves the client there. */
+export class ServerChoice implements Receiver {
+  readonly kind = 'probe';
+  readonly #settings: ClientSettings;
+  readonly #deps: ServerChoiceDeps;
+  #askedMillis = Number.NEGATIVE_INFINITY;
+  /** How long the next question must wait after that one, and whether there is a reason for it. */
+  #restMillis = probeEveryMillis;
+  #isOutdated = true;
+  #awaits = 0;
+  /** How long the last reply of the server in use took. */
+  #answerMillis = 0;
+  /** The shortest of these times and of the time to connect. A busy server only delays replies, and
+   * a slow lookup of its name only the connection. */
+  #roundTripMillis = 0;
+  #askedLeaderMillis = Number.NEGATIVE_INFINITY;
+  /** The last status from the server in use. */
+  #status: ClusterStatus | null = null;
+  #isAskedToLeave = false;
+  #pause: Timer | null = null;
+  #seeking: AbortController | null = null;
+  /** When and why this class moved the client to the server in use; null: it did not. */
+  #adopted: { readonly goal: Goal; readonly atMillis: number } | null = null;
+  /** Failed moves in a row, and the earliest time of the next one. */
+  readonly #failures = new Map<Goal, { readonly count: number; readonly untilMillis: number }>();
+
+  constructor(settings: ClientSettings, deps: ServerChoiceDeps) {
+    this.#settings = settings;
+    this.#deps = deps;
+  }
+
+  /** A new stream is open: asks at once. */
+  opened(): void {
+    this.#awaits = 0;
+    this.#roundTripMillis = this.#deps.link.connectMillis;
+    this.#ask();
+  }
+
+  /** @param isMove whether the client has moved to another server, and lost none. */
+  closed(isMove: boolean): void {
+    const [adopted, isForced] = [this.#adopted, !isMove || this.#isAskedToLeave];
+    this.#adopted = null;
+    this.#isAskedToLeave = false;
+    this.#awaits = 0;
+    this.#status = null;
+    this.#restMillis = probeEveryMillis;
+    this.#endPause();
+    if (!isMove) {
+      this.#seeking?.abort();
+      this.#seeking = null;
+    }
+    if (adopted === null || !isForced) return;
+    const stayMillis = this.#deps.clock.monotonicMillis() - adopted.atMillis;
+    if (stayMillis < stayMillisMin) this.#movedInVain(adopted.goal);
+    else this.#failures.delete(adopted.goal);
+  }
+
+  /** The server in use still serves, but asks the client to move. */
+  askedToLeave(): void {
+    this.#isAskedToLeave = true;
+    this.#endPause();
+    this.#ask();
+  }
+
+  /** The server in use reports that its status has changed. */
+  statusChanged(): void {
+    this.#isOutdated = true;
+  }
+
+  /** Called regularly while the client has something open. */
+  check(nowMillis: number): void {
+    const { progress } = this.#deps.link;
+    // A call that waits for its reply finds a dead server without a probe.
+    const isSilent = progress?.isWaiting === false && progress.silentMillis > silentMillisMax;
+    if (isSilent && nowMillis - this.#askedMillis >= probeEveryMillis) this.#ask();
+    else this.#askIfOutdated(nowMillis);
+  }
+
+  /** Called for each request that only the leader can answer. */
+  askedLeader(nowMillis: number): void {
+    const isNews = nowMillis - this.#askedLeaderMillis >= leaderWantedMillis;
+    this.#askedLeaderMillis = nowMillis;
+    if (isNews) this.#considerMoving();
+    // Look for the leader now, because short calls may end before the next tick.
+    this.#askIfOutdated(nowMillis);
+  }
+
+  replied({ error, response }: Reply): void {
+    this.#awaits = 0;
+    if (error !== null) return;
+    const status = statusOf(responseOf(methods.status.responseType, response));
+    const { targets, clock, link } = this.#deps;
+    this.#answerMillis = clock.monotonicMillis() - this.#askedMillis;
+    this.#roundTripMillis = Math.min(this.#roundTripMillis, this.#answerMillis);
+    this.#status = status;
+    const { self, leader } = status;
+    const sharedMillis = Math.min(self.clients * probeMillisEach, probeMillisMax);
+    this.#restMillis = Math.max(probeEveryMillis, leader === null ? 0 : sharedMillis);
+    const mayLead = this.#settings.preferLeader && leader?.memberId !== self.memberId;
+    this.#isOutdated = leader === null || mayLead || this.#isFar || this.#isAskedToLeave;
+    // An address that no member has may be that of a load balancer, which leads to all servers.
+    const ownAddresses = ownMember(status)?.addresses ?? [];
+    const isAlone = status.members.length <= 1;
+    link.serverAddresses = isAlone ? [link.address, ...ownAddresses] : ownAddresses;
+    targets.learn(addressesOf(status.members), status.configurationIndex);
+    targets.avoid(addressesOf(status.members.filter(({ drained }) => drained)));
+    this.#considerMoving();
+  }
+
+  #askIfOutdated(nowMillis: number): void {
+    if (!this.#isOutdated || nowMillis - this.#askedMillis < this.#restMillis) return;
+    if (this.#deps.link.progress?.isOverloaded === false) this.#ask();
+  }
+
+  #ask(): void {
+    const { link, clock } = this.#deps;
+    if (!link.isOpen || this.#awaits !== 0) return;
+    this.#askedMillis = clock.monotonicMillis();
+    this.#isOutdated = true;
+    this.#awaits = link.expect(this);
+    link.post({ id: this.#awaits, method: methods.status.name });
+  }
+
+  #endPause(): void {
+    this.#pause?.cancel();
+    this.#pause = null;
+  }
+
+  /** Moves after a random delay, if there is a reason before and after it. */
+  #considerMoving(): void {
+    const status = this.#status;
+    if (status === null || this.#pause || this.#seeking) return;
+    const { rng, clock } = this.#deps;
+    const nowMillis = clock.monotonicMillis();
+    const wantsLeader = nowMillis - this.#askedLeaderMillis < leaderWantedMillis;
+    const goal = goals.find((one) => {
+      const isDue = nowMillis >= (this.#failures.get(one)?.untilMillis ?? 0);
+      return isDue && (one !== 'leader' || wantsLeader) && this.#candidates(one).length > 0;
+    });
+    if (goal === undefined) return;
+    // A server asks its clients to leave a few at a time.
+    const delayMillis = goal === 'away' ? 0 : rng.below(arrivalMillis(status) + 1);
+    this.#pause = clock.after(delayMillis, () => {
+      this.#pause = null;
+      const members = this.#candidates(goal);
+      if (members.length > 0) void this.#seek(goal, addressesOf(toTry(goal, members, rng)));
+    });
+  }
+
+  /** The members that are worth a try for this goal; none if the server in use meets it. */
+  #candidates(goal: Goal): readonly MemberStatus[] {
+    const status = this.#status;
+    if (status === null) return [];
+    const { link, targets } = this.#deps;
+    const own = ownMember(status);
+    // Do not return to a server that has just failed, before another one was tried. It may reject
+    // the requests of this client.
+    const isBad = (address: string): boolean =>
+      address === link.address || targets.isTried(address);
+    const others = status.members.filter((one) => one !== own && !one.addresses.some(isBad));
+    if (goal === 'away') {
+      return this.#isAskedToLeave && shouldBeLeft(status) ? others.filter(isFit) : [];
+    }
+    if (goal === 'leader') {
+      const leader = this.#settings.preferLeader ? status.leader?.memberId : null;
+      return others.filter(({ memberId, drained }) => memberId === leader && !drained);
+    }
+    return this.#isFar ? others.filter(isFit) : [];
+  }
+
+  get #isFar(): boolean {
+    return this.#settings.preferNear && this.#roundTripMillis > sameDistanceMillis;
+  }
+
+  /** Moves to the first of these addresses that accepts a connection soon enough for the goal. The
+   * others get no handshake. */
+  async #seek(goal: Goal, addresses: readonly string[]): Promise<void> {
+    const { clock, link } = this.#deps;
+    const connectMillisMax = {
+      away: this.#settings.dialTimeoutMillis,
+      leader: this.#answerMillis + sameDistanceMillis,
+      near: this.#roundTripMillis - sameDistanceMillis,
+    }[goal];
+    for (const address of addresses) {
+      const attempt = new AbortController();
+      this.#seeking = attempt;
+      const late = afterEvents(clock, connectMillisMax, () => attempt.abort());
+      const isThere = await link
+        .reach(address, attempt.signal, () => late.cancel())
+        .then(
+          () => true,
+          () => false,
+        );
+      late.cancel();
+      if (this.#seeking !== attempt) return;
+      this.#seeking = null;
+      if (!isThere) continue;
+      this.#adopted = { goal, atMillis: clock.monotonicMillis() };
+      return;
+    }
+    this.#movedInVain(goal);
+  }
+
+  /** Waits longer after each failed move. */
+  #movedInVain(goal: Goal): void {
+    const count = this.#failures.get(goal)?.count ?? 0;
+    const waitMillis = Math.min(vainMillisFirst * 2 ** count, vainMillisMax);
+    const untilMillis = this.#deps.clock.monotonicMillis() + waitMillis;
+    this.#failures.set(goal, { count: count + 1, untilMillis });
+  }
+}
+
+/** The time over which the clients of all other servers spread their moves to one server. */
+function arrivalMillis({ self, members }: ClusterStatus): number {
+  const clients = self.clients * Math.max(1, members.length - 1);
+  return Math.min(clients * moveMillisEach, moveMillisMax);
+}
+
+/** The members in a random order. One of each zone is enough to find a nearer one. */
+function toTry(goal: Goal, members: readonly MemberStatus[], rng: Rng): readonly MemberStatus[] {
+  const shuffled: MemberStatus[] = [];
+  for (const member of members) shuffled.splice(rng.below(shuffled.length + 1), 0, member);
+  if (goal !== 'near') return shuffled;
+  return [...new Map(shuffled.map((one) => [one.zone ?? one.memberId, one])).values()];
+}
+
+function addressesOf(members: readonly MemberStatus[]): readonly string[] {
+  return members.flatMap(({ addresses }) => addresses);
+}

@@ -1,0 +1,334 @@
+/**
+ * The client's side of a session. It connects the backlog and the link to a `SessionSender`, which
+ * numbers and repeats the writes. This file decides when to repeat and where, and what callers are
+ * told.
+ *
+ * Invariants: callers get results in order. A write whose caller gave up is in doubt only while it
+ * is in the sender; afterwards it cannot take effect.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
+import { Queue } from '../../base/collections/queue.js';
+import type { Rng } from '../../base/rng.js';
+import { methods, responseOf } from '../../proto/client/api.js';
+import { SessionSender } from '../../proto/client/session-sender.js';
+import type { ClientSettings } from '../options.js';
+import {
+  Backlog,
+  type Caller,
+  type CommandOwner,
+  type Outcome,
+  type SessionCommand,
+  type Work,
+} from './backlog.js';
+import type { ClusterMove } from './cluster-binding.js';
+import type { Link, Receiver, Reply } from './link.js';
+import type { RequestsDeps } from './requests.js';
+import { isFinal, nextStepOfCommand, timeoutOf } from './routing.js';
+
+/** See `SenderLimits`. */
+const fullRoundsMax = 2;
+
+const disconnected: ErrorInfo = { code: 'DISCONNECTED', message: 'the connection has ended' };
+
+/** The one session of a client, opened by its first write. */
+export class Session implements CommandOwner {
+  /** The positions of writes that may still take effect although their callers have given up. */
+  readonly doubts = new Set<number>();
+  readonly #settings: ClientSettings;
+  readonly #link: Link;
+  readonly #clock: Clock;
+  readonly #rng: Rng;
+  readonly #waiting: Backlog;
+  readonly #sender: SessionSender<SessionCommand>;
+  readonly #doubtsEnded: () => void;
+  #sentBytes = 0;
+  #isRegistering = false;
+  #willPump = false;
+  /** Set while the session pauses after an error. */
+  #again: Timer | null = null;
+  #failures = 0;
+  /** For each hold, the position of the first command that it holds back; ascending. */
+  readonly #holds = new Queue<number>();
+  /** The last error that caused a retry. Callers that time out get it. */
+  #error: ErrorInfo | null = null;
+  /** The first such error of this round, which decides when and where the next one begins. */
+  #roundError: ErrorInfo | null = null;
+
+  /** @param doubtsEnded called when writes are no longer in doubt */
+  constructor(settings: ClientSettings, deps: RequestsDeps, doubtsEnded: () => void) {
+    this.#doubtsEnded = doubtsEnded;
+    this.#settings = settings;
+    this.#link = deps.link;
+    this.#clock = deps.clock;
+    this.#rng = deps.rng;
+    this.#waiting = new Backlog(settings, this);
+    this.#sender = new SessionSender<SessionCommand>(
+      {
+        hasRoom: () => this.#link.window.hasRoom('write'),
+        next: () => this.#next(),
+        send: (command, { session, sequence, acknowledgedBelow }) => {
+          const { method, request } = command.call;
+          const [id, skip] = [this.#link.expect(command), command.isSkipped];
+          // Later writes wait for a skip, so it has no time limit.
+          const nowMillis = this.#clock.monotonicMillis();
+          const timeoutMillis = skip ? 0 : timeoutOf(command.deadlineMillis, nowMillis);
+          this.#link.post({
+            id,
+            method,
+            request,
+            session,
+            sequence,
+            acknowledgedBelow,
+            skip,
+            timeoutMillis,
+          });
+        },
+        decide: (command, error) => this.#decide(command, error),
+        finished: (command, why) => this.#finished(command, why),
+        takeBack: (commands) => {
+          for (const command of commands) this.#left(command);
+          this.#waiting.takeBack(commands);
+        },
+        roundEnded: () => this.#continueAfter(this.#roundError),
+      },
+      { writesMax: settings.inflightCommandsMax, fullRoundsMax },
+    );
+  }
+
+  /** The number of the open session; 0: none. */
+  get id(): number {
+    return this.#sender.session;
+  }
+
+  /** Bytes of all writes without an outcome. */
+  get bytes(): number {
+    return this.#sentBytes + this.#waiting.bytes;
+  }
+
+  /** Bytes of the writes that were sent, and have no outcome. */
+  get sentBytes(): number {
+    return this.#sentBytes;
+  }
+
+  /** Whether commands are without an outcome. */
+  get isBusy(): boolean {
+    return this.#sender.writes.length > 0 || this.#waiting.length > 0;
+  }
+
+  /** Whether a caller still waits for one of them. */
+  get isAwaited(): boolean {
+    return this.#waiting.length > 0 || [...this.#sender.writes].some(isWanted);
+  }
+
+  /** Why writes have no outcome, one line. */
+  get trouble(): string {
+    return this.#error?.message ?? this.#silence;
+  }
+
+  /** Queues a write. The caller's waiter gets the outcome later. */
+  submit(work: Work, caller: Caller): void {
+    if (this.#waiting.add(work, caller)) this.#pumpSoon();
+  }
+
+  /** Holds back the writes that are submitted from now on. */
+  hold(): void {
+    this.#holds.push(this.#waiting.nextPosition);
+  }
+
+  /** Ends the oldest hold. */
+  release(): void {
+    this.#holds.shift();
+    if (this.isBusy) this.#pumpSoon();
+  }
+
+  /** A new stream is open: everything without an outcome is sent again, in order. */
+  opened(): void {
+    this.#resume();
+  }
+
+  closed(): void {
+    this.#isRegistering = false;
+    for (const command of this.#sender.writes) {
+      if (command.isInFlight) this.#sender.failed(command, disconnected);
+    }
+  }
+
+  /** Requests may be sent again. */
+  drained(): void {
+    this.#pump();
+  }
+
+  /** The client has moved to another cluster, which does not know what was sent in the old one. */
+  moved({ reason }: ClusterMove): void {
+    this.#sender.end(`${reason}, during this write`);
+  }
+
+  /** Fails all writes, for good. */
+  end(error: QuorateError): void {
+    this.#again?.cancel();
+    this.failAll(error);
+  }
+
+  /** Fails all callers. Sent writes are still repeated, because later ones follow them. */
+  failAll(error: QuorateError): void {
+    for (const command of this.#sender.writes) command.fail(error);
+    this.#waiting.failAll(new QuorateError('STOPPING', `${error.message}: nothing was written`));
+  }
+
+  /** For SessionCommand only. */
+  replied(command: SessionCommand, reply: Reply): void {
+    const { error } = reply;
+    if (error !== null && !reply.isApplied) return this.#sender.failed(command, error);
+    command.outcome = outcomeOf(command, reply);
+    this.#failures = 0;
+    this.#error = null;
+    this.#link.served('write');
+    this.#sender.applied(command);
+    if (this.isBusy) this.#pumpSoon();
+  }
+
+  #pumpSoon(): void {
+    if (!this.#link.isOpen) return this.#link.open();
+    if (this.#willPump) return;
+    this.#willPump = true;
+    this.#clock.afterTurn(() => {
+      this.#willPump = false;
+      this.#pump();
+    });
+  }
+
+  #pump(): void {
+    if (this.#again || !this.#link.isWritable || !this.isBusy) return;
+    if (this.id !== 0) this.#sender.pump();
+    else if (!this.#isRegistering) this.#register();
+    this.#link.flush();
+  }
+
+  #next(): SessionCommand | undefined {
+    if (this.#sentBytes >= this.#settings.inflightBytesMax) return undefined;
+    const firstHeld = this.#holds.at(0) ?? Number.POSITIVE_INFINITY;
+    const command = this.#waiting.shift(firstHeld);
+    this.#sentBytes += command?.bytes ?? 0;
+    return command;
+  }
+
+  #register(): void {
+    if (!this.#link.window.hasRoom('request')) return;
+    this.#isRegistering = true;
+    const receiver: Receiver = { kind: 'request', replied: (reply) => this.#registered(reply) };
+    this.#link.post({ id: this.#link.expect(receiver), method: methods.openSession.name });
+  }
+
+  #registered({ error, response }: Reply): void {
+    this.#isRegistering = false;
+    if (error === null) {
+      this.#sender.session = responseOf(methods.openSession.responseType, response).session;
+      this.#failures = 0;
+      this.#link.served();
+      this.#pump();
+    } else if (isFinal(error.code)) this.#waiting.failAll(QuorateError.from(error));
+    else {
+      this.#error = error;
+      this.#continueAfter(error);
+    }
+  }
+
+  #decide(command: SessionCommand, error: ErrorInfo): 'repeat' | 'skip' {
+    const { code } = error;
+    // These only follow from something else, and say nothing about the write or the server.
+    if (error === disconnected || code === 'OUT_OF_ORDER' || code === 'SESSION_EXPIRED') {
+      return 'repeat';
+    }
+    // A write without a caller must not block the writes behind it. While a disk is full, one of
+    // them may be the trim that frees space. During an overload, they would be late too.
+    const mayLast = code === 'DISK_FAILED' || code === 'OVERLOADED';
+    const isInTheWay = mayLast && !isWanted(command) && !command.isSkipped;
+    if (isFinal(code) || isInTheWay) {
+      // An earlier copy may have got through, before the store was full, say. The skip shows that.
+      if (command.mayBeApplied) command.error ??= error;
+      else command.fail(QuorateError.from(error));
+      return 'skip';
+    }
+    this.#error = error;
+    this.#roundError ??= error;
+    return 'repeat';
+  }
+
+  /** Sends again, here or at another server. @param error null: there is no reason to wait */
+  #continueAfter(error: ErrorInfo | null): void {
+    this.#roundError = null;
+    if (!this.#link.isOpen) return;
+    const step = error && nextStepOfCommand(error, ++this.#failures, this.#rng);
+    if (error && step?.move) return this.#link.move(error.message);
+    this.#again = this.#clock.after(step?.delayMillis ?? 0, () => this.#resume());
+  }
+
+  #resume(): void {
+    this.#again?.cancel();
+    this.#again = null;
+    this.#sender.resume();
+    if (this.isBusy) this.#pumpSoon();
+  }
+
+  #finished(command: SessionCommand, why: string): void {
+    this.#left(command);
+    if (command.outcome !== null) return command.resolve(command.outcome);
+    const message = `${why}; it may or may not have been done: read the data to find out`;
+    command.fail(new QuorateError('SESSION_EXPIRED', message));
+  }
+
+  /** A command was executed, or never will be under this number. */
+  #left({ bytes, position }: SessionCommand): void {
+    this.#sentBytes -= bytes;
+    // Not at once: during a move to another cluster, no request may be sent yet.
+    if (this.doubts.delete(position)) this.#clock.afterTurn(this.#doubtsEnded);
+  }
+
+  /** Fails callers that timed out. Sent commands stay, because later ones need their numbers. */
+  expire(nowMillis: number): void {
+    const { window } = this.#link;
+    const untilMillis = nowMillis + window.marginMillis(nowMillis);
+    this.#waiting.expire(untilMillis, () => window.expired(nowMillis) ?? this.#lateness());
+    for (const command of this.#sender.writes) {
+      if (command.deadlineMillis > nowMillis || !isWanted(command)) continue;
+      const why = this.trouble;
+      const message = `the write was not confirmed in time; it may still take effect (${why})`;
+      this.doubts.add(command.position);
+      command.fail(new QuorateError('TIMEOUT', message));
+    }
+  }
+
+  #lateness(): QuorateError {
+    const { lostCluster, isOpen, said } = this.#link;
+    const isUnreachable = !isOpen && said === null && this.#error === null;
+    if (lostCluster || isUnreachable) return this.#link.unserved('nothing was written');
+    // An answer of a server explains more than a failed connection to the next one.
+    const { code, message, ...hints } = this.#error ?? noLeader;
+    if (errorTable[code].retry === 'session') {
+      // That error leaves another command in doubt. This one was never sent.
+      return new QuorateError('NO_LEADER', 'nothing was written (the leader did not answer)');
+    }
+    const text = `nothing was written (${message ?? this.#silence})`;
+    return new QuorateError(isOpen ? code : 'NO_LEADER', text, hints);
+  }
+
+  get #silence(): string {
+    const { isOpen, said, address, trouble } = this.#link;
+    return isOpen && said === null ? `no answer from ${address}` : trouble;
+  }
+}
+
+const noLeader = { code: 'NO_LEADER', message: null } as const;
+
+function isWanted({ waiters }: SessionCommand): boolean {
+  return waiters.length > 0;
+}
+
+/** @throws ProtobufError */
+function outcomeOf(command: SessionCommand, { error, response, isSkipped }: Reply): Outcome {
+  // Without this error, its callers have already got one.
+  if (isSkipped) return { error: command.error ?? { code: 'TIMEOUT', message: 'it was skipped' } };
+  return error ? { error } : { response: responseOf(command.call.responseType, response) };
+}

@@ -1,0 +1,275 @@
+/**
+ * Runs a bootstrap (cluster/bootstrap/bootstrap.ts). It passes on links, handshakes, messages
+ * and finished writes, and carries out the outputs. It decides nothing.
+ *
+ * Invariant: the bootstrap receives the result of a write only when the data is on disk, and of one
+ * write at a time.
+ */
+
+import type { SignedBootstrap } from '../../base/bootstrap-record.js';
+import type { Timer } from '../../base/clock.js';
+import type { Signer } from '../../base/signer.js';
+import { Bootstrap } from './bootstrap.js';
+import type {
+  BootstrapInput,
+  BootstrapOutput,
+  Sighting,
+} from './bootstrap-io.js';
+import type { Hash } from './bootstrap-record.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
+import type { DiskError } from '../../storage/disk/disk.js';
+import type { BootstrapMessage } from '../../transport/messages/peer-messages.js';
+import type { DataDirectory } from '../../replica/data-directory.js';
+import type { JoinDeps } from '../discovery/join-deps.js';
+
+/**
+ * How long the bootstrap members must have seen one another before one proposes a record,
+ * milliseconds. In this time they may still see a cluster, or a bootstrap member with a lower id. A
+ * bootstrap may take three seconds, and the election needs most of them.
+ */
+const marginMillis = 400;
+
+/** The time until a message is repeated, milliseconds. Links lose nothing while they are up, but a
+ * server that rejected may accept later. */
+const repeatMillis = 500;
+
+/** How often the bootstrap receives a tick, milliseconds. */
+const tickMillis = 50;
+
+/** The data directory as a bootstrap writes it. `done` is called when the data is on disk. */
+export interface BootstrapStore extends Pick<DataDirectory, 'keepIdentity'> {
+  saveBootstrap(bootstrap: SignedBootstrap, done: (error: DiskError | null) => void): void;
+  /** Writes a new incarnation. What the old one has signed is void then. */
+  saveIncarnation(incarnation: string, done: (error: DiskError | null) => void): void;
+}
+
+/** How this server may create a cluster together with others. */
+export interface BootstrapPlan {
+  /** EXPECT; `srv`: as many as there are seeds; null: it starts no new bootstrap, but continues one
+   * that it has signed. */
+  readonly expect: number | 'srv' | null;
+  /** The signed record in the data directory. */
+  readonly signed: SignedBootstrap | null;
+  readonly signer: Signer;
+  readonly hash: Hash;
+  readonly store: BootstrapStore;
+  /** Sixteen random bytes, hex. */
+  readonly randomHex: () => string;
+}
+
+/** A cluster that was created together, and this server's id in it. */
+export type BootstrappedCluster = Extract<BootstrapOutput, { type: 'found' }>;
+
+export interface BootstrapRunnerDeps extends Omit<JoinDeps, 'requests' | 'prober'> {
+  /** This server was started with PEERS. */
+  readonly hasPeers: boolean;
+  /** Another bootstrap member reported where a third one can be dialled. */
+  readonly discovered: (addresses: readonly string[]) => void;
+  /** All have signed, and the certificate is on disk. */
+  readonly bootstrapped: (cluster: BootstrappedCluster) => void;
+}
+
+/** Creates a cluster together with other servers, or did so earlier. */
+export class BootstrapRunner {
+  readonly #plan: BootstrapPlan;
+  readonly #deps: BootstrapRunnerDeps;
+  readonly #bootstrap: Bootstrap;
+  #timer: Timer | null = null;
+  #stopped = false;
+  /** Whether the identity of this server is in the data directory. */
+  #isKept = false;
+  /** Identifies the record that was written last; null: none. */
+  #writtenNonce: string | null = null;
+
+  /** @param clusterId the cluster that the server is in already, or null. */
+  constructor(plan: BootstrapPlan, clusterId: string | null, deps: BootstrapRunnerDeps) {
+    this.#plan = plan;
+    this.#deps = deps;
+    const { clusterName, version, incarnation, name } = deps.peers.self;
+    const options = {
+      clusterName,
+      version,
+      self: { peerId: deps.transport.self, incarnation, name },
+      expect: plan.expect === 'srv' ? null : plan.expect,
+      clusterId,
+      signed: plan.signed,
+      nonce: plan.randomHex(),
+      marginMillis,
+      repeatMillis,
+    };
+    this.#bootstrap = new Bootstrap(options, { signer: plan.signer, hash: plan.hash });
+  }
+
+  /** Begins, once the network is open. */
+  start(): void {
+    const { record } = this.#plan.signed ?? { record: null };
+    if (!this.#bootstrap.mayJoin && !this.#bootstrap.isClosed && record !== null) {
+      const names = record.bootstrapMembers.map(({ name }) => name);
+      this.#deps.log.info({ bootstrapMembers: names }, 'continuing to create a cluster');
+      const { peers } = this.#deps;
+      const others = record.bootstrapMembers.map(({ peerId }) => peerId);
+      peers.keepForNow(others.map((peerId) => ({ peerId, addresses: peers.addressesOf(peerId) })));
+    }
+    this.#tick();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  /** Whether this server may ask to join a cluster. */
+  get mayJoin(): boolean {
+    return this.#bootstrap.mayJoin;
+  }
+
+  /** Whether a bootstrap is in progress. If not, this server can only join. */
+  get isActive(): boolean {
+    return !this.#bootstrap.isClosed && (this.#plan.expect !== null || !this.#bootstrap.mayJoin);
+  }
+
+  /** Whether the record that this server has signed names the peer. */
+  hasSignedWith(peer: PeerId): boolean {
+    return this.#bootstrap.signers.some(({ peerId }) => peerId === peer);
+  }
+
+  waitingFor(): string {
+    return this.#bootstrap.waitingFor();
+  }
+
+  // ---- events ----
+
+  /** A link is up, or its other end repeated the handshake. */
+  seen(peerId: PeerId, handshake: Handshake): void {
+    const { incarnation, name, version, addresses } = handshake;
+    // No empty cluster may be created beside a restored one that is about to start.
+    const clusterId = handshake.clusterId ?? handshake.restored?.clusterId ?? null;
+    if (this.isActive && clusterId === null) {
+      this.#deps.peers.keepForNow([{ peerId, addresses }]);
+    }
+    this.#step({ type: 'seen', server: { peerId, incarnation, name, version, clusterId } });
+  }
+
+  /** This many seeds are known now. One alone never creates a cluster. */
+  seedsCounted(count: number): void {
+    if (this.#plan.expect !== 'srv') return;
+    this.#step({ type: 'counted', expect: count > 1 ? count : null });
+  }
+
+  linkDown(peerId: PeerId): void {
+    this.#step({ type: 'lost', peerId });
+  }
+
+  message(peerId: PeerId, message: BootstrapMessage): void {
+    switch (message.type) {
+      case 'sighting':
+        for (const seen of message.sees) this.#learnedOf(seen.peerId, seen.addresses);
+        return this.#step({ type: 'sighted', peerId, sighting: message });
+      case 'bootstrapOffer':
+        return this.#step({ type: 'offered', peerId, bootstrap: message.bootstrap });
+      case 'bootstrapRejected':
+        return this.#step({ ...message, type: 'rejected', peerId });
+    }
+  }
+
+  /** This server became a member of a cluster in another way, and that is on disk. */
+  joined(clusterId: string): void {
+    this.#step({ type: 'joined', clusterId });
+  }
+
+  #learnedOf(peer: PeerId, addresses: readonly string[]): void {
+    const { transport, discovered } = this.#deps;
+    if (!this.isActive || peer === transport.self || transport.isLinked(peer)) return;
+    discovered(addresses);
+  }
+
+  // ---- tasks ----
+
+  #tick(): void {
+    if (this.#stopped || !this.isActive) return;
+    this.#step({ type: 'tick' });
+    this.#timer = this.#deps.clock.after(tickMillis, () => this.#tick());
+  }
+
+  #step(input: BootstrapInput): void {
+    if (this.#stopped) return;
+    const outputs = this.#bootstrap.step(input, this.#deps.clock.monotonicMillis());
+    for (const output of outputs) this.#perform(output);
+  }
+
+  #perform(output: BootstrapOutput): void {
+    const { send, log, bootstrapped } = this.#deps;
+    switch (output.type) {
+      case 'report':
+        return this.#report(output.to, output.sighting);
+      case 'offer':
+        send(output.to, { type: 'bootstrapOffer', bootstrap: output.bootstrap });
+        return;
+      case 'reject': {
+        const { to, recordId, never, reason } = output;
+        log.info(
+          { to, recordId: recordId.slice(0, 12), never, reason },
+          'bootstrap record rejected',
+        );
+        send(to, { type: 'bootstrapRejected', recordId, never, reason });
+        return;
+      }
+      case 'write':
+        return this.#write(output.bootstrap);
+      case 'renew':
+        return this.#renew(output.reason);
+      case 'found':
+        return bootstrapped(output);
+    }
+  }
+
+  #report(to: readonly PeerId[], sighting: Sighting): void {
+    const { expect, sawCluster, isSigned, sees } = sighting;
+    // Once this server reports that it sees all bootstrap members, a record may name it. Others
+    // would sign that and wait for this server, so it must keep its identity in a restart.
+    if (!this.#isKept && sees.length + 1 >= expect) {
+      return this.#keepIdentity(() => this.#report(to, sighting));
+    }
+    const { peers, send, hasPeers } = this.#deps;
+    const known = sees.map((seen) => ({ ...seen, addresses: peers.addressesOf(seen.peerId) }));
+    for (const peer of to) {
+      send(peer, { type: 'sighting', expect, hasPeers, sawCluster, isSigned, sees: known });
+    }
+  }
+
+  #keepIdentity(kept: () => void): void {
+    this.#plan.store.keepIdentity((error) => {
+      if (error !== null) return this.#deps.fatal(`identity not written: ${error.message}`);
+      this.#isKept = true;
+      kept();
+    });
+  }
+
+  #write(bootstrap: SignedBootstrap): void {
+    const { log, fatal } = this.#deps;
+    const bootstrapMembers = bootstrap.record.bootstrapMembers.map(({ name }) => name);
+    // The record is written again once it has all signatures.
+    const isNew = bootstrap.record.nonce !== this.#writtenNonce;
+    this.#writtenNonce = bootstrap.record.nonce;
+    this.#plan.store.saveBootstrap(bootstrap, (error) => {
+      if (error !== null) return fatal(`the bootstrap record is not written: ${error.message}`);
+      if (isNew) log.info({ bootstrapMembers }, 'bootstrap record signed');
+      this.#step({ type: 'written' });
+    });
+  }
+
+  /** The record is invalid: this server starts again with a new incarnation, and nothing signed. */
+  #renew(reason: string): void {
+    const { peers, log, fatal } = this.#deps;
+    const incarnation = this.#plan.randomHex();
+    this.#plan.store.saveIncarnation(incarnation, (error) => {
+      if (error !== null) return fatal(`the identity is not written: ${error.message}`);
+      log.info(
+        { reason },
+        'the bootstrap record is not valid any more; looking for bootstrap members again',
+      );
+      peers.renewed(incarnation);
+      this.#step({ type: 'renewed', incarnation, nonce: this.#plan.randomHex() });
+    });
+  }
+}

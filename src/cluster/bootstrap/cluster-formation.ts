@@ -1,0 +1,469 @@
+/**
+ * Brings a server with an empty data directory into a cluster. The way depends on its command:
+ *
+ *   PEERS            it asks these servers to admit it (ClusterJoin). If none of them is in a
+ *                    cluster, it looks for one that lists them as members (ClusterDiscovery)
+ *   EXPECT           it asks those that mDNS finds; if no cluster exists, it creates one with them
+ *                    (BootstrapRunner). With PEERS it does both with these servers only
+ *   neither          it joins the cluster on its network, or creates one (ClusterDiscovery)
+ *   PEERS, --leader  as with PEERS, but if none of them is in a cluster after 3 s, it creates one
+ *
+ * A restored server first decides whether it starts its own cluster (RestoredStartRunner).
+ *
+ * The first way that succeeds writes the membership to disk. Then this part ends.
+ *
+ * Invariants: the membership is on disk, log first and identity last, before anything else uses it.
+ * A server does not ask to join while its signature may be on its way. A server with PEERS only
+ * enters a cluster of those peers, whatever else is on its network.
+ */
+
+import { describeCluster, joinOptions } from '../../base/cluster-advice.js';
+import type { FoundCluster } from './first-start.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
+import type { LogBase, Membership } from '../../raft/types.js';
+import type { StartupState } from '../../transport/messages/discovery-answers.js';
+import type { BootstrapMessage } from '../../transport/messages/peer-messages.js';
+import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
+import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';
+import { ClusterDiscovery, createInsteadAdvice } from '../discovery/cluster-discovery.js';
+import { ClusterJoin, type Joined } from '../discovery/cluster-join.js';
+import type { JoinDeps } from '../discovery/join-deps.js';
+import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
+import { Seeds } from '../discovery/seeds.js';
+
+/** With --leader and PEERS: how long a server asks its peers before it creates a cluster,
+ * milliseconds. They may be starting too. */
+const askPeersMillis = 3000;
+
+/** A membership, with the log that was created for it. */
+export interface NewMembership {
+  readonly membership: Membership;
+  readonly opened: OpenedLog;
+  /** The leader's last index when it admitted this server; null for a bootstrap member. */
+  readonly lastIndex: number | null;
+}
+
+/** How a server was started. */
+export interface ClusterFormationOptions {
+  /** PEERS. */
+  readonly seeds: Seeds;
+  /** Whether it may create a cluster alone, unless it finds one to join. @default false */
+  readonly createsAlone?: boolean;
+  /** Whether it creates a cluster alone if none of its PEERS is in one. @default false */
+  readonly createsWithoutPeers?: boolean;
+  /** Where its last run has found other clusters. mDNS may not reach them. @default nowhere */
+  readonly foundBefore?: readonly string[];
+  /** Whether another server is to create the cluster from backups. @default false */
+  readonly awaitsRestore?: boolean;
+  /** Whether the transport searches the local network. @default false */
+  readonly usesMdns?: boolean;
+  /** For the first start after a restore. @default its directory is empty */
+  readonly restored?: RestoredPlan | undefined;
+}
+
+export interface ClusterFormationDeps extends JoinDeps {
+  /** Null: this server never creates a cluster with others. */
+  readonly bootstrapRunner: BootstrapRunner | null;
+  readonly directory: DataDirectory;
+  readonly became: (membership: NewMembership) => void;
+  /** There is no cluster to join, and this server may create one. The search has stopped. */
+  readonly create: () => void;
+  /** The server must start over with this name for its cluster. The search has stopped. */
+  readonly takeClusterName: (name: string) => void;
+}
+
+const secondClusterAdvice =
+  'if a peer is in a cluster and only down, this is a second one: start again without --leader';
+
+/** Finds or creates the cluster of one server. */
+export class ClusterFormation {
+  readonly #options: ClusterFormationOptions;
+  readonly #deps: ClusterFormationDeps;
+  readonly #clusterDiscovery: ClusterDiscovery;
+  #clusterJoin: ClusterJoin | null = null;
+  #isStopped = false;
+  #isClosed = false;
+  /** Resolves when the first log and the membership are written, or that has failed. */
+  #entering: Promise<void> | null = null;
+  /** Peers found at the addresses in PEERS, and peers that found this server by their own PEERS. */
+  readonly #named = new Set<PeerId>();
+  /** Whether a peer that counts (`#counts`) is in a cluster. */
+  #hasMetCluster = false;
+  readonly #line: WaitingMessage;
+  readonly #startedAtMillis: number;
+  /** The ids of the clusters that it has found, and has not joined. */
+  declined: readonly string[] = [];
+  readonly #restored: RestoredStartRunner | undefined;
+
+  constructor(options: ClusterFormationOptions, deps: ClusterFormationDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#startedAtMillis = deps.clock.monotonicMillis();
+    this.#line = new WaitingMessage(this.#startedAtMillis);
+    this.#clusterDiscovery = new ClusterDiscovery(options, {
+      ...deps,
+      join: (cluster, addresses) => this.#joinFound(cluster, addresses),
+      create: (others) => this.#create(others),
+      changed: () => this.#say(),
+    });
+    const { restored, seeds } = options;
+    this.#restored = restored && new RestoredStartRunner(restored, seeds, deps);
+  }
+
+  get #bootstrapRunner(): BootstrapRunner | null {
+    return this.#deps.bootstrapRunner;
+  }
+
+  /** Begins to look for a cluster, once the network is open. */
+  start(): void {
+    if (this.#restored !== undefined) return this.#restored.start();
+    const { seeds, createsAlone, createsWithoutPeers, foundBefore = [] } = this.#options;
+    const { log, prober } = this.#deps;
+    if (createsAlone) {
+      log.info({}, 'looking for a cluster to join');
+      // The discovery asks every server that has a link.
+      for (const address of foundBefore) void prober.probe(address, askPeersMillis);
+      return this.#clusterDiscovery.start();
+    }
+    this.#bootstrapRunner?.start();
+    this.#join(seeds, null);
+    if (this.#bootstrapRunner?.isActive === true) {
+      const waitingFor = this.#bootstrapRunner.waitingFor();
+      log.info({ waitingFor }, 'creating a cluster together with others');
+    } else if (createsWithoutPeers) {
+      const fields = { peers: seeds.addresses, seconds: askPeersMillis / 1000 };
+      log.info(fields, 'asking the peers for a cluster; if they are in none, one is created');
+    }
+  }
+
+  /** The discovery has chosen a cluster. */
+  #joinFound(found: FoundCluster, addresses: readonly string[]): void {
+    const { log } = this.#deps;
+    const cluster = describeCluster(found);
+    if (found.relation === 'nameFree') {
+      log.info({ cluster }, 'joining the cluster that mDNS found');
+    } else if (found.relation === 'listsPeer') {
+      log.info({ cluster }, 'joining the cluster of the peers');
+    } else log.info({ cluster }, 'joining the cluster that misses this server');
+    if (this.#clusterJoin === null) this.#join(new Seeds(addresses), found.clusterId);
+    else this.#clusterJoin.discovered(addresses);
+  }
+
+  /** The discovery found no cluster to join. */
+  #create(others: readonly FoundCluster[]): void {
+    const { log, peers, create } = this.#deps;
+    if (others.length === 0) {
+      const toJoin = 'start it again with --peers HOST:PORT (make: PEERS), before a client writes';
+      log.info({ toJoin }, 'found no other cluster; creating one');
+    }
+    for (const other of others) {
+      const isTaken = other.relation === 'nameTaken';
+      const reason = isTaken ? `it has a server named ${peers.self.name}` : 'mDNS is off';
+      const toJoin = `move the data directory away, and ${joinOptions(other, isTaken)}`;
+      const fields = { cluster: describeCluster(other), reason, toJoin };
+      log.warn(fields, 'creating a second cluster of this name instead of joining the first');
+    }
+    this.declined = others.map(({ clusterId }) => clusterId);
+    this.stop();
+    create();
+  }
+
+  /** @param clusterId the only cluster to join; null: any. */
+  #join(seeds: Seeds, clusterId: string | null): void {
+    const { directory, fatal } = this.#deps;
+    this.#clusterJoin = new ClusterJoin(seeds, {
+      ...this.#deps,
+      met: (peer) => this.#name(peer),
+      mayAsk: (handshake) => {
+        if (clusterId !== null && handshake.clusterId !== clusterId) return false;
+        return this.#bootstrapRunner?.mayJoin !== false;
+      },
+      keepIdentity: (kept) => {
+        directory.keepIdentity((error) => {
+          if (error !== null) fatal(`identity not written: ${error.message}`);
+          else kept();
+        });
+      },
+      changed: () => {
+        this.#bootstrapRunner?.seedsCounted(seeds.addresses.length);
+        this.#say();
+      },
+      joined: (joined) => this.#joined(joined),
+      foundNone: (isComplete) => {
+        // That the cluster is unreachable now is no reason to create another one.
+        if (clusterId === null && this.#bootstrapRunner?.mayJoin !== false) {
+          this.#foundNone(isComplete);
+        }
+      },
+    });
+    this.#clusterJoin.start();
+  }
+
+  /** No address leads to a cluster of this server's name.
+   * @param isComplete whether all sources of seeds work */
+  #foundNone(isComplete: boolean): void {
+    const { seeds, usesMdns, createsWithoutPeers } = this.#options;
+    const { clock, log, peers, create, takeClusterName } = this.#deps;
+    const cluster = this.#clusterJoin?.otherClusterName ?? null;
+    const hasAskedLongEnough = clock.monotonicMillis() - this.#startedAtMillis >= askPeersMillis;
+    if (peers.self.takesClusterName && cluster !== null) {
+      log.info({ cluster }, 'taking the name of the cluster of the peers');
+      this.stop();
+      takeClusterName(cluster);
+    } else if (createsWithoutPeers && isComplete && hasAskedLongEnough) {
+      if (seeds.addresses.length > 0) {
+        const fields = { answers: this.#clusterJoin?.findings() ?? [], todo: secondClusterAdvice };
+        log.warn(fields, 'no peer has answered from a cluster; creating one, as --leader asks');
+      }
+      this.stop();
+      create();
+    } else if (usesMdns && seeds.addresses.length > 0) {
+      // A query without addresses would be answered as if this server had no PEERS.
+      this.#clusterDiscovery.start();
+    }
+  }
+
+  /** Stops the search: this server has a cluster, or is about to create one alone. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#clusterDiscovery.stop();
+    this.#restored?.stop();
+    this.#clusterJoin?.stop();
+    this.#clusterJoin = null;
+  }
+
+  /** Enters no cluster from now on. @returns what to await if it is entering one */
+  close(): Promise<void> | null {
+    this.#isClosed = true;
+    return this.#entering;
+  }
+
+  /** What this server tells another one that looks for a cluster. */
+  get state(): StartupState {
+    // No empty cluster may be created beside a restored one that is about to start.
+    if (this.#isStopped || this.#restored !== undefined) return 'creating';
+    if (!this.#options.createsAlone) return 'waiting';
+    if (this.#clusterJoin !== null) return 'joining';
+    return this.#clusterDiscovery.question === null ? 'searching' : 'waiting';
+  }
+
+  /** Whether it has met no cluster, and only waits for bootstrap members that are not started yet.
+   * False without EXPECT: then the cluster should exist already. */
+  get isEarly(): boolean {
+    if (this.#restored !== undefined) return this.#restored.isEarly;
+    const isBootstrap = this.#clusterJoin !== null && this.#bootstrapRunner?.isActive === true;
+    return isBootstrap && !this.#hasMetCluster && !this.#clusterJoin?.metUnknownPeers;
+  }
+
+  /** One line, or null once there is nothing to wait for. */
+  waitingFor(): string | null {
+    if (this.#restored !== undefined) return this.#restored.waitingFor;
+    if (this.#isStopped) return null;
+    if (this.#question !== null) return this.#question;
+    if (this.#clusterJoin === null) return this.#clusterDiscovery.waitingFor;
+    if (this.#bootstrapRunner?.isActive === true) return this.#parts(this.#clusterJoin).join('; ');
+    const waitingFor = this.#clusterJoin.waitingFor();
+    if (this.#options.createsAlone) {
+      return `${waitingFor}; it has found that cluster, so it creates none; ${createInsteadAdvice}`;
+    }
+    if (this.#options.awaitsRestore) {
+      return (
+        `${waitingFor}; its log names the server that has the order of restore-from; if the ` +
+        'restored cluster is lost too, name its backups, or delete the file of the order'
+      );
+    }
+    if (this.#options.createsWithoutPeers) {
+      // While a source of peers fails, no cluster is created: one may exist at its addresses.
+      if (this.#options.seeds.problems.length > 0) return waitingFor;
+      const after = `${askPeersMillis / 1000} s after its start`;
+      return `${waitingFor}; if no peer is in a cluster ${after}, it creates one (--leader)`;
+    }
+    if (!this.#clusterJoin.metOnlyWaitingPeers) return waitingFor;
+    // Servers that name only each other as peers wait forever.
+    return (
+      `${waitingFor}; if no cluster exists yet, start one server without --peers, or all of ` +
+      'them with --expect COUNT (make: PEERS, EXPECT)'
+    );
+  }
+
+  /** What the operator must decide, one line; null: nothing. */
+  get #question(): string | null {
+    return this.#clusterJoin?.question ?? this.#clusterDiscovery.question;
+  }
+
+  /** The parts of what it waits for, one line each. */
+  #parts(clusterJoin: ClusterJoin): readonly string[] {
+    const bootstrapRunner = this.#bootstrapRunner;
+    if (bootstrapRunner?.isActive === true) {
+      // Addresses that do not answer matter only while it may join.
+      return [
+        bootstrapRunner.waitingFor(),
+        ...(bootstrapRunner.mayJoin ? clusterJoin.findings('waiting') : []),
+      ];
+    }
+    const findings = clusterJoin.findings();
+    return findings.length > 0 ? findings : [clusterJoin.waitingFor()];
+  }
+
+  // ---- events ----
+
+  seen(peer: PeerId, handshake: Handshake | undefined): void {
+    if (handshake === undefined) return;
+    this.#restored?.seen(peer);
+    if (!this.#counts(peer)) return;
+    if (handshake.clusterId !== null) this.#hasMetCluster = true;
+    this.#bootstrapRunner?.seen(peer, handshake);
+  }
+
+  linkUp(peer: PeerId): void {
+    const handshake = this.#deps.peers.peerHandshake(peer);
+    this.seen(peer, handshake);
+    // The other side may have found this server first: by mDNS, or because it misses it.
+    if (handshake?.clusterId != null) this.discovered(peer, handshake.addresses);
+    else if (handshake !== undefined) this.#clusterDiscovery.found(peer, handshake.addresses);
+  }
+
+  /** A server is on the network. With PEERS, it is not asked to admit this one. */
+  discovered(peer: PeerId, addresses: readonly string[]): void {
+    this.#restored?.discovered(addresses);
+    this.#clusterDiscovery.found(peer, addresses);
+    if (!this.#options.seeds.areGiven) this.#clusterJoin?.discovered(addresses);
+  }
+
+  /** Another bootstrap member reported where a third one can be dialled. */
+  learnedOf(addresses: readonly string[]): void {
+    this.#clusterJoin?.discovered(addresses);
+  }
+
+  /** A message between bootstrap members. */
+  message(peer: PeerId, message: BootstrapMessage): void {
+    if (message.type === 'sighting' && message.hasPeers) this.#name(peer);
+    if (this.#counts(peer)) this.#bootstrapRunner?.message(peer, message);
+  }
+
+  /** Whether a peer counts. With PEERS, only those and signers of the same record do. */
+  #counts(peer: PeerId): boolean {
+    if (!this.#options.seeds.areGiven) return true;
+    return this.#named.has(peer) || this.#bootstrapRunner?.hasSignedWith(peer) === true;
+  }
+
+  /** A peer counts from now on. The bootstrap learns of its cluster before this server asks it. */
+  #name(peer: PeerId): void {
+    if (this.#named.has(peer)) return;
+    this.#named.add(peer);
+    const { transport, peers } = this.#deps;
+    if (transport.isLinked(peer)) this.seen(peer, peers.peerHandshake(peer));
+  }
+
+  // ---- ways in ----
+
+  /** A cluster admitted this server. The membership is written before the server takes part. */
+  #joined(joined: Joined): void {
+    const { clusterId, memberId, base, lastIndex, peers } = joined;
+    const { log, peers: known } = this.#deps;
+    const { clusterName } = known.self;
+    const membership = { clusterName, clusterId, memberId, joinIndex: memberId };
+    known.keepForNow(peers);
+    this.#enter(membership, base, (opened) => {
+      log.info({ clusterId: clusterId.slice(0, 12), memberId, lastIndex }, 'joined the cluster');
+      this.#bootstrapRunner?.joined(clusterId);
+      this.#deps.became({ membership, opened, lastIndex });
+    });
+  }
+
+  /** All bootstrap members have signed. */
+  bootstrapped({ clusterId, memberId, base }: BootstrappedCluster): void {
+    const { log, peers } = this.#deps;
+    const membership = { clusterName: peers.self.clusterName, clusterId, memberId, joinIndex: 0 };
+    this.stop();
+    this.#enter(membership, base, (opened) => {
+      const bootstrapMembers = base.configuration.members.map(({ name }) => name);
+      log.info(
+        { clusterId: clusterId.slice(0, 12), bootstrapMembers },
+        'created a new, empty cluster',
+      );
+      this.#deps.became({ membership, opened, lastIndex: null });
+    });
+  }
+
+  #enter(membership: Membership, base: LogBase, done: (opened: OpenedLog) => void): void {
+    if (this.#isClosed) return;
+    const { directory, fatal } = this.#deps;
+    let ended = (): void => {};
+    this.#entering = new Promise((resolve) => {
+      ended = resolve;
+    });
+    directory.createLog(membership, base, (error, opened) => {
+      if (opened === null) {
+        ended();
+        return fatal(`the log cannot be created: ${error?.message}`);
+      }
+      directory.saveMembership(membership, (failed) => {
+        ended();
+        if (failed !== null) return fatal(`identity not written: ${failed.message}`);
+        this.stop();
+        done(opened);
+      });
+    });
+  }
+
+  /** Logs what it waits for, if that is news. Every round calls this. */
+  #say(): void {
+    const waitingFor = this.waitingFor();
+    if (waitingFor === null) return;
+    const { clock, log } = this.#deps;
+    const join = this.#question === null ? this.#clusterJoin : null;
+    const parts = join === null ? [waitingFor] : this.#parts(join);
+    if (!this.#line.isDue(waitingFor, parts, clock.monotonicMillis())) return;
+    // Without a cluster to join, these two wait for the usual reasons.
+    const isExpected = this.#bootstrapRunner?.isActive || this.#options.createsWithoutPeers;
+    log[isExpected ? 'info' : 'warn']({ waitingFor }, 'not in a cluster yet; still looking');
+  }
+}
+
+/** The minimum time before a line with news, milliseconds, from the start or the last line. A
+ * normal start takes less, so it logs none. So does a dial, so the first line has all answers. */
+const newsMillis = 4000;
+
+/** The minimum time between two lines without news, milliseconds. */
+const repeatMillis = 10_000;
+
+/** How many logged parts are remembered: more than the addresses that operators give. */
+const partsMax = 256;
+
+/**
+ * Decides when a server logs again what it waits for. A line has parts, such as the answer of each
+ * address. A new part may change what an operator would do, so it is logged soon. A line of
+ * known parts is logged at most every ten seconds, because alternating answers are no news.
+ *
+ * Invariant: each line differs from the one before.
+ */
+export class WaitingMessage {
+  #last = '';
+  #lastAtMillis: number;
+  /** The parts that were logged, oldest first. */
+  readonly #said = new Set<string>();
+
+  /** @param startMillis when the server began to wait */
+  constructor(startMillis: number) {
+    this.#lastAtMillis = startMillis;
+  }
+
+  /** Whether to log the line now. If so, it counts as logged. */
+  isDue(line: string, parts: readonly string[], nowMillis: number): boolean {
+    if (line === this.#last) return false;
+    const hasNews = parts.some((part) => !this.#said.has(part));
+    if (nowMillis - this.#lastAtMillis < (hasNews ? newsMillis : repeatMillis)) return false;
+    this.#last = line;
+    this.#lastAtMillis = nowMillis;
+    for (const part of parts) {
+      this.#said.delete(part);
+      this.#said.add(part);
+    }
+    for (const part of this.#said) {
+      if (this.#said.size <= partsMax) break;
+      this.#said.delete(part);
+    }
+    return true;
+  }
+}

@@ -1,0 +1,159 @@
+/**
+ * Looks for other clusters while this server is alone in an unused one, and gives that up when
+ * cluster/bootstrap/giving-up.ts says so. With PEERS it looks only there. Otherwise it looks at
+ * the clusters of its name that mDNS has shown, or that have dialled it.
+ *
+ * Invariant: the server learns that it may delete its log only after `giveUp` is applied. The log
+ * decides whether that succeeds, so an outdated view of this part cannot lose a write.
+ */
+
+import { describeCluster } from '../../base/cluster-advice.js';
+import { givesUpFor } from './giving-up.js';
+import { encodeCommand } from '../../state/commands/command-codec.js';
+import type { OtherClusters } from '../gossip/other-clusters.js';
+import type { Member } from '../member/member.js';
+import { peerProtocol } from '../../replica/links/peers.js';
+import type { ProbedServer, Search } from '../discovery/address-prober.js';
+import type { JoinDeps } from '../discovery/join-deps.js';
+import type { Seeds } from '../discovery/seeds.js';
+
+/** How the server was started. */
+export interface UnusedClusterOptions {
+  /** Whether it may give up a cluster at all. @default false */
+  readonly mayGiveUp?: boolean;
+  /** Without it and without PEERS, the server looks for no other cluster. @default false */
+  readonly usesMdns?: boolean;
+}
+
+export interface UnusedClusterDeps extends Omit<JoinDeps, 'send' | 'requests' | 'fatal'> {
+  readonly seeds: Seeds;
+  readonly others: Pick<OtherClusters, 'addresses'>;
+  readonly member: () => Member;
+  /** The cluster is given up: the server must start over with an empty data directory.
+   * @param addresses where it has found other clusters */
+  readonly gaveUp: (addresses: readonly string[]) => void;
+}
+
+/** A server of another cluster. */
+interface FoundServer extends ProbedServer {
+  readonly clusterId: string;
+}
+
+/** The search of one member. It ends as soon as the cluster is used. */
+export class UnusedCluster implements Search {
+  readonly #options: UnusedClusterOptions;
+  readonly #deps: UnusedClusterDeps;
+  /** Since when each other cluster has answered, monotonic milliseconds. */
+  #foundAtMillis = new Map<string, number>();
+  /** Clusters that this server found before it created its own. It would do the same again. */
+  #declined: readonly string[] = [];
+  #isProposing = false;
+
+  constructor(options: UnusedClusterOptions, deps: UnusedClusterDeps) {
+    this.#options = options;
+    this.#deps = deps;
+  }
+
+  /** Whether this server may still give up its cluster. Its handshakes say so. */
+  get mayGiveUp(): boolean {
+    const { mayGiveUp = false, usesMdns = false } = this.#options;
+    return mayGiveUp && (usesMdns || this.#deps.seeds.areGiven) && !this.#isUsed;
+  }
+
+  /** Whether it will give up its cluster unless that is used first, or has not dialled its PEERS
+   * yet. It then admits nobody, or the two would remain as a second cluster. */
+  get isAboutToGiveUp(): boolean {
+    if (!this.mayGiveUp) return false;
+    const { seeds, prober } = this.#deps;
+    if (seeds.addresses.some((address) => prober.resultAt(address) === undefined)) return true;
+    return this.#choose(this.#found(), () => Number.POSITIVE_INFINITY) !== undefined;
+  }
+
+  /** The machine of a member that joined is unused too, until it has applied the log. */
+  get #isUsed(): boolean {
+    const { identity, machine } = this.#deps.member();
+    return identity.joinIndex > 0 || machine.stage === 'used';
+  }
+
+  /** Begins, once this server is a member. It runs whatever the options say, because an earlier
+   * run may have given up the cluster. @param declined ids of clusters not to give up for */
+  start(declined: readonly string[] = []): void {
+    this.#declined = declined;
+    this.#deps.prober.add(this);
+  }
+
+  addresses(): readonly string[] {
+    const { seeds, others } = this.#deps;
+    if (!this.mayGiveUp) return [];
+    if (seeds.areGiven) return seeds.addresses;
+    return others.addresses((clusterId, servers) => {
+      // An empty server would create a cluster again: one with its name is probably a neighbour's.
+      const isNameTaken = servers.some(({ name }) => name === this.#deps.peers.self.name);
+      return !isNameTaken && !this.#declined.includes(clusterId);
+    });
+  }
+
+  poll(): void {
+    const { prober, peers, seeds, member, gaveUp } = this.#deps;
+    if (this.#isUsed) {
+      prober.remove(this);
+      peers.clusterUsed();
+    } else if (member().machine.stage === 'givenUp') {
+      prober.remove(this);
+      gaveUp(this.#found().map(({ address }) => address));
+    } else if (this.mayGiveUp) {
+      seeds.refresh();
+      const other = this.#clusterToJoin();
+      if (other !== undefined && !this.#isProposing) this.#giveUp(other);
+    }
+  }
+
+  /** The servers of other clusters that answered their last dial, and that this one could join. */
+  #found(): readonly FoundServer[] {
+    const { prober, peers } = this.#deps;
+    return prober.serversAt(this.addresses(), 'rejected').flatMap((server) => {
+      const { clusterId, clusterName, protocol } = server.handshake;
+      const isNameRight = peers.self.takesClusterName || clusterName === peers.self.clusterName;
+      const isOther = clusterId !== null && clusterId !== peers.self.clusterId;
+      return isOther && isNameRight && protocol === peerProtocol ? { ...server, clusterId } : [];
+    });
+  }
+
+  /** A server of the cluster for which to give up now. */
+  #clusterToJoin(): FoundServer | undefined {
+    const now = this.#deps.clock.monotonicMillis();
+    const found = this.#found();
+    const before = this.#foundAtMillis;
+    this.#foundAtMillis = new Map(found.map(({ clusterId: id }) => [id, before.get(id) ?? now]));
+    return this.#choose(found, (clusterId) => now - (before.get(clusterId) ?? now));
+  }
+
+  /** @param millisOf for how long a cluster has answered */
+  #choose(
+    found: readonly FoundServer[],
+    millisOf: (clusterId: string) => number,
+  ): FoundServer | undefined {
+    const { peers, transport, seeds } = this.#deps;
+    const self = { name: peers.self.name, peerId: transport.self };
+    return found.find(({ clusterId, handshake }) => {
+      const servers = found
+        .filter((server) => server.clusterId === clusterId)
+        .map((server) => ({ name: server.handshake.name, peerId: server.peer }));
+      const foundForMillis = millisOf(clusterId);
+      const other = { servers, foundForMillis, mayGiveUp: handshake.mayGiveUp === true };
+      return givesUpFor(other, self, seeds.areGiven);
+    });
+  }
+
+  #giveUp({ clusterId, address, handshake }: FoundServer): void {
+    const { member, log } = this.#deps;
+    this.#isProposing = true;
+    // After a failure, a later round decides again.
+    member().requests.executeHere(encodeCommand({ op: 'giveUp' }), (outcome) => {
+      this.#isProposing = false;
+      if (!outcome.ok || outcome.value.kind !== 'givenUp') return;
+      const cluster = describeCluster({ clusterId, address, server: handshake.name });
+      log.info({ cluster }, 'found another cluster; giving up the unused one');
+    });
+  }
+}

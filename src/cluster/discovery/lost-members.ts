@@ -1,0 +1,144 @@
+/**
+ * Looks for members that this server has lost. It has the addresses dialled where they were
+ * last seen, and talks to any server that answers. A server that lost its disk has a new key,
+ * so the transport, which keeps links by key, never finds it. Such a server looks for its cluster
+ * for only about a second before it creates another one (cluster-discovery.ts), so the members must
+ * find it in that time. They also dial their PEERS: a name there may lead to its new address.
+ *
+ * Members also tell a server without a cluster what their cluster has to do with it. To find out
+ * whether they miss it, they do not compare addresses as text, because many machines have the same
+ * ones (127.0.0.1, 172.17.0.1). Instead they dial the address, and the server has to answer there.
+ */
+
+import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../base/encoding/addresses.js';
+import type { Tombstone } from '../../state/snapshot/state-rows.js';
+import type { PeerId } from '../../transport/transport.js';
+import type { ClusterRelation } from '../../transport/messages/discovery-answers.js';
+import type { Member } from '../member/member.js';
+import type { HealthSource } from '../planner/member-tracker.js';
+import type { Search } from './address-prober.js';
+import type { JoinDeps } from './join-deps.js';
+import type { Seeds } from './seeds.js';
+
+/** How long dials may take while a server waits for the answer, milliseconds. */
+const answerMillisMax = 1000;
+
+/** After this time without a member, PEERS are dialled too, milliseconds. Most of them lead to live
+ * members, which are busy with an election at first. */
+const seedsAfterMillis = 1000;
+
+/** The most evicted servers that are looked for. */
+const evictedMax = 8;
+
+export interface LostMembersDeps extends Pick<JoinDeps, 'prober' | 'transport' | 'peers'> {
+  /** This server as a member. */
+  readonly member: () => Seeking;
+  readonly gossip: HealthSource;
+  /** PEERS. */
+  readonly seeds: Seeds;
+}
+
+/** The parts of a member that the search reads. */
+type Seeking = Pick<Member, 'core' | 'machine'>;
+
+/** A server that may be missed. */
+type Lost = Pick<Tombstone, 'peerId' | 'name'>;
+
+export class LostMembers implements Search {
+  readonly #deps: LostMembersDeps;
+
+  constructor(deps: LostMembersDeps) {
+    this.#deps = deps;
+  }
+
+  addresses(): readonly string[] {
+    const { peers, seeds } = this.#deps;
+    const member = this.#deps.member();
+    // Evicted servers are no members any more: it is enough if the leader looks for them.
+    const isLeader = member.core.status().role === 'leader';
+    const lost = [...peers.lost(), ...(isLeader ? evicted(member) : [])];
+    const isLong = lost.some(({ peerId }) => peers.silentForMillis(peerId) >= seedsAfterMillis);
+    if (isLong) seeds.refresh();
+    return this.#addressesOf(lost, isLong ? seeds.addresses : []);
+  }
+
+  /**
+   * What this server's cluster has to do with `requester`, a linked server without a cluster.
+   * @param seeds its PEERS. Loopback addresses stand for its machine.
+   */
+  async relationTo(requester: PeerId, seeds: readonly string[]): Promise<ClusterRelation> {
+    const { peers, prober } = this.#deps;
+    const member = this.#deps.member();
+    const name = peers.peerHandshake(requester)?.name;
+    if (name === undefined) return 'unrelated';
+    const { members } = member.core.status().configuration;
+    if (seeds.length > 0)
+      return this.#listsOne(members, requester, seeds) ? 'listsPeer' : 'unrelated';
+    // It was admitted, but did not receive the answer.
+    if (members.some(({ peerId }) => peerId === requester)) return 'missedHere';
+    const isPresent = ({ peerId }: Lost): boolean => this.#isPresent(peerId);
+    const lost = [...members, ...evicted(member)].filter((one) => one.name === name);
+    // The log of a new member does not name that member yet.
+    if (lost.some(isPresent) || name === peers.self.name) return 'nameTaken';
+    if (lost.length === 0) return 'nameFree';
+    const otherwise = this.#isElsewhere(requester, lost) ? 'missedElsewhere' : 'nameTaken';
+    return new Promise((resolve) => {
+      const dials = this.#addressesOf(lost).map(async (address) => {
+        const result = await prober.probe(address, answerMillisMax);
+        if (result.kind === 'accepted' && result.peer === requester) resolve('missedHere');
+      });
+      void Promise.all(dials).then(() => resolve(otherwise));
+    });
+  }
+
+  /** Whether one of the requester's PEERS is the address of a member. */
+  #listsOne(members: readonly Lost[], requester: PeerId, seeds: readonly string[]): boolean {
+    const { transport, peers } = this.#deps;
+    const listed = new Set(members.flatMap(({ peerId }) => peers.addressesOf(peerId)));
+    const shared = peers.isOnThisHost(requester) ? transport.addresses() : [];
+    const itsHosts = [peers.remoteAddressOf(requester), ...shared].map(hostOf);
+    return seeds.some((seed) => {
+      if (!isLoopbackHost(hostOf(seed))) return listed.has(seed);
+      return itsHosts.some((host) => listed.has(formatAddress({ host, port: portOf(seed) })));
+    });
+  }
+
+  /** Whether a lost server may have come back at another address. */
+  #isElsewhere(requester: PeerId, lost: readonly Lost[]): boolean {
+    const { transport, peers, gossip } = this.#deps;
+    // In a large cluster, not all members are linked with one another.
+    const isGone = ({ peerId }: Lost): boolean =>
+      peers.isKept(peerId) || gossip.health(peerId).update !== 'alive';
+    if (!lost.some(isGone)) return false;
+    // A server lost on this machine comes back on this machine, since that is running. So people
+    // who try Quorate on their laptops, and kill a server as the README says, do not delay the
+    // servers of their neighbours.
+    const own = new Set(transport.addresses().map(hostOf));
+    const isHere = (address: string): boolean =>
+      isLoopbackHost(hostOf(address)) || own.has(hostOf(address));
+    const areOfThisMachine = lost.every(({ peerId }) => peers.addressesOf(peerId).every(isHere));
+    return !areOfThisMachine || isHere(peers.remoteAddressOf(requester));
+  }
+
+  #isPresent(peer: PeerId): boolean {
+    const { transport } = this.#deps;
+    return peer === transport.self || transport.isLinked(peer);
+  }
+
+  #addressesOf(lost: readonly Pick<Lost, 'peerId'>[], more: readonly string[] = []): string[] {
+    const { transport, peers } = this.#deps;
+    const addresses = [...lost.flatMap(({ peerId }) => peers.addressesOf(peerId)), ...more];
+    return [...new Set(addresses)].filter((address) => !transport.addresses().includes(address));
+  }
+}
+
+/** Servers that the planner evicted, not an operator, and whose names no member has now. */
+function evicted({ machine, core }: Seeking): readonly Tombstone[] {
+  const present = new Set(core.status().configuration.members.map(({ name }) => name));
+  const newest = new Map(
+    machine.members.tombstones.map((tombstone) => [tombstone.name, tombstone]),
+  );
+  return [...newest.values()]
+    .filter(({ name, mayRejoin }) => mayRejoin && !present.has(name))
+    .slice(-evictedMax);
+}

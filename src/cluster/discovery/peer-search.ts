@@ -1,0 +1,137 @@
+/**
+ * The servers that a member looks for besides its links: members at new addresses, members that
+ * lost their disk (lost-members.ts), and other clusters of its name (gossip/other-clusters.ts). It
+ * also logs why a link was rejected.
+ *
+ * While there is no leader, it has the addresses dialled that the server was started with (PEERS),
+ * and all that it remembers. Servers that answer send their handshake, which contains addresses.
+ * So the members find one another even if all addresses have changed, and a new member finds
+ * members that its log does not name yet.
+ *
+ * It makes no server a member. It only opens links, on which the rules of the log apply.
+ */
+
+import type { Handshake, PeerId } from '../../transport/transport.js';
+import { noMember } from '../../raft/types.js';
+import type { ClusterRelation } from '../../transport/messages/discovery-answers.js';
+import type { OtherClusters } from '../gossip/other-clusters.js';
+import type { Search } from './address-prober.js';
+import type { JoinDeps } from './join-deps.js';
+import { LostMembers, type LostMembersDeps } from './lost-members.js';
+
+/** How long the leader must be unknown before the search begins, milliseconds. An election alone is
+ * no reason to search. */
+const waitLimitMillis = 1500;
+
+export interface PeerSearchDeps extends LostMembersDeps, Pick<JoinDeps, 'log' | 'clock'> {
+  readonly others: OtherClusters;
+}
+
+/** The searches of one server. */
+export class PeerSearch implements Search {
+  readonly #deps: PeerSearchDeps;
+  readonly #lost: LostMembers;
+  #leaderlessSince: number | null = null;
+  /** Addresses to dial once, with or without a leader: first the seeds, later others where members
+   * may be. So an operator soon learns of a server in another cluster, or of one that runs on a
+   * copy of this server's directory. */
+  readonly #unasked: Set<string>;
+  #isReported = false;
+  /** The last peer whose handshake was rejected for a name that one of the two is about to take. */
+  #renaming: PeerId | null = null;
+
+  constructor(deps: PeerSearchDeps) {
+    this.#deps = deps;
+    this.#unasked = new Set(deps.seeds.addresses);
+    this.#lost = new LostMembers(deps);
+  }
+
+  /** Begins, once this server is a member. */
+  start(): void {
+    this.#refreshSeeds();
+    this.#deps.prober.add(this);
+    this.#deps.prober.add(this.#lost);
+  }
+
+  addresses(): readonly string[] {
+    const { prober, others, transport } = this.#deps;
+    for (const address of this.#unasked) {
+      const isOwn = transport.addresses().includes(address);
+      if (isOwn || prober.resultAt(address) !== undefined) this.#unasked.delete(address);
+    }
+    for (const address of others.takeDials()) this.#unasked.add(address);
+    return [...this.#unasked, ...this.#whileLeaderless()];
+  }
+
+  /** Tests whether a member can be reached at the host from which it connects. */
+  linkUp(peer: PeerId): void {
+    for (const address of this.#deps.peers.untriedAddresses(peer)) this.#unasked.add(address);
+  }
+
+  /** mDNS found a server. */
+  discovered(peer: PeerId, addresses: readonly string[]): void {
+    const { transport, peers, others } = this.#deps;
+    if (peers.isKnown(peer)) peers.learnMember(peer, addresses);
+    else if (!transport.isLinked(peer)) others.announced(peer, addresses);
+  }
+
+  /** This server rejected the handshake of a peer. */
+  rejected(peer: PeerId, handshake: Handshake, reason: string): void {
+    const { peers, others, log } = this.#deps;
+    if (takesNameOf(handshake, peers.self) || takesNameOf(peers.self, handshake)) {
+      this.#renaming = peer;
+      return;
+    }
+    if (others.met(peer, handshake) || !peers.isNews(peer, reason)) return;
+    log.warn({ server: handshake.name, peer, reason }, 'handshake rejected');
+  }
+
+  /** A peer rejected the handshake of this server. @param address where it was dialled, if so */
+  rejectedBy(peer: PeerId, address: string | null, reason: string): void {
+    const { peers, others } = this.#deps;
+    const handshake = peers.peerHandshake(peer);
+    // The two may have been linked until this server got into another cluster.
+    if (handshake !== undefined) others.met(peer, handshake);
+    if (!others.has(peer) && peer !== this.#renaming) peers.rejectedBy(peer, address, reason);
+  }
+
+  /** Answers a server that looks for a cluster: see `LostMembers.relationTo`. */
+  relationTo(peer: PeerId, seeds: readonly string[]): Promise<ClusterRelation> {
+    return this.#lost.relationTo(peer, seeds);
+  }
+
+  /** All known addresses, if there has been no leader for a while. */
+  #whileLeaderless(): readonly string[] {
+    const { clock, peers, log, seeds, member } = this.#deps;
+    if (member().core.leader !== noMember) {
+      this.#leaderlessSince = null;
+      this.#isReported = false;
+      return [];
+    }
+    const now = clock.monotonicMillis();
+    this.#leaderlessSince ??= now;
+    if (now - this.#leaderlessSince < waitLimitMillis) return [];
+    this.#refreshSeeds();
+    const addresses = [...new Set([...seeds.addresses, ...peers.unlinkedAddresses()])];
+    if (addresses.length > 0 && !this.#isReported) {
+      log.info({ addresses }, 'no leader; looking for the other members');
+      this.#isReported = true;
+    }
+    return addresses;
+  }
+
+  #refreshSeeds(): void {
+    const { seeds } = this.#deps;
+    seeds.refresh(() => {
+      for (const address of seeds.addresses) this.#unasked.add(address);
+    });
+  }
+}
+
+type Named = Pick<Handshake, 'clusterName' | 'takesClusterName'>;
+
+/** Whether a server has another name for its cluster only because it was given none. That is a
+ * normal step of a join, and no reason for a warning. */
+function takesNameOf(server: Named, other: Named): boolean {
+  return server.takesClusterName === true && server.clusterName !== other.clusterName;
+}

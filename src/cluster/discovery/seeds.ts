@@ -1,0 +1,139 @@
+/**
+ * The addresses at which a server looks for its cluster: PEERS, and those that sources such as DNS
+ * report. Sources are asked in the background, and only while some part searches.
+ *
+ * Invariants: a server with a source has PEERS, whatever the source answers. A source that fails or
+ * is empty keeps its last addresses. No source is asked twice at the same time.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import { oneLine } from '../../base/text/one-line.js';
+
+/** How long a source may take, milliseconds. The commands of clouds need several seconds. */
+export const sourceMillisMax = 20_000;
+
+/** The first and the longest pause after an answer, milliseconds. It doubles each time, because a
+ * search can last for days, and clouds limit the rate of requests. */
+const pauseMillisMin = 1000;
+const pauseMillisMax = 10_000;
+
+/** The most addresses that are taken from one source. All are dialled at once. */
+const addressesMax = 64;
+
+/** The longest description of a failure, bytes. */
+const problemBytesMax = 300;
+
+/** Something that knows where servers are. */
+export interface SeedSource {
+  /** The name of its setting. */
+  readonly name: string;
+  /** Resolves to addresses, `host:port`. Rejects with the reason if it has none, and as soon as
+   * `giveUp` is aborted. */
+  ask(giveUp: AbortSignal): Promise<readonly string[]>;
+}
+
+export interface SeedsDeps {
+  readonly sources: readonly SeedSource[];
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** The seeds of one server. */
+export class Seeds {
+  readonly #fixed: readonly string[];
+  readonly #sources: readonly AskedSource[];
+
+  /** @param fixed addresses that never change, `host:port` */
+  constructor(fixed: readonly string[], deps?: SeedsDeps) {
+    this.#fixed = fixed;
+    this.#sources = deps?.sources.map((source) => new AskedSource(source, deps)) ?? [];
+  }
+
+  /** Whether the operator has said where the cluster is, even if no address is known yet. */
+  get areGiven(): boolean {
+    return this.#fixed.length > 0 || this.#sources.length > 0;
+  }
+
+  /** All that are known now, `host:port`. */
+  get addresses(): readonly string[] {
+    return [...new Set([...this.#fixed, ...this.#sources.flatMap(({ addresses }) => addresses)])];
+  }
+
+  /** Why addresses may be missing, one line for each source. */
+  get problems(): readonly string[] {
+    return this.#sources.flatMap(({ problem }) => problem ?? []);
+  }
+
+  /** Asks the sources whose pause is over. @param changed called if one has other addresses */
+  refresh(changed: () => void = () => {}): void {
+    for (const source of this.#sources) void source.refresh(changed);
+  }
+
+  /** Ends the questions in progress, and asks no more. */
+  stop(): void {
+    for (const source of this.#sources) source.stop();
+  }
+}
+
+/** A source, and what it has answered. */
+class AskedSource {
+  addresses: readonly string[] = [];
+  problem: string | null;
+  readonly #source: SeedSource;
+  readonly #deps: SeedsDeps;
+  /** Null while no question is in progress. */
+  #giveUp: AbortController | null = null;
+  #notBeforeMillis = Number.NEGATIVE_INFINITY;
+  #pauseMillis = pauseMillisMin;
+  #isFailing = false;
+  #isStopped = false;
+
+  constructor(source: SeedSource, deps: SeedsDeps) {
+    this.#source = source;
+    this.#deps = deps;
+    this.problem = `${source.name}: no answer yet`;
+  }
+
+  async refresh(changed: () => void): Promise<void> {
+    const { clock } = this.#deps;
+    if (this.#isStopped || this.#giveUp !== null) return;
+    if (clock.monotonicMillis() < this.#notBeforeMillis) return;
+    const giveUp = new AbortController();
+    this.#giveUp = giveUp;
+    const timer = clock.after(sourceMillisMax, () => giveUp.abort());
+    const answer = await this.#source.ask(giveUp.signal).catch((error: Error) => error);
+    timer.cancel();
+    this.#giveUp = null;
+    this.#notBeforeMillis = clock.monotonicMillis() + this.#pauseMillis;
+    this.#pauseMillis = Math.min(pauseMillisMax, 2 * this.#pauseMillis);
+    if (this.#isStopped) return;
+    if (answer instanceof Error) this.#failed(answer.message);
+    else this.#answered(answer, changed);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#giveUp?.abort();
+  }
+
+  #answered(answer: readonly string[], changed: () => void): void {
+    // Sorted, so that all servers take the same ones, and another order is no change.
+    const addresses = [...new Set(answer)].sort().slice(0, addressesMax);
+    const isNews = this.problem !== null || addresses.join() !== this.addresses.join();
+    this.addresses = addresses;
+    this.problem = null;
+    this.#isFailing = false;
+    if (!isNews) return;
+    this.#deps.log.info({ source: this.#source.name, addresses }, 'found addresses of peers');
+    changed();
+  }
+
+  #failed(reason: string): void {
+    this.problem = oneLine(`${this.#source.name}: ${reason}`, problemBytesMax);
+    if (!this.#isFailing) {
+      this.#deps.log.warn({ reason: this.problem }, 'cannot get addresses of peers; asking again');
+    }
+    this.#isFailing = true;
+  }
+}

@@ -1,0 +1,316 @@
+/**
+ * Sends gossip to other servers. Each frame to a linked peer also carries a few updates and records
+ * that still have to spread. News goes to three members at once.
+ *
+ * Invariant: a member that is suspected or declared dead receives that update in every frame from
+ * this server. So it can refute it, however often it was sent before (Lifeguard's buddy system).
+ */
+
+import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import type { Rng } from '../../base/rng.js';
+import type { Liveness, UpdateVerdict } from './liveness.js';
+import type { LocalHealth } from './local-health.js';
+import { hashOf } from '../../replica/links/probe-topology.js';
+import type { RecordTable } from './table.js';
+import { timesMaxFor, UpdateQueue } from './update-queue.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
+import { digestRowsMax, encodeGossip, recordsMax } from '../../transport/messages/gossip-codec.js';
+import type { DigestRow, GossipBody } from '../../transport/messages/gossip-messages.js';
+import type { MembershipUpdate, SignedRecord } from '../../transport/messages/member-record.js';
+import type { OwnRecord } from './record-verifier.js';
+
+/** How many members receive news at once. */
+const spreadWidth = 3;
+
+export interface GossipSenderDeps {
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly transport: Pick<Transport, 'send' | 'isLinked'>;
+  readonly liveness: Liveness;
+  /** Whether a linked peer's handshake names this cluster. */
+  readonly isOfCluster: (peer: PeerId) => boolean;
+}
+
+export class GossipSender {
+  /** The other members. */
+  members: readonly PeerId[] = [];
+  readonly #deps: GossipSenderDeps;
+  readonly #queue = new UpdateQueue();
+  #spreading = false;
+  #stopped = false;
+
+  constructor(deps: GossipSenderDeps) {
+    this.#deps = deps;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  /** Linked members whose handshake names this cluster. */
+  linkedMembers(): readonly PeerId[] {
+    const { transport, isOfCluster } = this.#deps;
+    return this.members.filter((peer) => transport.isLinked(peer) && isOfCluster(peer));
+  }
+
+  /** Sends a message with waiting updates and records. Returns false if there is no link. */
+  send(peer: PeerId, body: GossipBody): boolean {
+    if (this.#stopped || !this.#deps.transport.isLinked(peer)) return false;
+    const { updates, records } = this.#queue.take(timesMaxFor(this.members.length + 1));
+    const against = this.#deps.liveness.updateOf(peer);
+    const others = updates.filter(({ subject }) => against === null || subject !== peer);
+    const all = against === null ? others : [against, ...others];
+    return this.#transmit(peer, { body, updates: all, records });
+  }
+
+  /** Sends these records, each with any update against its server, and these updates. */
+  report(
+    peer: PeerId,
+    records: readonly SignedRecord[],
+    updates: readonly MembershipUpdate[] = [],
+  ): void {
+    const against = records
+      .map(({ record }) => this.#deps.liveness.updateOf(record.peerId))
+      .filter((update) => update !== null);
+    this.#transmit(peer, { body: { type: 'report' }, updates: [...updates, ...against], records });
+  }
+
+  /** Spreads an update that is new here. */
+  passOn(update: MembershipUpdate): void {
+    this.#queue.addUpdate(update);
+    this.#spread();
+  }
+
+  /** Spreads a record that refutes an update, and replaces that update. */
+  passOnRefutation(signed: SignedRecord): void {
+    this.#queue.addRecord(signed);
+    this.#spread();
+  }
+
+  #spread(): void {
+    if (this.#spreading) return;
+    this.#spreading = true;
+    // Everything from one turn goes into the same frames.
+    this.#deps.clock.afterTurn(() => {
+      this.#spreading = false;
+      const peers = shuffled(this.linkedMembers(), this.#deps.rng).slice(0, spreadWidth);
+      for (const peer of peers) this.send(peer, { type: 'report' });
+    });
+  }
+
+  #transmit(peer: PeerId, frame: Parameters<typeof encodeGossip>[0]): boolean {
+    if (this.#stopped) return false;
+    return this.#deps.transport.send(peer, 'gossip', [encodeGossip(frame)]);
+  }
+}
+
+/** How often suspicions are checked for their end, while there are any, milliseconds. */
+const expireMillis = 50;
+
+export interface UpdatesDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly self: PeerId;
+  readonly own: OwnRecord;
+  readonly liveness: Liveness;
+  readonly health: LocalHealth;
+  readonly post: GossipSender;
+  /** This server's record has a higher sequence: all members must receive it. */
+  readonly refute: () => void;
+  /** Probes this peer next. */
+  readonly probeNext: (peer: PeerId) => void;
+  /** A member's name, for messages. */
+  readonly nameOf: (peer: PeerId) => string;
+}
+
+/**
+ * Handles updates that suspect members or declare them dead. It takes them from others, creates and
+ * spreads them. A suspect is dead when its time has ended. Updates against this server are refuted.
+ *
+ * Invariant: an update that is older than the record held here is answered with that record. A
+ * newer one is answered with a request for its record. So no server stays behind.
+ */
+export class Updates {
+  readonly #deps: UpdatesDeps;
+  #timer: Timer | null = null;
+  #stopped = false;
+
+  constructor(deps: UpdatesDeps) {
+    this.#deps = deps;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  /** Suspects a member that neither this server nor others reach. */
+  suspectMember(subject: PeerId): void {
+    const { liveness, self } = this.#deps;
+    const sequence = liveness.sequenceOf(subject);
+    this.#believe({ kind: 'suspect', subject, sequence, reporter: self });
+  }
+
+  /** Handles a peer's update. @param lackedThere collects members whose newer record it lacks. */
+  received(update: MembershipUpdate, from: PeerId, lackedThere: Set<PeerId>): void {
+    const { subject, sequence } = update;
+    const { self, own, post } = this.#deps;
+    const verdict = subject === self ? ofSelf(sequence, own.sequence) : this.#believe(update);
+    if (verdict === 'refuted') lackedThere.add(subject);
+    else if (verdict === 'ahead') post.send(from, { type: 'want', peerIds: [subject] });
+    else if (subject === self) this.#defend(update);
+  }
+
+  #defend({ sequence, reporter }: MembershipUpdate): void {
+    const { log, health, own, refute, nameOf } = this.#deps;
+    log.info(
+      { by: nameOf(reporter) },
+      'another server suspected this one, which reported that it is alive',
+    );
+    health.refuted();
+    own.raiseAbove(sequence);
+    refute();
+  }
+
+  #believe(update: MembershipUpdate): UpdateVerdict {
+    const { clock, liveness, self, probeNext } = this.#deps;
+    const verdict = liveness.received(update, clock.monotonicMillis());
+    if (verdict !== 'news') return verdict;
+    this.#announce(update);
+    // This server probes it too: that confirms the suspicion, or lets the suspect refute it.
+    if (update.kind === 'suspect' && update.reporter !== self) probeNext(update.subject);
+    this.#expireSoon();
+    return verdict;
+  }
+
+  #expireSoon(): void {
+    const { clock, liveness } = this.#deps;
+    if (this.#timer !== null || !liveness.hasSuspects || this.#stopped) return;
+    // After messages that have arrived meanwhile: one may be the refutation.
+    this.#timer = afterEvents(clock, expireMillis, () => this.#expire());
+  }
+
+  #expire(): void {
+    this.#timer = null;
+    const { clock, liveness, health } = this.#deps;
+    for (const update of liveness.expire(clock.monotonicMillis(), health.score)) {
+      this.#announce(update);
+    }
+    this.#expireSoon();
+  }
+
+  /** Spreads and logs an update that is new to this server. */
+  #announce(update: MembershipUpdate): void {
+    const { log, post, nameOf } = this.#deps;
+    post.passOn(update);
+    const fields = { server: nameOf(update.subject), by: nameOf(update.reporter) };
+    if (update.kind === 'dead') log.info(fields, 'a member was declared dead');
+    else log.debug(fields, 'a member is suspected to be dead');
+  }
+}
+
+/** Only an update against this server's latest record needs an answer. */
+function ofSelf(sequence: number, own: number): UpdateVerdict {
+  if (sequence === own) return 'news';
+  return sequence < own ? 'refuted' : 'ahead';
+}
+
+/** The maximum number of deaths in one frame. */
+const deathsPerFrame = 16;
+
+/** What is compared, and the means to do so. */
+export interface AntiEntropyDeps extends Pick<UpdatesDeps, 'self' | 'own' | 'liveness' | 'post'> {
+  readonly table: RecordTable;
+  /** Handles an update as if `from` had sent it. */
+  readonly update: (update: MembershipUpdate, from: PeerId) => void;
+}
+
+/**
+ * Finds lost gossip. Every few seconds this server sends the hash of its table to one other. If
+ * that has another hash, it answers with its digest, and both send what the other lacks. While
+ * tables are equal, this costs one small frame, however many servers there are.
+ *
+ * Invariant: after a comparison, both servers have the newer record of every member, and every
+ * death that either of them knew.
+ */
+export class AntiEntropy {
+  readonly #deps: AntiEntropyDeps;
+
+  constructor(deps: AntiEntropyDeps) {
+    this.#deps = deps;
+  }
+
+  /** Begins a comparison. */
+  begin(peer: PeerId): void {
+    this.#deps.post.send(peer, { type: 'summary', hash: this.#hash() });
+  }
+
+  /** Answers a peer's hash with our digest, if ours is different. */
+  summary(peer: PeerId, hash: number): void {
+    if (hash === this.#hash()) return;
+    this.#deps.post.send(peer, { type: 'digest', rows: this.#rows() });
+  }
+
+  /** Compares a peer's digest with ours, and exchanges the differences. */
+  digest(peer: PeerId, rows: readonly DigestRow[]): void {
+    const { post, liveness, update } = this.#deps;
+    const theirs = new Map(rows.map((row) => [row.peerId, row]));
+    const lackedHere: PeerId[] = [];
+    const lackedThere: PeerId[] = [];
+    const deaths: MembershipUpdate[] = [];
+    for (const { peerId, sequence, dead } of this.#rows()) {
+      const row = theirs.get(peerId);
+      if (row === undefined || row.sequence < sequence) lackedThere.push(peerId);
+      else if (row.sequence > sequence) lackedHere.push(peerId);
+      else if (row.dead && !dead) {
+        update({ kind: 'dead', subject: peerId, sequence, reporter: peer }, peer);
+      } else if (dead && !row.dead) {
+        const death = liveness.updateOf(peerId);
+        if (death !== null) deaths.push(death);
+      }
+    }
+    if (lackedHere.length > 0) post.send(peer, { type: 'want', peerIds: lackedHere });
+    this.sendRecords(peer, lackedThere);
+    while (deaths.length > 0) post.report(peer, [], deaths.splice(0, deathsPerFrame));
+  }
+
+  /** Sends the records of these servers that are held here, with any updates against them. */
+  sendRecords(peer: PeerId, wanted: Iterable<PeerId>): void {
+    const { self, own, table, post } = this.#deps;
+    const records: SignedRecord[] = [];
+    for (const peerId of wanted) {
+      const record = peerId === self ? own.signed : table.get(peerId);
+      if (record !== undefined) records.push(record);
+    }
+    while (records.length > 0) post.report(peer, records.splice(0, recordsMax));
+  }
+
+  #rows(): readonly DigestRow[] {
+    const { self, own, table, liveness, post } = this.#deps;
+    const rows = post.members.map((peerId) => {
+      const dead = liveness.stateOf(peerId) === 'dead';
+      return { peerId, sequence: table.sequenceOf(peerId), dead };
+    });
+    return [{ peerId: self, sequence: own.sequence, dead: false }, ...rows].slice(0, digestRowsMax);
+  }
+
+  /** Independent of the order of rows, because each server begins with itself. */
+  #hash(): number {
+    let sum = 0;
+    for (const { peerId, sequence, dead } of this.#rows()) {
+      sum = (sum + hashOf(`${peerId} ${sequence} ${dead}`)) >>> 0;
+    }
+    return sum;
+  }
+}
+
+/** A copy in random order. */
+export function shuffled<T>(list: readonly T[], rng: Rng): T[] {
+  const copy = [...list];
+  for (let i = copy.length - 1; i > 0; i--) {
+    const j = rng.below(i + 1);
+    [copy[i], copy[j]] = [copy[j] as T, copy[i] as T];
+  }
+  return copy;
+}

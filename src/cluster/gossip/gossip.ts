@@ -1,0 +1,416 @@
+/**
+ * Gossip finds where each server is, and whether it is alive. This file joins the table of records,
+ * the states of members, the probes and the updates to spread. Records go out over the broadcast
+ * topic. Updates travel with probes, and new ones go to three members at once. What got lost is
+ * found by comparing tables with one other server every few seconds.
+ *
+ * Invariants: a record is accepted only with its author's signature; updates count only from
+ * servers of this cluster; gossip never votes, elects or admits. Frames are small, and their number
+ * per second does not depend on the number of servers.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import type { DiskFitness } from '../../base/problems.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import { Liveness } from './liveness.js';
+import { LocalHealth } from './local-health.js';
+import { probeTopology } from '../../replica/links/probe-topology.js';
+import { RecordTable } from './table.js';
+import type { GossipStatus } from '../planner/plan.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
+import type { Configuration, MemberId } from '../../raft/types.js';
+import { addressesForRemote } from '../../proto/client/remote-view.js';
+import { decodeGossip } from '../../transport/messages/gossip-codec.js';
+import type { GossipBody } from '../../transport/messages/gossip-messages.js';
+import type {
+  MemberRecord,
+  RecordSource,
+  SignedRecord,
+  StateHash,
+} from '../../transport/messages/member-record.js';
+import { decodeSignedRecord, encodeSignedRecord } from '../../transport/messages/record-codec.js';
+import type { Peers } from '../../replica/links/peers.js';
+import { ClusterClock } from '../../replica/leases/cluster-clock.js';
+import { type GossipOfMembers, type GossipPorts, gossipTiming } from './gossip-options.js';
+import { AntiEntropy, GossipSender, shuffled, Updates } from './gossip-sender.js';
+import type { OtherClusters } from './other-clusters.js';
+import { Prober } from './prober.js';
+import { RecentEvents } from './recent-events.js';
+import { type OwnFacts, OwnRecord, RecordVerifier } from './record-verifier.js';
+
+/** A shorter delay of the event loop is not reported, milliseconds: every busy server has one. */
+const loopDelayReportedMillis = 64;
+
+/** What a server reports about itself, unchanged during a run. */
+type GossipSelf = Pick<
+  MemberRecord,
+  'clusterName' | 'incarnation' | 'name' | 'version' | 'machineVersion' | 'zone' | 'host' | 'role'
+>;
+
+export interface GossipDeps extends GossipPorts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly transport: Pick<
+    Transport,
+    'self' | 'addresses' | 'isLinked' | 'roundTripMillis' | 'send' | 'publish'
+  >;
+  readonly peers: Pick<Peers, 'isOfCluster' | 'recorded'>;
+  readonly others: OtherClusters;
+}
+
+/** The gossip of one server. */
+export class Gossip implements GossipOfMembers, RecordSource {
+  /** The members' clocks, as measured by probes. */
+  readonly clock: ClusterClock;
+  readonly #deps: GossipDeps;
+  readonly #own: OwnRecord;
+  readonly #table: RecordTable;
+  readonly #liveness: Liveness;
+  readonly #health = new LocalHealth();
+  readonly #prober: Prober;
+  readonly #post: GossipSender;
+  readonly #compare: AntiEntropy;
+  readonly #updates: Updates;
+  readonly #verifier: RecordVerifier;
+  /** Every server counts them, so that a new leader knows them too. */
+  readonly #crashes = new RecentEvents<PeerId>();
+  #configuration: Configuration | null = null;
+  #compareTimer: Timer | null = null;
+  #running = false;
+
+  constructor(self: GossipSelf, deps: GossipDeps) {
+    this.#deps = deps;
+    const { clock, rng, signer, transport } = deps;
+    this.clock = new ClusterClock(transport.self, clock, deps.log);
+    this.#own = new OwnRecord(firstFacts(self, clock.wallMillis()), clock.wallMillis(), signer);
+    this.#table = new RecordTable({ peerId: transport.self, clusterName: self.clusterName });
+    this.#liveness = new Liveness(transport.self, gossipTiming);
+    this.#verifier = new RecordVerifier({
+      clock,
+      signer,
+      table: this.#table,
+      others: deps.others,
+      ownSequence: () => this.#own.sequence,
+    });
+    const { loopDelayMillis, peers } = deps;
+    const isOfCluster = (peer: PeerId): boolean => peers.isOfCluster(peer);
+    const [liveness, health] = [this.#liveness, this.#health];
+    this.#post = new GossipSender({ clock, rng, transport, liveness, isOfCluster });
+    const shared = {
+      self: transport.self,
+      own: this.#own,
+      post: this.#post,
+      clock,
+      liveness,
+      health,
+    };
+    this.#compare = new AntiEntropy({
+      ...shared,
+      table: this.#table,
+      update: (update, from) => this.#updates.received(update, from, new Set()),
+    });
+    this.#updates = new Updates({
+      ...shared,
+      log: deps.log,
+      refute: () => this.#refute(),
+      probeNext: (peer) => this.#prober.next(peer),
+      nameOf: (peer) => this.#nameOf(peer),
+    });
+    this.#prober = new Prober({
+      ...shared,
+      rng,
+      loopDelayMillis,
+      roundTripMillis: (peer) => deps.transport.roundTripMillis(peer),
+      relays: (target) => this.#relays(target),
+      failed: (target) => this.#updates.suspectMember(target),
+      clockRead: (...read) => this.clock.measured(...read),
+    });
+  }
+
+  // ---- start and stop ----
+
+  /** Starts. The transport must have started before. */
+  start(): void {
+    this.#running = true;
+    const addresses = addressesForRemote(this.#deps.transport.addresses());
+    this.#own.say({ addresses, ...this.#diskUse() });
+    this.#publish();
+    this.#prober.start();
+    this.#compareLater();
+  }
+
+  /** Reports that this server leaves, and stops. */
+  stop(): void {
+    if (!this.#running) return;
+    this.#own.say({ leaving: true });
+    this.#publish();
+    for (const peer of this.#post.members) this.#post.report(peer, [this.#own.signed]);
+    this.#running = false;
+    this.#post.stop();
+    this.#prober.stop();
+    this.#compareTimer?.cancel();
+    this.#updates.stop();
+  }
+
+  /** This server is a member now. */
+  becameMember(self: { clusterId: string; memberId: MemberId; incarnation: string }): void {
+    this.#table.joined(self.clusterId);
+    const { clusterId, memberId, incarnation } = self;
+    this.say({ clusterId, memberId, incarnation });
+  }
+
+  /** Takes in the active configuration, whose members are watched. */
+  configured(configuration: Configuration): void {
+    const { self } = this.#deps.transport;
+    this.#configuration = configuration;
+    const others = configuration.members
+      .map(({ peerId }) => peerId)
+      .filter((peerId) => peerId !== self);
+    this.#post.members = others;
+    this.#crashes.keep((peer) => others.includes(peer));
+    this.clock.configured(configuration);
+    this.#table.configured(configuration.members);
+    const held = others.map((peerId): [string, { sequence: number; leaving: boolean }] => {
+      const record = this.#table.get(peerId)?.record;
+      // A record from before it was a member does not count.
+      const sequence = record === undefined || record.clusterId === null ? 0 : record.sequence;
+      return [peerId, { sequence, leaving: record?.leaving ?? false }];
+    });
+    this.#liveness.configured(new Map(held), this.#deps.clock.monotonicMillis());
+    this.#prober.watch(probeTopology(configuration, self).watched);
+  }
+
+  /** Reports the state of the disk. */
+  disk(fitness: DiskFitness): void {
+    this.say({ disk: fitness });
+  }
+
+  /** Reports the hash of this server's state at an entry. */
+  stateHash(reported: StateHash): void {
+    this.say({ stateHash: reported });
+  }
+
+  /** Changes this server's own record. */
+  say(facts: Partial<OwnFacts>): void {
+    if (this.#own.say(facts)) this.#publish();
+  }
+
+  // ---- questions ----
+
+  isDiskFull(peer: PeerId): boolean {
+    return this.#table.get(peer)?.record.disk === 'full';
+  }
+
+  health(peer: PeerId): GossipStatus {
+    if (peer === this.#deps.transport.self) return { update: 'alive', deadForMillis: 0 };
+    const now = this.#deps.clock.monotonicMillis();
+    return {
+      update: this.#liveness.stateOf(peer),
+      deadForMillis: this.#liveness.deadForMillis(peer, now),
+    };
+  }
+
+  crashesAgoMillis(peer: PeerId): readonly number[] {
+    return this.#crashes.agoMillis(peer, this.#deps.clock.monotonicMillis());
+  }
+
+  /** The names of members that suspect a peer. */
+  suspectedBy(peer: PeerId): readonly string[] {
+    return this.#liveness.suspectedBy(peer).map((reporter) => this.#nameOf(reporter));
+  }
+
+  record(peer: PeerId): MemberRecord | null {
+    if (peer === this.#deps.transport.self) return this.#own.signed.record;
+    return this.#table.get(peer)?.record ?? null;
+  }
+
+  /** Whether this server's judgement of others counts. */
+  localHealthGood(): boolean {
+    return this.#health.isGood;
+  }
+
+  // ---- the transport's events ----
+
+  linkUp(peer: PeerId): void {
+    if (!this.#running) return;
+    this.#post.report(peer, [this.#own.signed]);
+    if (this.#deps.peers.isOfCluster(peer)) this.#compare.begin(peer);
+  }
+
+  linkDown(peer: PeerId): void {
+    this.#prober.next(peer);
+  }
+
+  /** Handles a publication. It can come from anyone, and contain anything. */
+  published(bytes: Uint8Array): void {
+    if (!this.#running) return;
+    try {
+      this.#record(decodeSignedRecord(bytes), null);
+    } catch (error) {
+      if (!(error instanceof WireError)) throw error;
+    }
+  }
+
+  /** Handles frames of the gossip channel. @throws WireError for bytes that are no frame. */
+  frames(peer: PeerId, frames: readonly Uint8Array[]): void {
+    if (!this.#running) return;
+    for (const bytes of frames) {
+      const { body, updates, records } = decodeGossip(bytes);
+      for (const record of records) this.#record(record, peer);
+      // From peers outside the cluster, only signed records, pings and acks count.
+      if (this.#deps.peers.isOfCluster(peer)) {
+        const lackedThere = new Set<PeerId>();
+        for (const update of updates) this.#updates.received(update, peer, lackedThere);
+        this.#compare.sendRecords(peer, lackedThere);
+        this.#body(peer, body);
+      } else if (body.type === 'ping') this.#prober.pinged(peer, body.nonce);
+      else if (body.type === 'ack') this.#prober.acked(peer, body);
+    }
+  }
+
+  #body(peer: PeerId, body: GossipBody): void {
+    switch (body.type) {
+      case 'ping':
+        this.#prober.pinged(peer, body.nonce);
+        return this.#numbered(peer, body.sequence, peer);
+      case 'ack': {
+        const subject = this.#prober.acked(peer, body);
+        if (subject !== null) this.#numbered(subject, body.sequence, peer);
+        return;
+      }
+      case 'ask':
+        return this.#prober.asked(peer, body.nonce, body.target);
+      case 'nack':
+        return this.#prober.nacked(peer, body.nonce);
+      case 'summary':
+        return this.#compare.summary(peer, body.hash);
+      case 'digest':
+        return this.#compare.digest(peer, body.rows);
+      case 'want':
+        return this.#compare.sendRecords(peer, body.peerIds);
+      case 'report':
+        return;
+    }
+  }
+
+  // ---- records ----
+
+  #publish(): void {
+    if (this.#running) this.#deps.transport.publish(encodeSignedRecord(this.#own.signed));
+  }
+
+  #record(signed: SignedRecord, from: PeerId | null): void {
+    const { record } = signed;
+    const { clock, log, peers } = this.#deps;
+    const before = this.#table.get(record.peerId)?.record;
+    const verdict = this.#verifier.take(signed, from !== null && peers.isOfCluster(from));
+    if (verdict === 'dropped') return;
+    if (verdict === 'ours') {
+      log.debug(
+        { sequence: record.sequence },
+        'the other servers had a newer record of this server',
+      );
+      this.#own.goOnFrom(record.sequence, this.#deps.rng);
+      return this.#refute();
+    }
+    peers.recorded(record.peerId, record.addresses);
+    // It has started again, and had not said that it stops.
+    const hasCrashed = before?.leaving === false && before.startedAt !== record.startedAt;
+    if (hasCrashed && this.#post.members.includes(record.peerId)) {
+      this.#crashes.add(record.peerId, clock.monotonicMillis());
+    }
+    if (record.clusterId === null) return;
+    const refuted = this.#liveness.recorded(record.peerId, record, clock.monotonicMillis());
+    if (!refuted) return;
+    log.debug({ server: record.name }, 'a suspected member is alive');
+    this.#post.passOnRefutation(signed);
+  }
+
+  #refute(): void {
+    this.#publish();
+    this.#post.passOnRefutation(this.#own.signed);
+  }
+
+  /** `subject` reported this sequence of its own record; the message came from `peer`. */
+  #numbered(subject: PeerId, sequence: number, peer: PeerId): void {
+    const held = this.#table.sequenceOf(subject);
+    if (sequence > held) this.#post.send(peer, { type: 'want', peerIds: [subject] });
+    // After a restart, it does not know its own highest sequence.
+    else if (sequence < held && peer === subject) this.#compare.sendRecords(peer, [subject]);
+  }
+
+  // ---- what changes by itself ----
+
+  #compareLater(): void {
+    const { clock, rng } = this.#deps;
+    const { compareMillis } = gossipTiming;
+    // Random, so that servers started together do not compare at the same time.
+    const delay = compareMillis * 0.8 + rng.below(Math.ceil(compareMillis * 0.4));
+    this.#compareTimer = clock.after(delay, () => {
+      this.#refresh();
+      const [peer] = shuffled(this.#post.linkedMembers(), rng);
+      if (peer !== undefined) this.#compare.begin(peer);
+      this.#compareLater();
+    });
+  }
+
+  /** Only at this pace, and without small changes: each change is a record to every server. */
+  #refresh(): void {
+    const { transport, loopDelayMillis } = this.#deps;
+    const late = loopDelayMillis();
+    // In powers of two, so that small variations are no change.
+    const rounded = late < loopDelayReportedMillis ? 0 : 2 ** Math.round(Math.log2(late));
+    this.say({
+      addresses: addressesForRemote(transport.addresses()),
+      loopDelayMillis: rounded,
+      localHealth: this.#health.isGood ? 0 : this.#health.score,
+      ...this.#diskUse(),
+    });
+  }
+
+  #diskUse(): Pick<MemberRecord, 'diskPercent'> {
+    const diskPercent = this.#deps.diskPercent?.() ?? null;
+    return diskPercent === null ? {} : { diskPercent };
+  }
+
+  #nameOf(peer: PeerId): string {
+    return this.#configuration?.members.find(({ peerId }) => peerId === peer)?.name ?? peer;
+  }
+
+  /** Peers that can ping the target for this server: alive, and linked with both. */
+  #relays(target: PeerId): readonly PeerId[] {
+    if (this.#configuration === null) return [];
+    const { links } = probeTopology(this.#configuration, target);
+    return this.#post
+      .linkedMembers()
+      .filter((peer) => links.has(peer) && !this.#liveness.isGone(peer));
+  }
+}
+
+/** This server's record before it is a member. */
+function firstFacts(self: GossipSelf, wallMillis: number): OwnFacts {
+  return {
+    clusterName: self.clusterName,
+    incarnation: self.incarnation,
+    name: self.name,
+    version: self.version,
+    machineVersion: self.machineVersion,
+    zone: self.zone,
+    host: self.host,
+    role: self.role,
+    startedAt: Math.max(0, Math.floor(wallMillis)),
+    writeMillis: 0,
+    unlinkedVoters: 0,
+    unhealthy: [],
+    clusterId: null,
+    memberId: null,
+    addresses: [],
+    loopDelayMillis: 0,
+    localHealth: 0,
+    disk: 'well',
+    standbys: null,
+    stateHash: null,
+    leaving: false,
+  };
+}

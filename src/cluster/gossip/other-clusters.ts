@@ -1,0 +1,165 @@
+/**
+ * Knows the other clusters with the name of this one, for operators. It learns of them by
+ * handshakes, which are rejected, and by records. To get a handshake, it has servers dialled that
+ * mDNS announces and that are no members. Clusters with the same name never merge, but an unused
+ * one is given up (join/unused-cluster.ts).
+ *
+ * Invariant: a cluster is listed only after one of its servers has proved its key, and only while
+ * such a server is announced or answers. At most `clustersMax` are listed: those met first.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import { secondClusterWarning } from '../../base/cluster-advice.js';
+import type { Log } from '../../base/log.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
+import type { ClusterStatus } from '../../proto/client/client-messages.js';
+
+/** The maximum number of other clusters, and of servers counted in each. */
+const clustersMax = 8;
+const serversMax = 64;
+
+/** A cluster without a sign of life is dialled at this interval, milliseconds. It is longer than
+ * that of mDNS, whose announcements make the dial unnecessary. */
+const redialMillis = 12_000;
+
+/** After two dials without an answer, a cluster is forgotten, milliseconds. */
+const forgetMillis = 30_000;
+
+/** No warning is logged for this long if one of the two clusters may be given up, milliseconds. */
+const givingUpMillis = 10_000;
+
+/** How often an announced server is dialled. One with another secret logs each attempt. */
+const dialsMax = 3;
+
+/** Limits of what a flood of false announcements costs: servers remembered, and dials. */
+const announcedMax = 1024;
+const dialRate = { burst: 16, perSecond: 2 };
+
+/** What a server reports about itself, in a handshake or a record. */
+type MetServer = Pick<Handshake, 'clusterName' | 'clusterId' | 'name' | 'addresses' | 'mayGiveUp'>;
+
+export interface OtherClustersDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly self: () => Pick<Handshake, 'clusterName' | 'clusterId' | 'mayGiveUp'>;
+}
+
+interface Met {
+  readonly servers: Map<PeerId, MetServer>;
+  last: MetServer;
+  atMillis: number;
+  dialledAtMillis: number;
+  /** When to log the warning; infinite once that is done. */
+  warnAtMillis: number;
+}
+
+export class OtherClusters {
+  readonly #deps: OtherClustersDeps;
+  readonly #met = new Map<string, Met>();
+  /** How often each announced server was dialled. */
+  readonly #dials = new Map<PeerId, number>();
+  readonly #due: string[] = [];
+  readonly #budget = new KeyedTokenBucket(() => this.#deps.clock.monotonicMillis());
+
+  constructor(deps: OtherClustersDeps) {
+    this.#deps = deps;
+  }
+
+  /** Notes a server that proved its key. @returns whether it is in another cluster of this name. */
+  met(peer: PeerId, server: MetServer): boolean {
+    const { clock, log, self } = this.#deps;
+    const { clusterId, name, addresses } = server;
+    const own = self();
+    if (server.clusterName !== own.clusterName || own.clusterId === null) return false;
+    if (clusterId === null || clusterId === own.clusterId) return false;
+    const now = clock.monotonicMillis();
+    const warnAtMillis = own.mayGiveUp || server.mayGiveUp ? now + givingUpMillis : now;
+    const seen = { last: server, atMillis: now };
+    const met = this.#met.get(clusterId) ?? {
+      ...{ ...seen, warnAtMillis, dialledAtMillis: 0 },
+      servers: new Map<PeerId, MetServer>(),
+    };
+    if (this.#met.size < clustersMax) this.#met.set(clusterId, met);
+    Object.assign(met, seen);
+    if (met.servers.size < serversMax) met.servers.set(peer, server);
+    if (this.#met.has(clusterId) && now >= met.warnAtMillis) {
+      met.warnAtMillis = Number.POSITIVE_INFINITY;
+      const finding = secondClusterWarning({ clusterId, server: name, addresses });
+      log.warn({ finding }, 'another cluster has this name');
+    }
+    return true;
+  }
+
+  /** This server has accepted a handshake. Its sender may have left another cluster. It then has a
+   * new key, and perhaps a new name, so only its address shows that. */
+  accepted({ addresses: [address] }: MetServer): void {
+    if (address === undefined) return;
+    for (const [clusterId, met] of this.#met) {
+      for (const [peer, { addresses }] of met.servers) {
+        if (addresses[0] === address) met.servers.delete(peer);
+      }
+      const last = [...met.servers.values()].at(-1);
+      if (last === undefined) this.#met.delete(clusterId);
+      else if (met.last.addresses[0] === address) met.last = last;
+    }
+  }
+
+  /** One address for each known server of the clusters that `isWanted` selects. */
+  addresses(isWanted: (clusterId: string, servers: readonly MetServer[]) => boolean): string[] {
+    return [...this.#met].flatMap(([clusterId, met]) => {
+      const servers = [...met.servers.values()];
+      if (!isWanted(clusterId, servers)) return [];
+      return servers.flatMap(({ addresses }) => addresses.slice(0, 1));
+    });
+  }
+
+  /** mDNS announced a server that is no member and has no link. */
+  announced(peer: PeerId, [address]: readonly string[]): void {
+    const known = this.#server(peer);
+    if (known !== undefined) return void this.met(peer, known);
+    const dials = this.#dials.get(peer) ?? 0;
+    if (address === undefined || dials >= dialsMax) return;
+    if (this.#budget.take('dials', dialRate) > 0) return;
+    if (this.#dials.size >= announcedMax) this.#dials.clear();
+    this.#dials.set(peer, dials + 1);
+    this.#due.push(address);
+  }
+
+  /** Whether a server is known to be in another cluster. */
+  has(peer: PeerId): boolean {
+    return this.#server(peer) !== undefined;
+  }
+
+  #server(peer: PeerId): MetServer | undefined {
+    return [...this.#met.values()].find(({ servers }) => servers.has(peer))?.servers.get(peer);
+  }
+
+  /** The addresses to exchange handshakes with now. Called several times a second. */
+  takeDials(): readonly string[] {
+    for (const [clusterId, met] of this.#met) {
+      const now = this.#deps.clock.monotonicMillis();
+      if (now - met.atMillis >= forgetMillis) {
+        this.#met.delete(clusterId);
+        for (const peer of met.servers.keys()) this.#dials.delete(peer);
+      } else if (now - Math.max(met.atMillis, met.dialledAtMillis) >= redialMillis) {
+        met.dialledAtMillis = now;
+        for (const { addresses } of met.servers.values()) this.#due.push(...addresses.slice(0, 1));
+      }
+    }
+    return this.#due.splice(0);
+  }
+
+  /** All clusters, in the order in which they were met, each with the server that was met last. */
+  list(): ClusterStatus['otherClusters'] {
+    const now = this.#deps.clock.monotonicMillis();
+    return [...this.#met].map(([clusterId, { servers, last, atMillis }]) => ({
+      cluster: last.clusterName,
+      clusterId,
+      servers: servers.size,
+      server: last.name,
+      addresses: last.addresses,
+      seenMillis: Math.round(now - atMillis),
+    }));
+  }
+}

@@ -1,0 +1,407 @@
+/**
+ * The control channel between servers. It brings join requests and operators' requests to the
+ * leader and returns the answers, asks members about themselves, exchanges addresses, and notifies
+ * removed servers. These messages are rare. Only a change of leader causes a retry.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { givenUpError } from '../../state/cluster/lifecycle.js';
+import type { Tombstone } from '../../state/snapshot/state-rows.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
+import { type Index, noMember } from '../../raft/types.js';
+import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
+import {
+  controlForRemote,
+  decodeControl,
+  encodeControl,
+  responseBytesMax,
+} from '../../transport/messages/control-codec.js';
+import * as operatorCodec from '../../transport/messages/operator-codec.js';
+import type {
+  BootstrapMessage,
+  ControlMessage,
+  DiscoveryReply,
+} from '../../transport/messages/peer-messages.js';
+import type { OperatorAnswer, Outcome, ReplicaApi } from '../../replica/api.js';
+import type { Refs } from '../../replica/consensus/driver.js';
+import { ControlRequests, type ControlResponse } from './control-requests.js';
+import { executeAsLeader } from './leader-operations.js';
+import { type Member, stopping } from '../member/member.js';
+import type { Peers } from '../../replica/links/peers.js';
+
+/** How long the leader may take to answer a forwarded request, milliseconds. */
+const answerMillisMax = 22_000;
+
+/** How long a member may take to answer for itself, milliseconds. */
+const memberMillisMax = 2000;
+
+/** How long a request waits for a leader, and how often it checks for one, milliseconds. */
+const leaderMillisMax = 3000;
+const leaderLookMillis = 50;
+
+export interface ControlDeps {
+  /** See `UnusedCluster.isAboutToGiveUp`. */
+  readonly isAboutToGiveUp: () => boolean;
+  readonly clock: Clock;
+  readonly transport: Transport;
+  readonly peers: Peers;
+  readonly refs: Refs;
+  /** Null while this server is in no cluster. */
+  readonly member: () => Member | null;
+  /** Receives messages between bootstrap members. */
+  readonly bootstrap: (peer: PeerId, message: BootstrapMessage) => void;
+  /** The answer for a server that looks for a cluster, and has these PEERS. */
+  readonly answerDiscovery: (
+    peer: PeerId,
+    seeds: readonly string[],
+  ) => Promise<DiscoveryReply['answer']>;
+  /** Another member reports that this server was removed by entry `index`. */
+  readonly removed: (index: Index, mayRejoin: boolean) => void;
+}
+
+const lookingForOthers: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'this server is about to give up its unused cluster for another one: ask again shortly',
+};
+
+type JoinRequest = Extract<ControlMessage, { type: 'join' }>;
+type MemberRequest = Extract<ControlMessage, { type: 'memberRequest' }>;
+type LeaderRequest = Extract<ControlMessage, { type: 'leaderRequest' }>;
+type Removed = Extract<ControlMessage, { type: 'removed' }>;
+
+/** The control messages of one server. */
+export class Control {
+  readonly requests: ControlRequests;
+  /** See `ReplicaApi.onMemberRequest`. */
+  readonly memberMethods = new Map<string, (request: Uint8Array) => Uint8Array>();
+  readonly #deps: ControlDeps;
+  #stopped = false;
+
+  constructor(deps: ControlDeps) {
+    this.#deps = deps;
+    this.requests = new ControlRequests(deps.clock, deps.refs, (...args) => this.send(...args));
+  }
+
+  send(peer: PeerId, message: ControlMessage): boolean {
+    const reported = this.#deps.peers.isOnThisHost(peer) ? message : controlForRemote(message);
+    return this.#deps.transport.send(peer, 'control', [encodeControl(reported)]);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.requests.stop();
+  }
+
+  // ---- the transport's events ----
+
+  linkUp(peer: PeerId): void {
+    if (this.#deps.member() === null || this.#isReportedRemoved(peer)) return;
+    this.send(peer, { type: 'peers', peers: this.#deps.peers.addressesOfMembers() });
+  }
+
+  /** A linked peer repeats its handshake when it has become a member. It may have been removed
+   * since, and nobody else would tell it. */
+  handshakeRepeated(peer: PeerId): void {
+    this.#isReportedRemoved(peer);
+  }
+
+  linkDown(peer: PeerId): void {
+    this.requests.linkDown(peer);
+  }
+
+  /** Takes a frame. @throws WireError for bytes that are no message. */
+  frame(peer: PeerId, frame: Uint8Array): void {
+    const said = decodeControl(frame);
+    const message = this.#deps.peers.isOnThisHost(peer) ? said : controlForRemote(said);
+    switch (message.type) {
+      case 'join':
+      case 'leaderRequest':
+        return this.#query(peer, message);
+      case 'discoveryQuery':
+        return void this.#deps.answerDiscovery(peer, message.seeds).then((answer) => {
+          this.send(peer, { type: 'discoveryReply', ref: message.ref, answer });
+        });
+      case 'memberRequest':
+        return this.#answerMember(peer, message);
+      case 'response':
+      case 'discoveryReply':
+      case 'joined':
+      case 'rejected':
+        return this.requests.answered(peer, message);
+      case 'peers':
+        return this.#deps.peers.learn(message.peers);
+      case 'sighting':
+      case 'bootstrapOffer':
+      case 'bootstrapRejected':
+        return this.#deps.bootstrap(peer, message);
+      case 'removed':
+        return this.#reportedRemoved(peer, message);
+    }
+  }
+
+  /** Answers a request that needs a member. */
+  #query(peer: PeerId, message: JoinRequest | LeaderRequest): void {
+    const { ref } = message;
+    const member = this.#deps.member();
+    if (member === null) this.send(peer, { type: 'rejected', ref, error: notMember });
+    else if (message.type === 'join') this.#join(member, peer, message);
+    else this.#answerAsLeader(member, peer, message);
+  }
+
+  /** A configuration is committed: notifies the servers that it removed. */
+  configured(index: Index): void {
+    for (const tombstone of this.#tombstones()) {
+      if (tombstone.removedAtIndex === index) this.#reportRemoved(tombstone);
+    }
+  }
+
+  // ---- operators' requests ----
+
+  /** Executes a request, here or through the leader. If the leader transfers its leadership
+   * instead, the request is repeated at the next leader. */
+  administer<Method extends LeaderMethod>(
+    request: OperatorRequest<Method>,
+    answer: OperatorAnswer<Method>,
+  ): void {
+    const { clock } = this.#deps;
+    const endAt = clock.monotonicMillis() + answerMillisMax;
+    const attempt = (giveUpAt: number, end: typeof answer): void =>
+      this.#administerBy(request, giveUpAt, (outcome) => {
+        if (outcome.ok || outcome.error.code !== 'NOT_LEADER') return end(outcome);
+        const later: typeof answer = (last) => answer(afterHandOver(request.type, last));
+        const now = clock.monotonicMillis();
+        if (now >= endAt) return later(outcome);
+        clock.after(leaderLookMillis, () => attempt(now + leaderMillisMax, later));
+      });
+    attempt(clock.monotonicMillis() + leaderMillisMax, answer);
+  }
+
+  /** Waits for a leader until `giveUpAt`, and has it execute the request. */
+  #administerBy<Method extends LeaderMethod>(
+    request: OperatorRequest<Method>,
+    giveUpAt: number,
+    answer: OperatorAnswer<Method>,
+  ): void {
+    if (this.#stopped) return answer({ ok: false, error: stopping });
+    const member = this.#deps.member();
+    if (member === null) return answer({ ok: false, error: notMember });
+    const { role, leader } = member.core.status();
+    if (role === 'leader') return executeAsLeader(member, request, answer);
+    const peer = leader === noMember ? undefined : this.#deps.peers.peerOf(leader);
+    if (peer !== undefined && this.#forward(peer, request, answer)) return;
+    if (this.#deps.clock.monotonicMillis() >= giveUpAt) {
+      return answer({ ok: false, error: member.links.noLeader() });
+    }
+    this.#deps.clock.after(leaderLookMillis, () => this.#administerBy(request, giveUpAt, answer));
+  }
+
+  /** Sends a request to the leader; false when it could not be sent. */
+  #forward<Method extends LeaderMethod>(
+    peer: PeerId,
+    asked: OperatorRequest<Method>,
+    answer: OperatorAnswer<Method>,
+  ): boolean {
+    const [method, request] = [asked.type as Method, operatorCodec.encodeRequest(asked)];
+    const message = (ref: number) => ({ type: 'leaderRequest', ref, method, request }) as const;
+    return this.#ask(peer, message, (result) => {
+      if (result.type === 'rejected') return answer({ ok: false, error: result.error });
+      const value =
+        result.type === 'response' ? operatorCodec.decodeResponse(method, result.response) : null;
+      answer(value === null ? { ok: false, error: strange } : { ok: true, value });
+    });
+  }
+
+  #answerAsLeader(member: Member, peer: PeerId, { ref, method, request }: LeaderRequest): void {
+    const reject = (error: ErrorInfo): void => {
+      this.send(peer, { type: 'rejected', ref, error });
+    };
+    // Only servers of this cluster forward requests, each to the leader that it knows.
+    if (this.#deps.peers.peerHandshake(peer)?.clusterId !== member.identity.clusterId) return;
+    if (member.core.status().role !== 'leader') return reject(notLeader);
+    executeAsLeader(member, operatorCodec.decodeRequest(method, request), (outcome) => {
+      if (!outcome.ok) return reject(outcome.error);
+      const response = operatorCodec.encodeResponse(method, outcome.value);
+      if (response.length > responseBytesMax) return reject(tooLarge);
+      this.send(peer, { type: 'response', ref, response });
+    });
+  }
+
+  // ---- requests that each member answers for itself ----
+
+  /** See `ReplicaApi.askMember`. */
+  askMember(...[member, name, request, answer]: Parameters<ReplicaApi['askMember']>): void {
+    const fail = (error: ErrorInfo): void => answer({ ok: false, error });
+    const peer = this.#deps.peers.peerOf(member);
+    if (peer === undefined || this.#stopped) return fail(noLink);
+    const message = (ref: number) => ({ type: 'memberRequest', ref, name, request }) as const;
+    const isSent = this.requests.ask(peer, message, memberMillisMax, (result) => {
+      if (result.type === 'response') answer({ ok: true, value: result.response });
+      else if (result.type === 'rejected') fail(result.error);
+      else fail(result.type === 'timeout' ? silent : noLink);
+    });
+    if (!isSent) fail(noLink);
+  }
+
+  /** Servers that are no members have links too, and must learn nothing of the clients. */
+  #answerMember(peer: PeerId, { ref, name, request }: MemberRequest): void {
+    const members = this.#deps.member()?.core.configuration.members ?? [];
+    const serve = this.memberMethods.get(name);
+    if (serve !== undefined && members.some(({ peerId }) => peerId === peer)) {
+      this.send(peer, { type: 'response', ref, response: serve(request) });
+    } else this.send(peer, { type: 'rejected', ref, error: notServed });
+  }
+
+  // ---- joining ----
+
+  #join(member: Member, peer: PeerId, request: JoinRequest): void {
+    const { ref } = request;
+    const reject = (error: ErrorInfo): void => {
+      this.send(peer, { type: 'rejected', ref, error });
+    };
+    const { role, leader } = member.core.status();
+    if (role === 'leader') return this.#admit(member, peer, request);
+    const leaderPeer = leader === noMember ? undefined : this.#deps.peers.peerOf(leader);
+    if (leaderPeer === undefined || leaderPeer === peer) return reject(member.links.noLeader());
+    const passed = this.#ask(
+      leaderPeer,
+      (own) => ({ ...request, ref: own }),
+      (message) => this.send(peer, { ...message, ref }),
+    );
+    if (!passed) reject(member.links.noLeader());
+  }
+
+  #admit(member: Member, peer: PeerId, request: JoinRequest): void {
+    const { ref, member: joiningServer, machineVersion } = request;
+    const peerHandshake = this.#deps.peers.peerHandshake(peer);
+    // A join request comes from the new server itself, or through a member of this cluster.
+    const trusted =
+      peer === joiningServer.peerId || peerHandshake?.clusterId === member.identity.clusterId;
+    if (!trusted) return;
+    const reject = (error: ErrorInfo): void => {
+      this.send(peer, { type: 'rejected', ref, error });
+    };
+    if (this.#deps.isAboutToGiveUp()) return reject(lookingForOthers);
+    const problem = member.versions.validateJoiningServer(machineVersion);
+    if (problem !== null) return reject(problem);
+    member.membership.join(joiningServer, (outcome) => {
+      if (!outcome.ok) return reject(outcome.error);
+      // Checked after the admission is applied, because `giveUp` may have been just before it in
+      // the log. The new server would become a member of a cluster whose leader deletes its log.
+      if (member.machine.stage === 'givenUp') return reject(givenUpError);
+      this.send(peer, {
+        type: 'joined',
+        ref,
+        clusterId: member.identity.clusterId,
+        memberId: outcome.value,
+        base: member.origin,
+        lastIndex: member.core.status().lastIndex,
+        peers: this.#deps.peers.addressesOfMembers(),
+      });
+    });
+  }
+
+  // ---- requests and answers ----
+
+  /** Sends a request; false when it could not be sent. `end` is called once. */
+  #ask(
+    peer: PeerId,
+    message: (ref: number) => ControlMessage,
+    end: (response: ControlResponse) => void,
+  ): boolean {
+    return this.requests.ask(peer, message, answerMillisMax, (result) => {
+      if ('ref' in result) end(result);
+      else end({ type: 'rejected', ref: 0, error: failures[result.type] });
+    });
+  }
+
+  // ---- removal ----
+
+  #tombstones(): readonly Tombstone[] {
+    return this.#deps.member()?.machine.members.tombstones ?? [];
+  }
+
+  /** Notifies a peer whose handshake has the id of a removed member; false when it has not. */
+  #isReportedRemoved(peer: PeerId): boolean {
+    const memberId = this.#deps.peers.peerHandshake(peer)?.memberId ?? noMember;
+    const tombstone = this.#tombstones().find(({ id }) => id === memberId);
+    if (tombstone?.peerId !== peer) return false;
+    this.#reportRemoved(tombstone);
+    return true;
+  }
+
+  #reportRemoved({ peerId, id: memberId, removedAtIndex: index, mayRejoin }: Tombstone): void {
+    this.send(peerId, { type: 'removed', memberId, index, mayRejoin });
+  }
+
+  #reportedRemoved(peer: PeerId, { memberId, index, mayRejoin }: Removed): void {
+    const member = this.#deps.member();
+    if (member?.identity.memberId !== memberId) return;
+    const { identity, core } = member;
+    const { configuration, configurationIndex } = core.status();
+    // Trust only members of the cluster, and only removals after this server's admission.
+    const known = configuration.members.some(({ peerId }) => peerId === peer);
+    const younger = (this.#deps.peers.peerHandshake(peer)?.memberId ?? 0) > memberId;
+    // A server removed before its log reached its own admission knows no members yet. So it trusts
+    // all servers of that cluster.
+    const isJoiningServer = configurationIndex < identity.joinIndex;
+    const ofCluster = this.#deps.peers.peerHandshake(peer)?.clusterId === identity.clusterId;
+    const isBelieved = known || younger || (isJoiningServer && ofCluster);
+    if (isBelieved && index >= identity.joinIndex) this.#deps.removed(index, mayRejoin);
+  }
+}
+
+const notMember: ErrorInfo = {
+  code: 'NOT_MEMBER',
+  message: 'this server has not joined a cluster yet',
+  retryAfterMillis: 500,
+};
+
+const notLeader: ErrorInfo = { code: 'NOT_LEADER', message: 'ask the leader again' };
+
+const tooLarge: ErrorInfo = {
+  code: 'TOO_LARGE',
+  message: 'the answer does not fit a message between servers: ask the leader itself',
+};
+
+const noLink: ErrorInfo = { code: 'DISCONNECTED', message: 'there is no connection to it' };
+
+const silent: ErrorInfo = { code: 'TIMEOUT', message: `no answer in ${memberMillisMax} ms` };
+
+const notServed: ErrorInfo = {
+  code: 'NOT_MEMBER',
+  message: 'it is starting, or does not know this server as a member yet',
+};
+
+const tooSlow: ErrorInfo = {
+  code: 'TIMEOUT',
+  message:
+    `no answer from the leader in ${answerMillisMax} ms, but the change may still be ` +
+    'made: see "quorate members"',
+};
+
+const strange: ErrorInfo = { code: 'BAD_REQUEST', message: 'the leader sent an unexpected answer' };
+
+const disconnected: ErrorInfo = {
+  code: 'DISCONNECTED',
+  message:
+    'the connection to the leader was lost, but the change may still be made: see ' +
+    '"quorate members"',
+};
+
+/** The error for each way in which a request to the leader can fail. */
+const failures = { disconnected, timeout: tooSlow, stopped: disconnected };
+
+/** The former leader may have committed some steps of a request. So no error may say that nothing
+ * was done for lack of a leader. */
+function afterHandOver<T>(method: LeaderMethod, outcome: Outcome<T>): Outcome<T> {
+  const hasSteps = method === 'drain' || method === 'leave' || method === 'removeMember';
+  if (outcome.ok || !hasSteps) return outcome;
+  const { code, message } = outcome.error;
+  if (code !== 'NO_LEADER' && code !== 'NOT_LEADER') return outcome;
+  const error = {
+    code: 'TIMEOUT',
+    message: `the change may still take effect (${message})`,
+  } as const;
+  return { ok: false, error };
+}

@@ -1,0 +1,113 @@
+/**
+ * The transfer of the leadership that this server has begun, for an operator or for the planner.
+ *
+ * Invariant: a leader accepts no commands during a transfer. So after one that failed, the planner
+ * has to wait before it tries again, longer each time.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type { MemberId, Term } from '../../raft/types.js';
+import type { Outcome } from '../../replica/api.js';
+import type { PartDeps } from '../../replica/part-deps.js';
+
+/** How long a transfer may take, milliseconds: catching up and one election. */
+const transferMillisMax = 5000;
+
+/** The wait after the first failure, and the longest one, milliseconds. */
+const restMillis = { first: 500, most: 30_000 } as const;
+
+/** Receives the result of a request, once. */
+export type Answer<T> = (outcome: Outcome<T>) => void;
+
+interface Open {
+  readonly ref: number;
+  readonly answer: Answer<string>;
+  readonly deadline: number;
+}
+
+export class LeaderTransfer {
+  readonly #deps: PartDeps<'clock' | 'refs' | 'driver'>;
+  #open: Open | null = null;
+  #failures = 0;
+  #restsUntil = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: PartDeps<'clock' | 'refs' | 'driver'>) {
+    this.#deps = deps;
+  }
+
+  get isOpen(): boolean {
+    return this.#open !== null;
+  }
+
+  /** How many transfers have failed since this server was elected. */
+  get failures(): number {
+    return this.#failures;
+  }
+
+  /** Whether the last failure is too recent for another try. */
+  get isResting(): boolean {
+    return this.#deps.clock.monotonicMillis() < this.#restsUntil;
+  }
+
+  /** Answers once another server leads. */
+  begin(to: MemberId, answer: Answer<string>): void {
+    if (this.#open !== null) return answer({ ok: false, error: underWay });
+    const { clock, refs, driver } = this.#deps;
+    const ref = refs.next();
+    this.#open = { ref, answer, deadline: clock.monotonicMillis() + transferMillisMax };
+    driver.input({ type: 'transfer', ref, to });
+  }
+
+  /** This server was elected. */
+  restart(): void {
+    this.#failures = 0;
+    this.#restsUntil = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Another server leads. */
+  succeeded(name: string, term: Term): void {
+    this.#end({ ok: true, value: leadsNow(name, term) });
+  }
+
+  /** The core has rejected a request. @returns whether it was the transfer. */
+  rejected(ref: number, error: ErrorInfo): boolean {
+    if (this.#open?.ref !== ref) return false;
+    this.fail(error);
+    return true;
+  }
+
+  /** Once a tick. */
+  ticked(nowMillis: number): void {
+    if (this.#open !== null && this.#open.deadline <= nowMillis) this.fail(tooSlow);
+  }
+
+  /** Ends the transfer, if there is one. */
+  fail(error: ErrorInfo): void {
+    if (this.#open === null) return;
+    const millis = Math.min(restMillis.first * 2 ** this.#failures, restMillis.most);
+    this.#failures += 1;
+    this.#restsUntil = this.#deps.clock.monotonicMillis() + millis;
+    this.#end({ ok: false, error });
+  }
+
+  #end(outcome: Outcome<string>): void {
+    const open = this.#open;
+    this.#open = null;
+    open?.answer(outcome);
+  }
+}
+
+/** The answer after a successful transfer, the same from every server. */
+export function leadsNow(name: string, term: Term): string {
+  return `${name} is the leader now, in term ${term}`;
+}
+
+const underWay: ErrorInfo = {
+  code: 'CHANGE_IN_PROGRESS',
+  message: 'a leadership transfer is in progress',
+};
+
+const tooSlow: ErrorInfo = {
+  code: 'TIMEOUT',
+  message: `no other member became the leader within ${transferMillisMax} ms; see "quorate status"`,
+};

@@ -1,0 +1,77 @@
+/**
+ * What every client of `quorate.v1` in this program needs: the methods with their types, and the
+ * conversion of messages that differ from our own types.
+ */
+
+import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
+import * as v1 from '../generated/quorate/v1/quorate.js';
+import {
+  type Decoded,
+  decode,
+  decodeCopying,
+  encode,
+  type MessageType,
+  ProtobufError,
+  type Writable,
+} from '../protobuf.js';
+import type { ClusterStatus } from './client-messages.js';
+
+/** The methods by their names. */
+export const methods = v1.QuorateDefinition.methods;
+
+/** A method with these messages. */
+export interface ApiMethod<Request = never, Response = unknown> {
+  readonly name: string;
+  readonly requestType: MessageType<Request>;
+  readonly responseType: MessageType<Response>;
+}
+
+/** A call whose request is encoded, so that later changes of its arguments have no effect. */
+export interface EncodedCall {
+  readonly method: string;
+  readonly request: Uint8Array;
+  readonly responseType: MessageType;
+}
+
+/** Encodes a call. */
+export function callOf<Request>(
+  { name, requestType, responseType }: ApiMethod<Request>,
+  request: NoInfer<Writable<Request>>,
+): EncodedCall {
+  return { method: name, request: encode(requestType, request), responseType };
+}
+
+/** Decodes a response. @throws ProtobufError */
+export function responseOf<Response>(type: MessageType<Response>, bytes: Uint8Array) {
+  return decodeCopying(type, bytes) as Decoded<Response>;
+}
+
+/** Decodes a message of Batch. Its responses are views of the input. @throws ProtobufError */
+export function batchResponseOf(bytes: Uint8Array): Decoded<v1.BatchResponse> {
+  return decode(v1.BatchResponse, bytes) as Decoded<v1.BatchResponse>;
+}
+
+/** An error of a batch. */
+export function errorOf(error: Decoded<v1.Error>): ErrorInfo {
+  const { code, message, expected, retryAfterMillis, leader } = error;
+  return {
+    code: code as ErrorCode,
+    message,
+    ...(expected !== null && { expected }),
+    ...(retryAfterMillis !== null && { retryAfterMillis }),
+    ...(leader !== null && { leader }),
+  };
+}
+
+/** A status. What a server does not report is missing, not null. @throws ProtobufError */
+export function statusOf({ backup, differingSettings, self, ...rest }: Decoded<v1.StatusResponse>) {
+  if (self === null) throw new ProtobufError('the status does not describe its server');
+  const { run, open, certificates, ...always } = self;
+  const reported = {
+    ...(run !== null && { run }),
+    ...(open !== null && { open }),
+    ...(certificates.length > 0 && { certificates }),
+  };
+  const optional = { ...(backup && { backup }), ...(differingSettings && { differingSettings }) };
+  return { ...rest, ...optional, self: { ...always, ...reported } } as ClusterStatus;
+}

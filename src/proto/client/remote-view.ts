@@ -1,0 +1,32 @@
+/**
+ * Removes addresses that must not be sent to another machine. A loopback address leads its reader
+ * to the reader's own machine, where another cluster may answer. So it is sent only over
+ * connections within the machine.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Addressed } from '../../base/encoding/address-list.js';
+import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
+import type { ClusterStatus } from './client-messages.js';
+
+/** Addresses that mean the same on another machine. */
+export function addressesForRemote(addresses: readonly string[]): readonly string[] {
+  return addresses.filter((address) => !isLoopbackHost(hostOf(address)));
+}
+
+/** An error for another machine. */
+export function errorForRemote(error: ErrorInfo): ErrorInfo {
+  const { leader } = error;
+  return leader === undefined ? error : { ...error, leader: forRemote(leader) };
+}
+
+/** A status for a client on another machine. */
+export function statusForRemote(status: ClusterStatus): ClusterStatus {
+  const members = status.members.map(forRemote);
+  return { ...status, members, otherClusters: status.otherClusters.map(forRemote) };
+}
+
+/** A copy of a server's description with only the addresses that another machine can use. */
+export function forRemote<T extends Addressed>(value: T): T {
+  return { ...value, addresses: addressesForRemote(value.addresses) };
+}

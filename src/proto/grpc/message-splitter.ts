@@ -1,0 +1,50 @@
+/**
+ * The messages in the body of a gRPC response, for our clients. Each has a prefix: a byte that
+ * marks compression, which they do not ask for, and its length. Source: grpc.io, "gRPC over HTTP2".
+ */
+
+import { joinBytes } from '../../base/encoding/join-bytes.js';
+
+/** Size of the compression flag and the length before each message, bytes. */
+export const prefixBytes = 5;
+
+/** The prefix of a message of this length. */
+export function prefixOf(length: number): Uint8Array {
+  return Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
+}
+
+/** The length that a prefix announces. */
+export function messageLength(prefix: Uint8Array): number {
+  let length = 0;
+  for (let i = 1; i < prefixBytes; i++) length = length * 256 + (prefix[i] as number);
+  return length;
+}
+
+/** Collects chunks, and returns whole messages. A large one is joined once, when it is complete. */
+export class MessageSplitter {
+  #chunks: Uint8Array[] = [];
+  #length = 0;
+  /** The bytes that the next message needs with its prefix, as far as is known. */
+  wanted = prefixBytes;
+
+  /** @returns the messages that this chunk has completed, as plain Uint8Arrays */
+  add(chunk: Uint8Array): readonly Uint8Array[] {
+    this.#chunks.push(chunk);
+    this.#length += chunk.length;
+    if (this.#length < this.wanted) return [];
+    const { buffer, byteOffset } = joinBytes(this.#chunks);
+    const view = new DataView(buffer, byteOffset, this.#length);
+    const part = (at: number, length: number) => new Uint8Array(buffer, byteOffset + at, length);
+    const messages: Uint8Array[] = [];
+    for (let at = 0; ; at += this.wanted) {
+      const left = view.byteLength - at;
+      this.wanted = prefixBytes + (left < prefixBytes ? 0 : view.getUint32(at + 1));
+      if (left < this.wanted) {
+        this.#chunks = left === 0 ? [] : [part(at, left)];
+        this.#length = left;
+        return messages;
+      }
+      messages.push(part(at + prefixBytes, this.wanted - prefixBytes));
+    }
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * Encodes and decodes the messages of src/proto/schemas with their generated codecs. It adds what a server
+ * needs for untrusted input: strict UTF-8, a limit on the objects of a request, and one error type.
+ */
+
+import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import { decodeUtf8 } from '../base/text/utf8.js';
+
+export type { Decoded } from '../base/decoded.js';
+
+/** The generated codec of a message. */
+export interface MessageType<T = unknown> {
+  encode(message: T, writer: BinaryWriter): BinaryWriter;
+  decode(reader: BinaryReader): T;
+  fromPartial(message: never): T;
+}
+
+type Scalar = Uint8Array | string | number | boolean | null | undefined;
+
+/** A message to encode. Fields with their defaults may be omitted. */
+export type Writable<T> = T extends bigint
+  ? bigint | number
+  : T extends Scalar
+    ? T
+    : T extends readonly (infer Item)[]
+      ? readonly Writable<Item>[]
+      : T extends { readonly $case: string; readonly value: unknown }
+        ? { readonly $case: T['$case']; readonly value: Writable<T['value']> }
+        : { readonly [K in keyof T]?: Writable<T[K]> | undefined };
+
+/** The bytes are not a valid message of the requested type. */
+export class ProtobufError extends Error {
+  override readonly name = 'ProtobufError';
+}
+
+/** A message has a value that does not fit its field, such as a fraction for a whole number. */
+export class EncodeError extends Error {
+  override readonly name = 'EncodeError';
+}
+
+/** Most tags and lengths in a request. Two bytes can become an object of several hundred. The
+ * largest transaction (`txnOpsMax`) needs about 230,000. */
+const requestFieldsMax = 300_000;
+
+/** A writer keeps the buffer of its largest message. So it is held weakly, and replaced after a
+ * message of this size. */
+const sharedBytesMax = 4 * 1024 * 1024;
+
+/** Most numbers are small, and need no detour through a bigint. */
+class Writer extends BinaryWriter {
+  override int64(value: string | number | bigint): this {
+    return isUint32(value) ? this.uint32(value) : super.int64(value);
+  }
+
+  override uint64(value: string | number | bigint): this {
+    return isUint32(value) ? this.uint32(value) : super.uint64(value);
+  }
+}
+
+function isUint32(value: unknown): value is number {
+  return typeof value === 'number' && value >>> 0 === value;
+}
+
+let sharedWriter: WeakRef<Writer> | null = null;
+
+/**
+ * Encodes a message.
+ * @param head bytes that come before it
+ * @throws EncodeError
+ */
+export function encode<T>(
+  type: MessageType<T>,
+  message: NoInfer<Writable<T>>,
+  head?: Uint8Array,
+): Uint8Array {
+  const shared = sharedWriter?.deref() ? sharedWriter : new WeakRef(new Writer());
+  const writer = shared.deref() as Writer;
+  // After an error, it would still have a part of the message.
+  sharedWriter = null;
+  if (head !== undefined) writer.raw(head);
+  try {
+    const bytes = type.encode(type.fromPartial(message as never), writer).finish();
+    if (bytes.length <= sharedBytesMax) sharedWriter = shared;
+    return bytes;
+  } catch (cause) {
+    throw new EncodeError((cause as Error).message, { cause });
+  }
+}
+
+/** Decodes a message. Its `bytes` fields are views of the input. @throws ProtobufError */
+export function decode<T>(type: MessageType<T>, bytes: Uint8Array): T {
+  return read(type, new BinaryReader(bytes, strictUtf8));
+}
+
+/** The same for a program, which may keep a value for long. A view would keep the whole message in
+ * memory, so fields that fill less than half of their buffer are copied. */
+export function decodeCopying<T>(type: MessageType<T>, bytes: Uint8Array): T {
+  return read(type, new CopyingReader(bytes));
+}
+
+/** The same as `decode` for a message from a client. @throws ProtobufError also if it has too many
+ * fields */
+export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array): T {
+  const reader = new BinaryReader(bytes, strictUtf8);
+  if (bytes.length > requestFieldsMax) {
+    reader.uint32 = limited(reader.uint32.bind(reader));
+    // The items of packed lists have no tags.
+    reader.int64 = limited(reader.int64.bind(reader));
+    reader.uint64 = limited(reader.uint64.bind(reader));
+  }
+  return read(type, reader);
+}
+
+function limited<T>(next: () => T): () => T {
+  let left = requestFieldsMax;
+  return () => {
+    if (--left < 0) throw new Error('it has too many fields');
+    return next();
+  };
+}
+
+/** The memory of a field or an item of a list, bytes. A view of bytes takes the most. */
+const valueBytes = 100;
+
+/** Estimates the memory of a decoded request. Two bytes on the network can become several
+ * hundred. */
+export function decodedBytes(request: object): number {
+  const open = [request];
+  let values = 0;
+  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    for (const value of Object.values(next)) {
+      values += 1;
+      if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value))
+        open.push(value);
+    }
+  }
+  return values * valueBytes;
+}
+
+function read<T>(type: MessageType<T>, reader: BinaryReader): T {
+  try {
+    const message = type.decode(reader);
+    if (reader.pos < reader.len) throw new Error('it has an invalid tag');
+    return message;
+  } catch (error) {
+    const { message } = error as Error;
+    throw new ProtobufError(message.includes('SAFE_INTEGER') ? 'a number is beyond 2^53' : message);
+  }
+}
+
+function strictUtf8(bytes: Uint8Array): string {
+  const text = decodeUtf8(bytes);
+  if (text === null) throw new Error('a string is not valid UTF-8');
+  return text;
+}
+
+/** Neighbouring small fields of a long message share one copy of this many bytes. A buffer for each
+ * field took more than half of the time of a client that reads a stream. */
+const pieceBytes = 4096;
+
+/** The first so many small fields of a message get a copy of their own. */
+const ownCopiesMax = 16;
+
+/** A copy of the same class. Not `slice`, which does not copy a Buffer. */
+export function copyOf(bytes: Uint8Array): Uint8Array {
+  return Uint8Array.prototype.slice.call(bytes);
+}
+
+class CopyingReader extends BinaryReader {
+  readonly #message: Uint8Array;
+  /** The last shared copy, and where in the message it begins. */
+  #piece: Uint8Array | null = null;
+  #pieceAt = 0;
+  #smallFields = 0;
+
+  constructor(message: Uint8Array) {
+    super(message, strictUtf8);
+    this.#message = message;
+  }
+
+  override bytes(): Uint8Array {
+    const view = super.bytes();
+    if (view.length * 2 >= view.buffer.byteLength) return view;
+    const isSmall = view.length > 0 && view.length * 4 <= pieceBytes;
+    if (!isSmall || ++this.#smallFields <= ownCopiesMax) return copyOf(view);
+    const [start, end] = [this.pos - view.length, this.pos];
+    if (this.#piece === null || end > this.#pieceAt + pieceBytes) {
+      this.#piece = copyOf(this.#message.subarray(start, start + pieceBytes));
+      this.#pieceAt = start;
+    }
+    return this.#piece.subarray(start - this.#pieceAt, end - this.#pieceAt);
+  }
+}

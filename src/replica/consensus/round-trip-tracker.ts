@@ -1,0 +1,95 @@
+/**
+ * Reports to the core how far away the voters are. Its time limits follow the round trip to the
+ * most distant voter that has a link to this server (raft/timeouts.ts). Also measures how fast this
+ * server would commit as a leader, and decides whether its proposals wait for a commit.
+ */
+
+import type { PeerId, Transport } from '../../transport/transport.js';
+import { majority } from '../../raft/configuration/quorum.js';
+import type { Configuration } from '../../raft/types.js';
+import type { Driver } from './driver.js';
+import type { PartDeps } from '../part-deps.js';
+
+/** A majority is near if the round trip to it was at most this long within the last minutes,
+ * milliseconds. Measurements in between may be longer, because they include busy servers. */
+const nearMillisMax = 2;
+const nearMemoryMillis = 120_000;
+
+/** With fewer other voters, a leader gains nothing by waiting for a commit. */
+const otherVotersMin = 3;
+
+/** How often that is checked, milliseconds. */
+const lookMillis = 250;
+
+export interface RoundTripTrackerDeps extends PartDeps<'clock'> {
+  readonly driver: Pick<Driver, 'input' | 'isThrifty'>;
+  readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
+}
+
+/** How well a server reaches the voters. */
+export interface VoterLinks {
+  /** The round trip to the nearest majority, milliseconds. Null: this server does not vote, or has
+   * no links to a majority. */
+  readonly majorityMillis: number | null;
+  /** The number of voters to which it has no link. */
+  readonly unlinkedVoters: number;
+}
+
+export class RoundTripTracker {
+  readonly #tickMillis: number;
+  readonly #deps: RoundTripTrackerDeps;
+  #voters: readonly PeerId[] = [];
+  #votes = false;
+  #ticks = 0;
+  /** Monotonic milliseconds. */
+  #lookedAt = Number.NEGATIVE_INFINITY;
+  #nearAt = Number.NEGATIVE_INFINITY;
+
+  constructor(tickMillis: number, deps: RoundTripTrackerDeps) {
+    this.#tickMillis = tickMillis;
+    this.#deps = deps;
+  }
+
+  configured({ members, voters, votersOutgoing }: Configuration): void {
+    const all = members
+      .filter(({ id }) => voters.includes(id) || votersOutgoing.includes(id))
+      .map(({ peerId }) => peerId);
+    this.#voters = all.filter((peer) => peer !== this.#deps.transport.self);
+    this.#votes = all.length > this.#voters.length;
+  }
+
+  /** The links as they are now. */
+  links(): VoterLinks {
+    const { transport } = this.#deps;
+    const linked = this.#voters.filter((peer) => transport.isLinked(peer));
+    const times = [0, ...linked.map((peer) => transport.roundTripMillis(peer))];
+    const ofMajority = times.sort((a, b) => a - b)[majority(this.#voters.length + 1) - 1];
+    return {
+      majorityMillis: this.#votes ? (ofMajority ?? null) : null,
+      unlinkedVoters: this.#votes ? this.#voters.length - linked.length : 0,
+    };
+  }
+
+  /** Once a tick. */
+  ticked(): void {
+    const { driver, transport } = this.#deps;
+    this.#checkNearness();
+    let millis = 0;
+    for (const peer of this.#voters) millis = Math.max(millis, transport.roundTripMillis(peer));
+    const ticks = Math.floor(millis / this.#tickMillis);
+    if (ticks === this.#ticks) return;
+    this.#ticks = ticks;
+    driver.input({ type: 'roundTrip', ticks });
+  }
+
+  #checkNearness(): void {
+    const { driver, clock } = this.#deps;
+    const now = clock.monotonicMillis();
+    if (now - this.#lookedAt < lookMillis) return;
+    this.#lookedAt = now;
+    const { majorityMillis } = this.links();
+    if (majorityMillis !== null && majorityMillis <= nearMillisMax) this.#nearAt = now;
+    const hasManyVoters = this.#voters.length >= otherVotersMin;
+    driver.isThrifty = hasManyVoters && now - this.#nearAt < nearMemoryMillis;
+  }
+}

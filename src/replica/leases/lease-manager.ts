@@ -1,0 +1,295 @@
+/**
+ * Expires leases. The leader writes time checkpoints to the log: when something has expired, when
+ * new or renewed leases start to count, and regularly in between, so that a restart loses little
+ * time. The machine decides what expires (state/leases/leases). Every server also watches for
+ * outages, in which the cluster cannot commit, and so no lease can be renewed (docs/adr/0020).
+ *
+ * Invariants: lease time stands still during an outage. Every leader that commits puts about half
+ * of its time into the log at least, so leases end however often the leader changes. A new leader
+ * writes no checkpoint before it has applied all entries of former leaders. Checkpoints contain the
+ * leader's term: in the log of another leader they are rejected.
+ */
+
+import { assert } from '../../base/assert.js';
+import { textBytes } from '../../base/text/byte-text.js';
+import type { Clock, Timer } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { leasesPerCommandMax } from '../../base/limits.js';
+import type { Reply } from '../../state/commands/commands.js';
+import type { LogTime } from '../../state/commands/lease-commands.js';
+import type { LeaseState, LeaseView } from '../../state/leases/leases.js';
+import type { Machine } from '../../state/machine.js';
+import type { RaftCore } from '../../raft/core.js';
+import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
+import type { LeaseStatus } from '../../proto/client/client-messages.js';
+import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.js';
+import type { CommandOutcome } from '../api.js';
+import type { Requests } from '../consensus/requests.js';
+import type { DiskAlarm } from '../health/disk-alarm.js';
+import { TimeCounter } from './time-counter.js';
+
+/** After an outage, owners get as long as it lasted to renew their leases, because clients retry
+ * less often the longer it lasts. The least is for a fail-over: requests are held meanwhile, and
+ * reach the new leader within about 100 ms. The most covers several of the attempts that
+ * ZooKeeper's client makes every second or two. Milliseconds. */
+const graceMillisMin = 500;
+const graceMillisMax = 5000;
+
+/** A new or renewed lease counts from the next checkpoint, at most this much later, milliseconds.
+ * So four checkpoints a second serve all keepalives. */
+const freshMillisMax = 250;
+
+/** Time since the last checkpoint is lost if the next leader has just restarted, and leases then
+ * last longer. So there is one after a tenth of the time until the next lease expires, but at most
+ * two a second. */
+const readingMillisMin = 500;
+const endShare = 10;
+
+/** The most bytes of keys in an answer; each key counts this much more, for its memory. */
+const keysBytesMax = 4 * 1024 * 1024;
+const keyOverheadBytes = 32;
+
+interface LeaseManagerOptions {
+  readonly tickMillis: number;
+  readonly raft: { readonly idlePauseTicks: number };
+}
+
+export interface LeaseManagerDeps {
+  readonly clock: Clock;
+  readonly core: Pick<RaftCore, 'lastIndex' | 'electionTimeoutTicks'>;
+  readonly machine: Pick<Machine, 'checkpointDueMillis'> & { readonly leases: LeaseView };
+  readonly requests: Pick<Requests, 'executeHere'>;
+  readonly alarm: Pick<DiskAlarm, 'blocksWrites'>;
+}
+
+/** Manages the leases on one server. */
+export class LeaseManager {
+  readonly #tickMillis: number;
+  readonly #pauseMillis: number;
+  readonly #deps: LeaseManagerDeps;
+  readonly #time: TimeCounter;
+  #leads = false;
+  #term: Term = 0;
+  #leader: MemberId = noMember;
+  /** The last entry that was applied since the start. */
+  #appliedIndex: Index = 0;
+  #appliedTerm: Term | null = null;
+  /** The last tick at which the log had moved on or nothing waited in it; monotonic. */
+  #progressAt = 0;
+  #progressIndex: Index = 0;
+  /** Uptime at which this server began to commit as the leader; null: it has not. */
+  #ledFromMillis: number | null = null;
+  /** The term of the last checkpoint that this server has proposed since its start. */
+  #checkpointTerm: Term | null = null;
+  /** A checkpoint has been proposed and is not applied yet. */
+  #isSaying = false;
+
+  constructor(options: LeaseManagerOptions, deps: LeaseManagerDeps) {
+    this.#tickMillis = options.tickMillis;
+    this.#pauseMillis = options.raft.idlePauseTicks * options.tickMillis;
+    this.#deps = deps;
+    this.#time = new TimeCounter(deps.machine.leases.time, deps.clock);
+  }
+
+  /** The state of a lease, as far as this server knows; null when it does not exist. The remaining
+   * time is too high on a server that has applied the last checkpoint late, as after a restart. */
+  status(lease: LeaseId, withKeys: boolean): LeaseStatus | null {
+    const state = this.#deps.machine.leases.state(lease);
+    if (state === null) return null;
+    const { endMillis, ttlMillis } = state;
+    const { leaseMillis } = this.#time.now();
+    const leftMillis = endMillis === null ? ttlMillis : Math.max(0, endMillis - leaseMillis);
+    const { keys, more } = withKeys ? keysOf(state) : noKeys;
+    return { lease, ttlMillis, remainingMillis: leftMillis, keys, more };
+  }
+
+  roleChanged(leads: boolean, term: Term, leader: MemberId): void {
+    if (term === this.#term && leader === this.#leader) return;
+    // The loss of a majority is noticed late: the leader resigns after one election timeout, and
+    // its followers miss it after another. An idle cluster pauses before that.
+    const lateMillis = this.#hasWorkingLeader ? this.#pauseMillis + 2 * this.#electionMillis : 0;
+    this.#time.backdateOutage(lateMillis, this.#deps.machine.leases.time);
+    this.#leads = leads;
+    this.#term = term;
+    this.#leader = leader;
+    this.#ledFromMillis = null;
+  }
+
+  applied(entry: Entry, reply: Reply | null): void {
+    this.#appliedIndex = entry.index;
+    this.#appliedTerm = entry.term;
+    if (reply?.kind !== 'leasesExpired') return;
+    const { time } = this.#deps.machine.leases;
+    // A server does not go back to its own checkpoint, which may be a whole outage old by now.
+    if (entry.term === this.#checkpointTerm) return this.#time.advanceTo(time);
+    this.#time.continueFrom(time);
+    // The grace for the outages so far is up to this leader.
+    if (this.#hasWorkingLeader) this.#time.takeOutageMillis();
+  }
+
+  /** Once a tick. */
+  ticked(): void {
+    const isStalled = this.#checkStall();
+    const isOutage = !this.#hasWorkingLeader || isStalled || this.#deps.alarm.blocksWrites;
+    this.#time.setOutage(isOutage);
+    if (this.#leads && !isOutage && !this.#isSaying) this.#maybeWriteCheckpoint();
+  }
+
+  /** Whether there is a leader that has committed an entry of its term. */
+  get #hasWorkingLeader(): boolean {
+    return this.#leader !== noMember && this.#appliedTerm === this.#term;
+  }
+
+  get #electionMillis(): number {
+    return this.#deps.core.electionTimeoutTicks * this.#tickMillis;
+  }
+
+  /** Whether entries have waited for an election timeout, as when disks hang but heartbeats go on.
+   * That first part of the wait counts: otherwise no lease would end on slow disks. */
+  #checkStall(): boolean {
+    const { clock, core } = this.#deps;
+    const now = clock.monotonicMillis();
+    const applied = this.#appliedIndex;
+    if (applied > this.#progressIndex || applied >= core.lastIndex) this.#progressAt = now;
+    this.#progressIndex = applied;
+    return now - this.#progressAt > this.#electionMillis;
+  }
+
+  #maybeWriteCheckpoint(): void {
+    const { machine, requests } = this.#deps;
+    const { leases } = machine;
+    const now = this.#time.now();
+    this.#ledFromMillis ??= now.uptimeMillis;
+    const ledMillis = now.uptimeMillis - this.#ledFromMillis;
+    const dueMillis = machine.checkpointDueMillis ?? Number.POSITIVE_INFINITY;
+    if (now.uptimeMillis < dueMillis && !isDue(leases, now, ledMillis)) return;
+    this.#isSaying = true;
+    this.#checkpointTerm = this.#term;
+    const graceMillis = graceAfter(this.#time.takeOutageMillis());
+    const command = encodeCommand({ op: 'expireLeases', term: this.#term, ...now, graceMillis });
+    // After an error, the next tick writes a newer checkpoint.
+    requests.executeHere(command, (outcome) => {
+      this.#isSaying = false;
+      // One entry expires a limited number of leases. If more are due, write the next one at once.
+      const isRead = outcome.ok && outcome.value.kind === 'leasesExpired';
+      if (isRead && leases.untilNextEnd(leases.time) < 0) this.ticked();
+    });
+  }
+}
+
+function graceAfter(outageMillis: number): number {
+  if (outageMillis === 0) return 0;
+  return Math.ceil(Math.min(Math.max(outageMillis, graceMillisMin), graceMillisMax));
+}
+
+const noKeys = { keys: [], more: false } as const;
+
+/** The keys attached to a lease, sorted, as many as fit in one answer. */
+function keysOf(state: LeaseState): Pick<LeaseStatus, 'keys' | 'more'> {
+  const keys: Uint8Array[] = [];
+  let bytes = 0;
+  for (const key of state.keys) {
+    bytes += key.length + keyOverheadBytes;
+    if (bytes > keysBytesMax) return { keys, more: true };
+    keys.push(textBytes(key));
+  }
+  return { keys, more: false };
+}
+
+/** Whether the leases need a checkpoint now. @param ledMillis for how long this server has led */
+function isDue(leases: LeaseView, now: LogTime, ledMillis: number): boolean {
+  const sinceMillis = now.uptimeMillis - leases.time.uptimeMillis;
+  if (leases.hasFresh && sinceMillis >= freshMillisMax) return true;
+  const leftMillis = leases.untilNextEnd(now);
+  if (leftMillis === Number.POSITIVE_INFINITY) return false;
+  const intervalMillis = Math.max(readingMillisMin, leftMillis / endShare);
+  // What is not in the log may be lost with the leader. So a new one begins with short intervals,
+  // and doubles them.
+  return leftMillis < 0 || sinceMillis >= Math.min(intervalMillis, ledMillis / 2);
+}
+
+/** Time between two commands, milliseconds: short compared with the shortest TTL. */
+const gatherMillis = 50;
+
+type Answer = (outcome: CommandOutcome) => void;
+
+interface Keepalive {
+  readonly leases: readonly LeaseId[];
+  readonly answer: Answer;
+}
+
+/** What `Keepalives` depends on. */
+export interface KeepalivesDeps {
+  readonly clock: Clock;
+  readonly requests: Pick<Requests, 'execute'>;
+}
+
+/** Combines the keepalives of this server's clients into one command, so that one log entry renews
+ * thousands of leases. The first after a pause is sent at once; the others wait for the next
+ * command. Each is answered once, with the TTLs of its own leases in their order. */
+export class Keepalives {
+  readonly #deps: KeepalivesDeps;
+  #waiting: Keepalive[] = [];
+  #count = 0;
+  #sentAt = Number.NEGATIVE_INFINITY;
+  #next: Timer | null = null;
+  #isSending = false;
+
+  constructor(deps: KeepalivesDeps) {
+    this.#deps = deps;
+  }
+
+  /** Sends a keepalive to the log, together with others. */
+  execute(command: Uint8Array, answer: Answer): void {
+    const keepalive = decodeCommand(command);
+    assert(keepalive.op === 'renewLeases', 'only keepalives wait for each other');
+    const { leases } = keepalive;
+    if (this.#count + leases.length > leasesPerCommandMax) this.#send();
+    this.#waiting.push({ leases, answer });
+    this.#count += leases.length;
+    if (this.#isSending || this.#next !== null) return;
+    const { clock } = this.#deps;
+    const waitMillis = this.#sentAt + gatherMillis - clock.monotonicMillis();
+    if (waitMillis > 0) {
+      this.#next = clock.after(waitMillis, () => this.#send());
+      return;
+    }
+    this.#isSending = true;
+    clock.afterTurn(() => this.#send());
+  }
+
+  /** Ends all waiting keepalives with `error`. */
+  stop(error: ErrorInfo): void {
+    this.#next?.cancel();
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const { answer } of waiting) answer({ ok: false, error });
+  }
+
+  #send(): void {
+    this.#next?.cancel();
+    this.#next = null;
+    this.#isSending = false;
+    const waiting = this.#waiting;
+    if (waiting.length === 0) return;
+    this.#waiting = [];
+    this.#count = 0;
+    this.#sentAt = this.#deps.clock.monotonicMillis();
+    const leases = waiting.flatMap((keepalive) => keepalive.leases);
+    this.#deps.requests.execute(encodeCommand({ op: 'renewLeases', leases }), (outcome) => {
+      let from = 0;
+      for (const keepalive of waiting) {
+        const to = from + keepalive.leases.length;
+        keepalive.answer(partOf(outcome, from, to));
+        from = to;
+      }
+    });
+  }
+}
+
+/** The part of the combined answer that belongs to one keepalive. */
+function partOf(outcome: CommandOutcome, from: number, to: number): CommandOutcome {
+  if (!outcome.ok || outcome.value.kind !== 'leasesRenewed') return outcome;
+  return { ...outcome, value: { ...outcome.value, ttls: outcome.value.ttls.slice(from, to) } };
+}

@@ -1,0 +1,91 @@
+/**
+ * Uptime and lease time (state/leases/leases) as one server counts them: the last checkpoint in
+ * the log, plus the time since then by its own monotonic clock. Every server counts, so a new
+ * leader continues the count. During an outage, uptime goes on and lease time stands still.
+ *
+ * Invariant: neither is ahead of true time since the last checkpoint, except for the drift of this
+ * server's clock. A checkpoint is applied later than it was taken, so a count may be too low, never
+ * too high. Wall clocks are not used, and jumps of the monotonic clock are limited.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { LogTime } from '../../state/commands/lease-commands.js';
+
+/** The most that time advances between two calls, milliseconds. A leader that pauses for longer
+ * loses its leadership, unless it is the only voter. */
+const stepMillisMax = 1000;
+
+/** The time of one server. It begins in an outage. */
+export class TimeCounter {
+  readonly #clock: Clock;
+  /** Both times at `#countedAt`. */
+  #uptimeMillis: number;
+  #leaseMillis: number;
+  #countedAt: number;
+  #isOutage = true;
+  /** A server that starts does not know for how long the cluster was down. */
+  #outageMillis = Number.POSITIVE_INFINITY;
+
+  /** @param time that of the last checkpoint */
+  constructor(time: LogTime, clock: Clock) {
+    this.#clock = clock;
+    this.#uptimeMillis = time.uptimeMillis;
+    this.#leaseMillis = time.leaseMillis;
+    this.#countedAt = clock.monotonicMillis();
+  }
+
+  /** The time now, whole milliseconds. Call it at least twice a second: the time between two calls
+   * counts for at most `stepMillisMax`. */
+  now(): LogTime {
+    this.#count();
+    return {
+      uptimeMillis: Math.floor(this.#uptimeMillis),
+      leaseMillis: Math.floor(this.#leaseMillis),
+    };
+  }
+
+  /** Sets whether the time from now on belongs to an outage. */
+  setOutage(isOutage: boolean): void {
+    this.#count();
+    this.#isOutage = isOutage;
+  }
+
+  /** Begins an outage in the past: lease time goes back by `millis`, but not before `last`. */
+  backdateOutage(millis: number, last: LogTime): void {
+    this.setOutage(true);
+    const backMillis = Math.max(0, Math.min(millis, this.#leaseMillis - last.leaseMillis));
+    this.#leaseMillis -= backMillis;
+    this.#outageMillis += backMillis;
+  }
+
+  /** Returns the total length of the outages since the last call, milliseconds. */
+  takeOutageMillis(): number {
+    const millis = this.#outageMillis;
+    this.#outageMillis = 0;
+    return millis;
+  }
+
+  /** Continues from the applied checkpoint of another server, even if the own count was higher. */
+  continueFrom(time: LogTime): void {
+    this.#count();
+    this.#uptimeMillis = time.uptimeMillis;
+    this.#leaseMillis = time.leaseMillis;
+  }
+
+  /** Takes over a checkpoint of this server. It is ahead only if an outage was dated back. */
+  advanceTo(time: LogTime): void {
+    this.#count();
+    this.#leaseMillis = Math.max(this.#leaseMillis, time.leaseMillis);
+  }
+
+  #count(): void {
+    const at = this.#clock.monotonicMillis();
+    const passedMillis = at - this.#countedAt;
+    const stepMillis = Math.min(passedMillis, stepMillisMax);
+    const leaseStepMillis = this.#isOutage ? 0 : stepMillis;
+    this.#countedAt = at;
+    this.#uptimeMillis += stepMillis;
+    this.#leaseMillis += leaseStepMillis;
+    this.#outageMillis += passedMillis - leaseStepMillis;
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * A member's links to the other members: it sends and receives Raft's messages and forwarded
+ * commands, and explains why the leader cannot be reached.
+ *
+ * Invariant: a frame is accepted only from a peer that may speak for its sender, or that is a
+ * server of this cluster.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import { trimBuffer } from '../../base/encoding/join-bytes.js';
+import type { Log } from '../../base/log.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { Message } from '../../raft/messages.js';
+import { type MemberId, type Membership, noMember } from '../../raft/types.js';
+import { errorForRemote } from '../../proto/client/remote-view.js';
+import { decodeForward, encodeForward } from '../../transport/messages/forward-codec.js';
+import { decodeMessage, encodeMessage } from '../../transport/messages/message-codec.js';
+import type { ForwardMessage } from '../../transport/messages/peer-messages.js';
+import type { CommandOutcome } from '../api.js';
+import { type NoLeader, whyNoLeader } from '../leader-tracker.js';
+import type { Peers } from './peers.js';
+import type { ForwardPort, Requests } from '../consensus/requests.js';
+
+/** When a client may retry after NO_LEADER, milliseconds. */
+const noLeaderRetryMillis = 200;
+
+/** Its code leaves the outcome open. So a session repeats the write, and gets the stored reply. */
+const replyNotSent: ErrorInfo = {
+  code: 'TIMEOUT',
+  message: 'too many replies wait at the leader: the write may or may not be applied',
+};
+
+export interface MemberLinksDeps {
+  readonly core: Pick<RaftCore, 'status'>;
+  readonly peers: Peers;
+  readonly transport: Pick<Transport, 'self' | 'send'>;
+  readonly log: Log;
+}
+
+/** The links of one member. */
+export class MemberLinks implements ForwardPort {
+  readonly #self: Membership;
+  readonly #deps: MemberLinksDeps;
+
+  constructor(self: Membership, deps: MemberLinksDeps) {
+    this.#self = self;
+    this.#deps = deps;
+  }
+
+  /** Sends a message of Raft; false when there is no link to its receiver now. */
+  send(message: Message): boolean {
+    const peer = this.#deps.peers.peerOf(message.to);
+    if (peer === undefined) return false;
+    const channel = message.type === 'append' ? 'entries' : 'consensus';
+    return this.#deps.transport.send(peer, channel, [encodeMessage(message)]);
+  }
+
+  /** The message of Raft in a frame; null: the peer may not send it. @throws WireError */
+  messageIn(peer: PeerId, frame: Uint8Array): Message | null {
+    // The log's cache keeps views of the frame, and counts only their lengths.
+    const message = decodeMessage(trimBuffer(frame));
+    const { from, to, type } = message;
+    const { peers, log } = this.#deps;
+    const allowed = to === this.#self.memberId && peers.maySpeakFor(peer, from);
+    if (!allowed) log.debug({ peer, from, type }, 'consensus frame rejected');
+    return allowed ? message : null;
+  }
+
+  forward(to: MemberId, message: ForwardMessage): boolean {
+    const peer = this.#deps.peers.peerOf(to);
+    if (peer === undefined) return false;
+    return this.#deps.transport.send(peer, 'forward', [encodeForward(message)]);
+  }
+
+  /** Handles a command that a follower forwarded to this server, or the answer to one that this
+   * server forwarded. @throws WireError */
+  forwarded(peer: PeerId, frame: Uint8Array, requests: Requests): void {
+    const { transport, peers } = this.#deps;
+    const message = decodeForward(frame);
+    const peerHandshake = peers.peerHandshake(peer);
+    if (message.type !== 'execute') {
+      return requests.answered(peerHandshake?.memberId ?? noMember, message, frame.length);
+    }
+    // Only servers of this cluster may forward requests. Clients use another channel.
+    if (peerHandshake?.clusterId !== this.#self.clusterId) return;
+    const { ref } = message;
+    const reported = peers.isOnThisHost(peer) ? (same: ErrorInfo) => same : errorForRemote;
+    const answer = (outcome: CommandOutcome): void => {
+      const reply = outcome.ok
+        ? encodeForward({ type: 'executed', ref, ...outcome.entry, reply: outcome.value })
+        : encodeForward({ type: 'notExecuted', ref, error: reported(outcome.error) });
+      if (transport.send(peer, 'forward', [reply])) return;
+      const notice = encodeForward({ type: 'notExecuted', ref, error: replyNotSent });
+      transport.send(peer, 'forward', [notice]);
+    };
+    requests.executeHere(message.command, answer, peerHandshake.memberId ?? noMember);
+  }
+
+  leaderHint(): ErrorInfo['leader'] {
+    const { leader, configuration } = this.#deps.core.status();
+    const member = configuration.members.find(({ id }) => id === leader);
+    if (member === undefined) return undefined;
+    return { name: member.name, addresses: this.#deps.peers.addressesOf(member.peerId) };
+  }
+
+  /** Why there is no leader, as far as this server sees. */
+  whyNoLeader(): NoLeader {
+    const { core, peers, transport } = this.#deps;
+    return whyNoLeader(
+      core.status().configuration,
+      ({ peerId }) => peerId === transport.self || peers.silentForMillis(peerId) === 0,
+    );
+  }
+
+  noLeader(): ErrorInfo {
+    const leader = this.leaderHint();
+    const { name } = this.#deps.peers.self;
+    const silence =
+      leader?.name === name ? 'a majority does not answer it' : `${name} gets no answer from it`;
+    const message =
+      leader === undefined
+        ? this.whyNoLeader().message
+        : `${leader.name} is the leader, but ${silence}`;
+    const hint = leader === undefined ? {} : { leader };
+    return { code: 'NO_LEADER', message, ...hint, retryAfterMillis: noLeaderRetryMillis };
+  }
+}

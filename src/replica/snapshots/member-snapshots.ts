@@ -1,0 +1,342 @@
+/**
+ * The snapshots of a running member. It writes checkpoints, compacts its log behind them, and
+ * sends snapshots to clients as backups and to followers that need entries from before its log. If
+ * it is such a follower itself, it receives one. Each task has a part of its own. This one connects
+ * them, and checks who may say what.
+ */
+
+import type { Machine } from '../../state/machine.js';
+import type { PeerId } from '../../transport/transport.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
+import type { DiskError } from '../../storage/disk/disk.js';
+import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
+import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
+import type { RecordSource } from '../../transport/messages/member-record.js';
+import { decodeTransfer, encodeTransfer } from '../../transport/messages/transfer-codec.js';
+import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
+import type { LogRead, Outcome } from '../api.js';
+import {
+  Checkpointer,
+  type CheckpointOptions,
+  checkpointDefaults,
+} from '../checkpoints/checkpointer.js';
+import type { GuardedStore } from '../checkpoints/guarded-store.js';
+import type { Applier } from '../consensus/applier.js';
+import type { DataDirectory } from '../data-directory.js';
+import type { DiskNews } from '../health/disk-alarm.js';
+import { ScrubReport } from '../health/scrub-report.js';
+import type { PartDeps } from '../part-deps.js';
+import type { Peers } from '../links/peers.js';
+import { Backups } from './backups.js';
+import { Compactor } from './compactor.js';
+import { encodeState } from './outgoing-snapshot.js';
+import { SegmentCleaner } from './segment-cleaner.js';
+import { SnapshotOrders } from './snapshot-orders.js';
+import { type Declined, type Offer, SnapshotReceiver } from './snapshot-receiver.js';
+import { SnapshotSenders, type SnapshotSendersDeps } from './snapshot-senders.js';
+
+/** The most that `readLog` returns, unless one entry is longer, bytes. */
+const logBytesAtOnce = 1024 * 1024;
+
+/** When checkpoints are written, how snapshots are sent, and how much of the log is kept. */
+export interface MemberSnapshotsOptions {
+  /** One tick of the core, milliseconds. */
+  readonly tickMillis: number;
+  /** A checkpoint is due after this many entries, and the log keeps as many before it. */
+  readonly snapshotEntries: number;
+  /** The other reasons for a checkpoint. @default `checkpointDefaults` */
+  readonly checkpoints?: Partial<Omit<CheckpointOptions, 'entries'>>;
+  /** Length of a segment of the log, bytes. @default 67108864 */
+  readonly segmentBytes?: number;
+  /** How much of the log is kept for followers that are behind, bytes (compactor.ts); null: all of
+   * it, forever. */
+  readonly laggardBytesMax: number | null;
+  /** See `CompactorOptions`. */
+  readonly keptMillis?: number;
+  /** The limit for all snapshots sent to other servers together, bytes a second. */
+  readonly transferBytesPerSecond: number;
+}
+
+export interface MemberSnapshotsDeps
+  extends Omit<
+      SnapshotSendersDeps,
+      'encodeState' | 'persistedIndex' | 'appliedIndex' | 'spareBytes'
+    >,
+    PartDeps<'driver'> {
+  readonly peers: Pick<Peers, 'peerOf' | 'member' | 'peerHandshake' | 'maySpeakFor'>;
+  readonly identity: Membership;
+  readonly machine: Machine;
+  readonly core: RaftCore;
+  readonly store: LogStore;
+  readonly snapshots: SnapshotStore;
+  readonly directory: Pick<DataDirectory, 'openIncoming'>;
+  /** One line while the disk is full; null: it has space. */
+  readonly shortage: () => string | null;
+  /** Reads the files again to find damage; null: nothing does. */
+  readonly scrub: Scrub | null;
+  readonly membership: { readonly isHandingOver: boolean };
+  readonly gossip: Pick<DiskNews, 'disk'> & RecordSource;
+  /** The newest machine version that this program supports. */
+  readonly newestVersion: number;
+  /** A complete snapshot up to `base` is on disk. It must replace the beginning of the log. */
+  readonly install: (base: LogBase) => void;
+  /** The store of the machine. */
+  readonly rows: GuardedStore;
+  readonly applier: Pick<Applier, 'isBetweenEntries' | 'wake'>;
+  readonly fatal: (reason: string) => void;
+}
+
+export class MemberSnapshots {
+  /** Writes checkpoints. It must learn of each applied entry. */
+  readonly checkpointer: Checkpointer;
+  /** The followers that need a snapshot, while this server leads. */
+  readonly orders: SnapshotOrders;
+  /** Backups that clients take. */
+  readonly backups: Backups;
+  /** Receives the snapshot that this server needs. */
+  readonly receiver: SnapshotReceiver;
+  /** Reports damage in the files of the log. */
+  readonly scrub: ScrubReport;
+  readonly #deps: MemberSnapshotsDeps;
+  readonly #senders: SnapshotSenders;
+  readonly #compactor: Compactor | null;
+  readonly #cleaner: SegmentCleaner;
+  #isStopped = false;
+
+  /** @param base of the log as it was opened. */
+  constructor(options: MemberSnapshotsOptions, base: LogBase, deps: MemberSnapshotsDeps) {
+    this.#deps = deps;
+    const { identity, machine, snapshots, shortage, driver, core, store, clock, log } = deps;
+    const { membership, gossip, refs, peers, transport, rows, diskSpace } = deps;
+    const { tickMillis, laggardBytesMax, keptMillis = 0 } = options;
+    const hasSpace = (): boolean => shortage() === null;
+    const damageMet = (index: Index, error: DiskError): boolean => {
+      this.scrub.met(index > core.status().baseIndex ? 'log' : 'records', index, error);
+      // At once, because the planner decides by it. A full disk is worse.
+      if (hasSpace()) gossip.disk('failed');
+      // The leader is always among the senders, so only it may be the last hope.
+      return core.leader !== identity.memberId || membership.isHandingOver;
+    };
+    const local = { clock, log, machine, store, core, diskSpace };
+    const sources = {
+      ...local,
+      encodeState: () => encodeState(identity.clusterId, machine, snapshots),
+      snapshots,
+      spareBytes: () => rows.spareBytes,
+      persistedIndex: () => core.status().persisted,
+    };
+    const { transferBytesPerSecond } = options;
+    this.#senders = new SnapshotSenders(transferBytesPerSecond, {
+      ...sources,
+      appliedIndex: () => machine.appliedIndex,
+      refs,
+      peers,
+      transport,
+      damageMet,
+    });
+    this.orders = this.#makeOrders();
+    this.backups = new Backups({ ...sources, logBytesAfter: (index) => store.bytesAfter(index) });
+    this.checkpointer = this.#makeCheckpointer(options);
+    this.scrub = new ScrubReport({
+      log,
+      scrub: deps.scrub,
+      wantCheckpoint: () => this.checkpointer.want(),
+    });
+    this.scrub.start();
+    const keptBytes = 2 * (options.segmentBytes ?? segmentBytesMaxDefault);
+    const kept = { tickMillis, keptEntries: options.snapshotEntries, keptBytes, keptMillis };
+    const keeping = {
+      ...local,
+      hasSpace: () => hasSpace() && !store.lacksSegment(),
+      taken: (taken: LogBase) => driver.input({ type: 'snapshotTaken', base: taken }),
+      stateBytes: () => machine.weight.total,
+      keepAfter: () => this.orders.keepAfter(),
+      isHeld: () => this.backups.isHolding,
+      compacted: () => this.#cleaner.wake(),
+    };
+    this.#cleaner = new SegmentCleaner({ ...keeping, damageMet });
+    this.#compactor =
+      laggardBytesMax === null ? null : new Compactor({ ...kept, laggardBytesMax }, base, keeping);
+    this.receiver = this.#makeReceiver();
+  }
+
+  #makeOrders(): SnapshotOrders {
+    const { identity, clock, core, driver, peers, gossip } = this.#deps;
+    return new SnapshotOrders({
+      clock,
+      core,
+      driver,
+      self: identity.memberId,
+      reportOf: (member) => gossip.record(peers.member(member)?.peerId ?? ''),
+      send: (to, message) => this.#send(to, message),
+    });
+  }
+
+  #makeReceiver(): SnapshotReceiver {
+    const { clock, log, directory, snapshots } = this.#deps;
+    return new SnapshotReceiver({
+      clock,
+      log,
+      directory,
+      snapshots,
+      send: (to, message) => this.#send(to, message),
+      validate: (offer) => this.#validate(offer),
+      arrived: ({ header }) => this.#arrived(header.base),
+    });
+  }
+
+  #makeCheckpointer({
+    checkpoints,
+    snapshotEntries: entries,
+  }: MemberSnapshotsOptions): Checkpointer {
+    const { identity, rows, store, applier, machine, core, clock, log, diskSpace, fatal } =
+      this.#deps;
+    const options = { ...checkpointDefaults, ...checkpoints, entries };
+    return new Checkpointer(options, {
+      machine,
+      core,
+      clock,
+      log,
+      diskSpace,
+      fatal,
+      clusterId: identity.clusterId,
+      store: rows,
+      wal: store,
+      isBetweenEntries: () => applier.isBetweenEntries,
+      written: (base) => {
+        store.reportFreePages(rows.spareBytes);
+        this.#compactor?.checkpointed(base);
+        this.receiver.checkpointed(base.index);
+        applier.wake();
+      },
+    });
+  }
+
+  ticked(): void {
+    const { store, rows } = this.#deps;
+    store.reportFreePages(rows.spareBytes);
+    // The log can reuse a segment only when a checkpoint covers its entries.
+    if (store.lacksSegment()) this.checkpointer.want();
+    this.checkpointer.poll();
+    // The room for rows also grows with the free disk, and after a write that found it full.
+    this.#deps.applier.wake();
+    this.#compactor?.ticked();
+    this.orders.ticked();
+    this.backups.ticked();
+  }
+
+  /** See `ReplicaApi.readLog`. */
+  readLog(from: Index, answer: (outcome: Outcome<LogRead>) => void): void {
+    const { core, machine, store } = this.#deps;
+    const { baseIndex, persisted } = core.status();
+    if (from <= baseIndex) {
+      const message = `the log of this server begins at entry ${baseIndex + 1}`;
+      return answer({ ok: false, error: { code: 'TRIMMED', message, expected: baseIndex + 1 } });
+    }
+    const { appliedIndex, revision } = machine;
+    // Later entries may still be replaced.
+    const last = Math.min(appliedIndex, persisted);
+    if (from > last) return answer({ ok: true, value: { entries: [], appliedIndex, revision } });
+    store.read(from, last, logBytesAtOnce, (error, entries) => {
+      if (error === null) answer({ ok: true, value: { entries, appliedIndex, revision } });
+      else answer({ ok: false, error: { code: 'DAMAGED', message: error.message } });
+    });
+  }
+
+  /** Handles a frame of the snapshot channel. @throws WireError for bytes that are no message. */
+  frame(peer: PeerId, frame: Uint8Array): void {
+    const { core, peers } = this.#deps;
+    const message = decodeTransfer(frame);
+    const from = peers.peerHandshake(peer)?.memberId ?? null;
+    if (this.#isStopped || from === null || !peers.maySpeakFor(peer, from)) return;
+    const isLeader = from === core.leader;
+    switch (message.type) {
+      case 'needed':
+        // An order may still be on its way when its snapshot has been installed.
+        if (isLeader && !this.#has(message)) this.receiver.needed(from, message);
+        return;
+      case 'keep':
+        if (isLeader) this.orders.keep(message.index);
+        return;
+      case 'receiving':
+        return this.orders.answered(from, message);
+      case 'wanted':
+        if (this.#isMember(from)) this.#senders.asked(from, message.index);
+        return;
+      case 'taken':
+      case 'declined':
+        return this.#senders.answered(from, message);
+      default:
+        return this.receiver.take(from, message, frame.length);
+    }
+  }
+
+  linkDown(member: MemberId): void {
+    this.orders.linkDown(member);
+    this.#senders.linkDown(member);
+    this.receiver.linkDown(member);
+  }
+
+  /** Ends all transfers. */
+  stop(): void {
+    this.#isStopped = true;
+    this.receiver.stop();
+    this.backups.stop();
+    this.scrub.stop();
+    this.#compactor?.stop();
+    this.#cleaner.stop();
+    this.#senders.stop();
+  }
+
+  /** Stops writing, maybe after a last checkpoint. No entry may be applied any more. */
+  close(done: () => void): void {
+    this.checkpointer.close(done);
+  }
+
+  #send(to: MemberId, message: TransferMessage): void {
+    const { peers, transport } = this.#deps;
+    const peer = peers.peerOf(to);
+    if (peer !== undefined) transport.send(peer, 'snapshot', [encodeTransfer(message)]);
+  }
+
+  /** A snapshot has all data, so a server that was removed or never admitted must not get one. */
+  #isMember(member: MemberId): boolean {
+    return this.#deps.core.status().configuration.members.some(({ id }) => id === member);
+  }
+
+  /** See `ReceiverDeps.validate`. */
+  #validate({ header }: Offer): Index | Declined | null {
+    const { identity, core, newestVersion, shortage, fatal } = this.#deps;
+    const { clusterId, base, version } = header;
+    if (version > newestVersion) {
+      // As with an entry that this program does not know: nothing of it may be skipped.
+      const known = `this program knows ${newestVersion}`;
+      const why = `it brings version ${version} of the state machine, ${known}`;
+      fatal(`the snapshot cannot be taken (${why}): install a newer version`);
+      return null;
+    }
+    if (clusterId !== identity.clusterId) {
+      return { isNeedless: false, reason: `it is of cluster ${clusterId}` };
+    }
+    if (this.#has(base)) return { isNeedless: true, reason: `entry ${base.index} is here` };
+    const line = shortage();
+    if (line !== null) return { isNeedless: false, reason: line };
+    const { commit, persisted } = core.status();
+    return Math.min(commit, persisted);
+  }
+
+  #arrived(base: LogBase): void {
+    if (this.#isStopped) return;
+    // The log may have reached that index meanwhile, and a full disk could not open it again. The
+    // complete snapshot stays on disk, and is offered once more.
+    if (this.#has(base) || this.#deps.shortage() !== null) return this.receiver.installed();
+    this.#deps.install(base);
+  }
+
+  /** Whether the log already covers a snapshot up to `base`. */
+  #has({ index, term }: Pick<LogBase, 'index' | 'term'>): boolean {
+    const { core } = this.#deps;
+    return core.status().commit >= index || core.termAt(index) === term;
+  }
+}

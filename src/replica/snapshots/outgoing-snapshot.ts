@@ -1,0 +1,194 @@
+/**
+ * A snapshot that this server sends, to a follower or as a backup.
+ *
+ * First come the entries that still hold records, which streams read from the log, then the bytes
+ * of a snapshot file (state-bytes.ts). Entries without records are skipped, and so are those
+ * removed meanwhile, because their records are trimmed.
+ *
+ * If an entry is damaged and another server can send it, the read fails. If none can, the entry is
+ * skipped with a warning. The follower then lacks its records as this server does, and both report
+ * it when they are read. Otherwise one bad sector of old records would keep new members out
+ * forever.
+ */
+
+import type { Log } from '../../base/log.js';
+import type { Machine } from '../../state/machine.js';
+import type { RetainedRecords } from '../../state/streams/retained-records.js';
+import type { Index } from '../../raft/types.js';
+import type { DiskError } from '../../storage/disk/disk.js';
+import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
+import { StateChunks } from '../../state/snapshot/state-codec.js';
+import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
+import type { TransferPosition } from '../../transport/messages/transfer-position.js';
+import {
+  type ReadFailure,
+  type RetainedEntryDeps,
+  RetainedEntryReader,
+} from './retained-entry-reader.js';
+import { type EncodedState, StateBytes, type StateBytesDeps } from './state-bytes.js';
+
+/** Errors that a later read would meet again. After any other, no entry is skipped. */
+const lastingErrors: ReadonlySet<string> = new Set(['DAMAGED', 'EIO', 'ENOENT']);
+
+/** Damage is logged at most once for this many entries. */
+const warnEveryEntries = 1024;
+
+/** Freezes a machine. That costs almost nothing: rows are read when their frame is encoded. */
+export function encodeState(
+  clusterId: string,
+  machine: Machine,
+  snapshots: Pick<SnapshotStore, 'encode'>,
+): EncodedState {
+  const { base, timeMillis, version, rows, done } = machine.freeze();
+  const header = { clusterId, base, timeMillis, version };
+  const frames = snapshots.encode(header, new StateChunks(rows));
+  return { header, estimatedBytes: machine.weight.total, frames, release: done };
+}
+
+/** The entries that a transfer has to send. */
+export type WantedRecords = Pick<RetainedRecords, 'entries' | 'release'>;
+
+/** The sources of a transfer. */
+export interface TransferSources extends RetainedEntryDeps, StateBytesDeps {
+  readonly machine: { retainedRecords(): WantedRecords };
+  /** Freezes the state as it is now. */
+  readonly encodeState: () => EncodedState;
+  /** The last entry that can be read from this server's log. It may have applied later ones. */
+  readonly persistedIndex: () => Index;
+  readonly log: Log;
+  /** An entry with records is damaged. @returns whether another server is to send them: then the
+   * read fails. @default false */
+  readonly damageMet?: (index: Index, error: DiskError) => boolean;
+}
+
+/** The content of one frame, and where the next one begins. */
+export interface TransferPart {
+  readonly body:
+    | Omit<Extract<TransferMessage, { type: 'entries' }>, 'transfer'>
+    | Omit<Extract<TransferMessage, { type: 'piece' }>, 'transfer'>;
+  readonly end: TransferPosition;
+}
+
+/** Ends a read. If `part` is null, nothing was found yet: read again in a later turn. */
+export type PartRead = (error: DiskError | null, part: TransferPart | null) => void;
+
+/** One snapshot (see the file header). It takes space on the disk until it is closed. */
+export class OutgoingSnapshot {
+  readonly #id: number;
+  readonly #sources: TransferSources;
+  readonly #state: EncodedState;
+  readonly #bytes: StateBytes;
+  /** Null once the receiver has all entries. */
+  #wanted: WantedRecords | null;
+  /** A reader of the entries, and the last one that it has returned. */
+  #reading: { readonly reader: RetainedEntryReader; after: Index } | null = null;
+  #warnedTo: Index = 0;
+  #isReading = false;
+
+  /** Takes a snapshot of the state as it is now. @param id must differ from earlier ones */
+  constructor(id: number, sources: TransferSources) {
+    this.#id = id;
+    this.#sources = sources;
+    this.#wanted = sources.machine.retainedRecords();
+    this.#state = sources.encodeState();
+    this.#bytes = new StateBytes(this.#state, sources);
+  }
+
+  /** Its last entry. */
+  get index(): Index {
+    return this.#state.header.base.index;
+  }
+
+  /** Whether a read may begin: none is in progress, and this server's log has all entries. */
+  get isReadable(): boolean {
+    return !this.#isReading && this.#sources.persistedIndex() >= this.index;
+  }
+
+  /** The message that offers it. */
+  offer(transfer: number): Extract<TransferMessage, { type: 'offer' }> {
+    const { header, estimatedBytes } = this.#state;
+    return { type: 'offer', transfer, header, id: this.#id, estimatedBytes };
+  }
+
+  /** Drops what the receiver has. @returns false if reading cannot continue there */
+  acknowledge({ entriesAfter, fileOffset }: TransferPosition): boolean {
+    if (entriesAfter >= this.index) this.#releaseRecords();
+    return this.#bytes.acknowledge(fileOffset);
+  }
+
+  /** Call it every few milliseconds. */
+  ticked(): void {
+    // The entries need a view of the store too, so until they are sent a spool would gain nothing.
+    if (this.#wanted === null) this.#bytes.watchDisk();
+  }
+
+  /** Reads about `bytesMax` bytes after `begin`, which must not be before what was acknowledged. An
+   * empty piece is the end. */
+  read(begin: TransferPosition, bytesMax: number, done: PartRead): void {
+    if (begin.entriesAfter >= this.index) this.#readPiece(begin, bytesMax, done);
+    else this.#readEntries(begin, bytesMax, done);
+  }
+
+  /** Releases the state. Nothing may be read afterwards. */
+  close(): void {
+    this.#releaseRecords();
+    this.#bytes.close();
+  }
+
+  #readEntries(begin: TransferPosition, bytesMax: number, done: PartRead): void {
+    const { entriesAfter: after, fileOffset } = begin;
+    const last = this.index;
+    // A follower that has restarted asks again. It needs no records that were trimmed since.
+    this.#wanted ??= this.#sources.machine.retainedRecords();
+    // A part that could not be sent is read again.
+    if (this.#reading?.after !== after) {
+      const range = { first: after + 1, last };
+      this.#reading = {
+        reader: new RetainedEntryReader(this.#wanted, range, this.#sources),
+        after,
+      };
+    }
+    const reading = this.#reading;
+    this.#isReading = true;
+    reading.reader.read(bytesMax, (failure, entries) => {
+      this.#isReading = false;
+      if (failure !== null && !this.#passesOver(failure)) return done(failure.error, null);
+      const upTo = reading.reader.isEnded ? last : entries.at(-1)?.index;
+      if (upTo === undefined) return done(null, null);
+      reading.after = upTo;
+      const body = { type: 'entries' as const, after, upTo, entries };
+      done(null, { body, end: { entriesAfter: upTo, fileOffset } });
+    });
+  }
+
+  /** Returns false if the entries are to be sent later, or by another server. */
+  #passesOver({ index, error }: ReadFailure): boolean {
+    const { log, damageMet } = this.#sources;
+    if (!lastingErrors.has(error.code) || damageMet?.(index, error) === true) return false;
+    if (index <= this.#warnedTo) return true;
+    this.#warnedTo = index + warnEveryEntries;
+    log.warn({ index, error: error.message }, 'damaged records were not sent');
+    return true;
+  }
+
+  #readPiece(
+    { entriesAfter, fileOffset }: TransferPosition,
+    bytesMax: number,
+    done: PartRead,
+  ): void {
+    this.#isReading = true;
+    this.#bytes.read(fileOffset, bytesMax, (error, bytes) => {
+      this.#isReading = false;
+      if (error !== null || bytes === null) return done(error, null);
+      const body = { type: 'piece' as const, offset: fileOffset, bytes };
+      done(null, { body, end: { entriesAfter, fileOffset: fileOffset + bytes.length } });
+    });
+  }
+
+  #releaseRecords(): void {
+    this.#reading?.reader.stop();
+    this.#wanted?.release();
+    this.#wanted = null;
+    this.#reading = null;
+  }
+}

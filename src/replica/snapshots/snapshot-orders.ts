@@ -1,0 +1,171 @@
+/**
+ * The leader's part in a snapshot. It tells each follower that needs one whom to ask, and learns
+ * from the answers how far the transfer has come. It also tells the voters how much of the log to
+ * keep, because any of them may lead when the follower has installed its snapshot.
+ *
+ * All messages are repeated, and a transfer depends on none of them. So a new leader continues
+ * without knowing what the former one has ordered. The core finds out by itself that a snapshot was
+ * installed (raft/replication/replication.ts).
+ *
+ * Invariant: while a leader hears of a transfer, all voters that hear this leader keep the log
+ * after that snapshot. Otherwise the follower would need another one at once.
+ */
+
+import type { CoreStatus, RaftCore } from '../../raft/core.js';
+import type { Index, MemberId } from '../../raft/types.js';
+import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
+import type { MemberRecord } from '../../transport/messages/member-record.js';
+import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-messages.js';
+import type { PartDeps } from '../part-deps.js';
+
+/** How often the orders are repeated, milliseconds. */
+const repeatMillis = 200;
+
+/** How long a server keeps the log for a leader that has fallen silent, milliseconds. The next
+ * leader has heard of the transfer by then. */
+const keepMillis = 10_000;
+
+/** How long a leader waits for gossip to bring the zone of a new server, milliseconds. */
+const zoneMillisMax = 1000;
+
+/** The most followers that an order names. The leader comes in addition. */
+const followersMax = 2;
+
+/** What a server reports about itself, as far as it decides who sends a snapshot. */
+export type SenderReport = Pick<MemberRecord, 'zone' | 'disk' | 'localHealth'>;
+
+export interface SnapshotOrdersDeps extends PartDeps<'clock' | 'driver'> {
+  readonly self: MemberId;
+  readonly core: Pick<RaftCore, 'status' | 'termAt'>;
+  /** Null: gossip has not brought it yet. */
+  readonly reportOf: (member: MemberId) => SenderReport | null;
+  readonly send: (to: MemberId, message: TransferMessage) => void;
+}
+
+/** A follower that needs a snapshot, and its last answer. */
+interface Order extends Omit<MessageOf<'receiving'>, 'type'> {
+  readonly orderedAt: number;
+}
+
+export class SnapshotOrders {
+  readonly #deps: SnapshotOrdersDeps;
+  readonly #orders = new Map<MemberId, Order>();
+  /** The last `keep` of a leader, and when it ends, monotonic milliseconds. */
+  #kept = { index: 0, endsAt: 0 };
+  #repeatAt = 0;
+  /** Bytes of the transfers that have ended. */
+  #bytesBefore = 0;
+
+  constructor(deps: SnapshotOrdersDeps) {
+    this.#deps = deps;
+  }
+
+  /** The core requests a snapshot for a follower. */
+  order(to: MemberId): void {
+    if (this.#orders.has(to)) return;
+    const index = this.#deps.core.status().baseIndex;
+    this.#orders.set(to, { index, bytes: 0, percent: 0, orderedAt: this.#now });
+    this.#repeatAt = 0;
+  }
+
+  /** Handles a follower's answer to its order. */
+  answered(from: MemberId, { index, bytes, percent }: MessageOf<'receiving'>): void {
+    const order = this.#orders.get(from);
+    if (order !== undefined) this.#orders.set(from, { ...order, index, bytes, percent });
+  }
+
+  /** Handles the leader's `keep`. */
+  keep(index: Index): void {
+    this.#kept = { index, endsAt: this.#now + keepMillis };
+  }
+
+  /** The log must keep the entries after this one. Infinity: no transfer is known. */
+  keepAfter(): Index {
+    const { index, endsAt } = this.#kept;
+    return index > 0 && this.#now < endsAt ? index : Number.POSITIVE_INFINITY;
+  }
+
+  /** Once a tick. */
+  ticked(): void {
+    if (this.#orders.size === 0 || this.#now < this.#repeatAt) return;
+    this.#repeatAt = this.#now + repeatMillis;
+    const { core, self, send } = this.#deps;
+    const status = core.status();
+    if (status.role !== 'leader') return this.#orders.clear();
+    for (const [to, order] of this.#orders) {
+      if (status.progress.get(to)?.state === 'snapshot') this.#repeat(to, order, status);
+      else this.#end(to, order);
+    }
+    const indexes = [...this.#orders.values()].flatMap(({ index }) => (index > 0 ? index : []));
+    const index = indexes.length === 0 ? 0 : Math.min(...indexes);
+    this.keep(index);
+    for (const voter of status.configuration.voters) {
+      if (voter !== self) send(voter, { type: 'keep', index });
+    }
+  }
+
+  /** The core probes the follower again when it is back. Meanwhile the log is kept for it only as
+   * for any follower that is behind, or a dead one would prevent all compaction. */
+  linkDown(to: MemberId): void {
+    if (this.#orders.has(to)) this.#deps.driver.input({ type: 'snapshotFailed', to });
+  }
+
+  /** The progress of a follower's snapshot; null: it receives none. */
+  statusOf(member: MemberId): SnapshotOnItsWay | null {
+    const order = this.#orders.get(member);
+    return order?.bytes ? { index: order.index, percent: order.percent } : null;
+  }
+
+  /** A count that changes while the follower's transfer makes progress, or one for which it may
+   * have to wait; 0: it needs none. */
+  snapshotBytes(member: MemberId): number {
+    const order = this.#orders.get(member);
+    if (order === undefined) return 0;
+    if (order.bytes > 0) return order.bytes;
+    let bytes = 1 + this.#bytesBefore;
+    for (const other of this.#orders.values()) bytes += other.bytes;
+    return bytes;
+  }
+
+  get #now(): number {
+    return this.#deps.clock.monotonicMillis();
+  }
+
+  #repeat(to: MemberId, { orderedAt }: Order, status: CoreStatus): void {
+    const { core, self, reportOf, send } = this.#deps;
+    if (reportOf(to) === null && this.#now - orderedAt < zoneMillisMax) return;
+    const index = status.baseIndex;
+    const senders = sendersFor(to, self, status, reportOf);
+    send(to, { type: 'needed', index, term: core.termAt(index) ?? 0, senders });
+  }
+
+  #end(to: MemberId, { bytes }: Order): void {
+    this.#orders.delete(to);
+    this.#bytesBefore += bytes;
+  }
+}
+
+/**
+ * Whom a follower should ask for its snapshot, the best first. Servers in its zone come first,
+ * because traffic between zones is slow and costs money. Then healthy followers come before the
+ * leader, which serves the clients. Only voters are sure to have a link to every member. Source:
+ * the delegated snapshots of CockroachDB.
+ */
+function sendersFor(
+  to: MemberId,
+  leader: MemberId,
+  { configuration, progress, baseIndex }: CoreStatus,
+  reportOf: SnapshotOrdersDeps['reportOf'],
+): readonly MemberId[] {
+  const healthy = configuration.voters.filter((id) => {
+    const [follower, report] = [progress.get(id), reportOf(id)];
+    const isCurrent = follower?.recentlyActive === true && follower.match >= baseIndex;
+    return id !== to && isCurrent && report?.disk === 'well' && report.localHealth === 0;
+  });
+  // Servers that join together begin with different followers.
+  const first = to % Math.max(1, healthy.length);
+  const inTurn = [...healthy.slice(first), ...healthy.slice(0, first)];
+  const distanceOf = (id: MemberId): number => (reportOf(id)?.zone === reportOf(to)?.zone ? 0 : 1);
+  const nearFirst = (a: MemberId, b: MemberId): number => distanceOf(a) - distanceOf(b);
+  return [...inTurn.sort(nearFirst).slice(0, followersMax), leader].sort(nearFirst);
+}

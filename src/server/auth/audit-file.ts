@@ -1,0 +1,124 @@
+/**
+ * Appends the lines of the audit log to a file. It opens the file anew for each batch, so a tool
+ * may rename or truncate it at any time, and needs no signal. Source: docs/adr/0028.
+ *
+ * Invariants: no request waits for this file. Lines that cannot be written wait in memory, up to a
+ * limit. Further lines are dropped, and a line at their place says how many.
+ */
+
+import { appendFile } from 'node:fs/promises';
+import type { Clock, Timer } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { Usage } from '../../base/metrics/usage.js';
+
+/** How long lines are gathered, and the pause after an error, milliseconds. */
+const gatherMillis = 50;
+const retryMillis = 1000;
+
+/** About 100,000 lines. */
+const waitingCharsDefault = 16 * 1024 * 1024;
+
+export interface AuditFileDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** @default `waitingCharsDefault` */
+  readonly waitingCharsMax?: number;
+}
+
+/** Writes audit lines in the background. Above a limit it drops them, and never blocks. */
+export class AuditFile {
+  readonly #path: string;
+  readonly #deps: AuditFileDeps;
+  readonly #charsMax: number;
+  /** The lines that are not written yet, also those that are being written. */
+  #waiting = '';
+  /** Dropped lines: since the last that waits, and all. */
+  #gap = 0;
+  #dropped = 0;
+  #timer: Timer | null = null;
+  #writing: Promise<void> | null = null;
+  #hasFailed = false;
+  #isClosed = false;
+
+  constructor(path: string, deps: AuditFileDeps) {
+    this.#path = path;
+    this.#deps = deps;
+    this.#charsMax = deps.waitingCharsMax ?? waitingCharsDefault;
+  }
+
+  /** Creates the file if it is missing; null: there is no path.
+   * @throws QuorateError if it cannot be written */
+  static async open(path: string | null, deps: AuditFileDeps): Promise<AuditFile | null> {
+    if (path === null) return null;
+    const file = new AuditFile(path, deps);
+    await file.#append('').catch(({ message }: Error) => {
+      throw new QuorateError('BAD_REQUEST', `audit-log: ${message}`);
+    });
+    return file;
+  }
+
+  /** Adds a line of JSON. */
+  readonly write = (line: object): void => {
+    if (this.#gap > 0 || this.#waiting.length >= this.#charsMax) {
+      this.#gap += 1;
+      this.#dropped += 1;
+    } else this.#waiting += `${JSON.stringify(line)}\n`;
+    this.#schedule(gatherMillis);
+  };
+
+  usages(): readonly Usage[] {
+    const [used, limit] = [this.#waiting.length, this.#charsMax];
+    return [{ name: 'audit-log', unit: 'bytes', used, limit, overflows: this.#dropped }];
+  }
+
+  /** Writes what waits, if that is possible. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    await this.#writing;
+    this.#closeGap();
+    if (this.#waiting !== '') await this.#flush();
+  }
+
+  #schedule(millis: number): void {
+    if (this.#timer !== null || this.#isClosed) return;
+    this.#timer = this.#deps.clock.after(millis, () => {
+      this.#writing = this.#flush().then(() => {
+        this.#timer = null;
+        if (this.#waiting !== '') this.#schedule(this.#hasFailed ? retryMillis : 0);
+      });
+    });
+  }
+
+  async #flush(): Promise<void> {
+    const { log } = this.#deps;
+    const lines = this.#waiting;
+    try {
+      // The failed write may have ended within a line.
+      await this.#append(this.#hasFailed ? `\n${lines}` : lines);
+    } catch (error) {
+      const event = 'the audit log cannot be written: its lines wait in memory, and may be lost';
+      if (!this.#hasFailed) log.error({ error: (error as Error).message }, event);
+      this.#hasFailed = true;
+      return;
+    }
+    if (this.#hasFailed) log.info({}, 'the audit log is written again');
+    this.#hasFailed = false;
+    this.#waiting = this.#waiting.slice(lines.length);
+    this.#closeGap();
+  }
+
+  #closeGap(): void {
+    if (this.#gap === 0) return;
+    const { clock, log } = this.#deps;
+    log.error({ lines: this.#gap }, 'lines of the audit log were lost');
+    const time = new Date(clock.wallMillis()).toISOString();
+    this.#waiting += `${JSON.stringify({ time, linesLost: this.#gap })}\n`;
+    this.#gap = 0;
+  }
+
+  #append(text: string): Promise<void> {
+    return appendFile(this.#path, text, { mode: 0o600 });
+  }
+}

@@ -1,0 +1,90 @@
+/**
+ * Reads and creates secret files. A secret is given as the name of its file, never on a command
+ * line or in the environment, which others on the machine can read. As ssh does with its keys, this
+ * rejects a file of the current user that others may read. Files of another owner, as in
+ * containers, are not checked for that.
+ */
+
+import * as fs from 'node:fs';
+import { QuorateError } from '../../base/errors.js';
+import { newSecretText, parseSecret } from '../../transport/network/network-secret.js';
+
+/** Four keys take 400 bytes. */
+const fileBytesMax = 64 * 1024;
+
+/** Permissions of the group and of all others. */
+const othersMask = 0o077;
+
+/**
+ * Returns the text of a secret file, after checking it.
+ * @throws QuorateError with one line that names the file and what to do, never its contents.
+ */
+export function readSecretFile(path: string): string {
+  let text: string;
+  try {
+    const file = fs.openSync(path, 'r');
+    try {
+      rejectOpenToOthers(path, fs.fstatSync(file));
+      text = readBounded(path, file);
+    } finally {
+      fs.closeSync(file);
+    }
+  } catch (error) {
+    if (error instanceof QuorateError) throw error;
+    throw errorInfo(`${path}: ${systemErrorText(error as NodeJS.ErrnoException, path)}`);
+  }
+  try {
+    parseSecret(text);
+  } catch (error) {
+    throw errorInfo(`${path}: ${(error as Error).message}`);
+  }
+  return text;
+}
+
+/**
+ * Creates a file with one new key that only its owner can read.
+ * @throws QuorateError when the file exists: an overwritten secret would be lost for the cluster.
+ */
+export function writeNewSecret(path: string): void {
+  try {
+    fs.writeFileSync(path, newSecretText(), { mode: 0o600, flag: 'wx', flush: true });
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code === 'EEXIST') throw errorInfo(`${path} is there already and is left as it is`);
+    throw errorInfo(`${path} cannot be written: ${code ?? message}`);
+  }
+}
+
+/** The ids of the keys in a file, the one in use first. */
+export function secretIds(path: string): readonly string[] {
+  return parseSecret(readSecretFile(path)).ids;
+}
+
+function rejectOpenToOthers(path: string, { mode, uid }: fs.Stats): void {
+  const isOurs = process.getuid !== undefined && process.getuid() === uid;
+  if (!isOurs || (mode & othersMask) === 0) return;
+  const shown = (mode & 0o777).toString(8).padStart(4, '0');
+  throw errorInfo(`${path}: others may read it (mode ${shown}): chmod 600 ${path}`);
+}
+
+/** Reads a file or a pipe, whose size is not known beforehand. */
+function readBounded(path: string, file: number): string {
+  const bytes = Buffer.alloc(fileBytesMax);
+  let length = 0;
+  while (length < bytes.length) {
+    const count = fs.readSync(file, bytes, length, bytes.length - length, null);
+    if (count === 0) return bytes.toString('utf8', 0, length);
+    length += count;
+  }
+  throw errorInfo(`${path}: it is too long for a secret`);
+}
+
+function systemErrorText({ code, message }: NodeJS.ErrnoException, path: string): string {
+  if (code === 'ENOENT') return `no such file; to make one: quorate secret new ${path}`;
+  if (code === 'EISDIR') return 'it is a directory';
+  return `it cannot be read (${code ?? message})`;
+}
+
+function errorInfo(message: string): QuorateError {
+  return new QuorateError('BAD_REQUEST', message);
+}

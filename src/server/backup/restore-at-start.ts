@@ -1,0 +1,53 @@
+/**
+ * Carries out the setting `restore-from` before a server opens its data directory. The rules of
+ * the order are in tools/backup/continuous/restore-order.ts.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import { ProgressLog } from '../../base/progress-log.js';
+import { nodeClock } from '../../base/node-clock.js';
+import { type Identity, loadIdentity } from '../../storage/directory/directory-files.js';
+import { attempted } from '../../storage/disk/disk-errors.js';
+import type { ServerConfig } from '../settings/config.js';
+import { directoryAt } from '../data-directory/directory-access.js';
+import { clusterNameDefault } from '../settings/settings.js';
+import { runSnapshotCommand } from './commands.js';
+
+/** A line of `quorate snapshot restore-once`: progress, a warning, or at last the claim. */
+export type RestoreReport =
+  | { readonly step: string; readonly done: number; readonly total: number }
+  | { readonly warning: string }
+  | { readonly server: string; readonly file: string; readonly hasRestored: boolean };
+
+/** Does nothing without the setting, or for a server that has been a member.
+ * @throws QuorateError when the order cannot be read, or the restore fails. */
+export async function restoreAtStart(
+  { restoreFrom, restoreTo, backupKeyFile, data, id, cluster }: ServerConfig,
+  log: Log,
+  signal?: AbortSignal,
+): Promise<void> {
+  if (restoreFrom === null) return;
+  const [, identity] = await attempted<Identity>((done) => loadIdentity(directoryAt(data), done));
+  const { membership = null, restored, former } = identity ?? {};
+  if ((membership !== null && restored === undefined) || former !== undefined) return;
+  const args = ['restore-once', '--location', restoreFrom];
+  args.push('--data', data, '--id', id, '--cluster', cluster ?? clusterNameDefault);
+  if (restoreTo !== null) {
+    args.push(/^\d+$/.test(restoreTo) ? '--to-revision' : '--to-time', restoreTo);
+  }
+  if (backupKeyFile !== null) args.push('--key-file', backupKeyFile);
+  const progress = new ProgressLog('restoring from the backups', { clock: nodeClock, log });
+  const printed = (report: RestoreReport): void => {
+    if ('step' in report) return progress.moved(report);
+    if ('warning' in report)
+      return log.warn({ reason: report.warning }, 'the restore has a problem');
+    const { server: by, file: order, hasRestored } = report;
+    if (hasRestored) log.info({ order }, 'restored from the backups');
+    else log.info({ by, order }, 'the order to restore is taken: this server restores nothing');
+  };
+  await runSnapshotCommand(args, { printed, signal }).catch(({ message }: Error) => {
+    const advice = 'then start this server again, or omit restore-from to join a running cluster';
+    throw new QuorateError('DISK_FAILED', `restore-from: ${message}; ${advice}`);
+  });
+}

@@ -1,0 +1,98 @@
+/**
+ * Creates a cluster of one, with the same record that several servers sign together
+ * (cluster/bootstrap/bootstrap-record.ts). Also provides hash and random values for both.
+ */
+
+import { createHash, randomBytes } from 'node:crypto';
+import * as fs from 'node:fs';
+import type { BootstrapMember, SignedBootstrap } from '../../base/bootstrap-record.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import {
+  bootstrapBase,
+  bootstrapRecord,
+  clusterIdOf,
+  type Hash,
+} from '../../cluster/bootstrap/bootstrap-record.js';
+import type { LogBase, Membership } from '../../raft/types.js';
+import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.js';
+import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
+import { promised } from '../../storage/disk/disk-errors.js';
+
+/** SHA-256, hex. */
+export const sha256: Hash = (bytes) => createHash('sha256').update(bytes).digest('hex');
+
+/** Random bytes, hex. */
+export function randomHex(bytes = 16): string {
+  return randomBytes(bytes).toString('hex');
+}
+
+/** Creates a cluster with this server as its only voter. Its id is the hash of the record. */
+export function bootstrapAlone(
+  clusterName: string,
+  self: BootstrapMember,
+): { readonly membership: Membership; readonly base: LogBase } {
+  const record = bootstrapRecord(clusterName, [self], randomHex());
+  const clusterId = clusterIdOf(record, sha256);
+  const membership = { clusterName, clusterId, memberId: 1, joinIndex: 0 };
+  return { membership, base: bootstrapBase(record) };
+}
+
+/** The expected owner of a directory. */
+interface Owner {
+  readonly serverName: string;
+  /** Null: any. */
+  readonly clusterName: string | null;
+}
+
+/**
+ * Reads the bootstrap record that this server has signed to create a cluster with others; null:
+ * none. The record binds a server that is in no cluster yet, so an unreadable one is rejected. A
+ * member no longer needs it, so a damaged one must not stop its start.
+ *
+ * @throws QuorateError when it is damaged, or binds the directory to another name or cluster.
+ */
+export async function readBootstrap(
+  { serverName, clusterName }: Owner,
+  checked: CheckedDirectory,
+  { incarnation, membership }: Identity,
+  log: Log,
+): Promise<SignedBootstrap | null> {
+  const { directory } = checked;
+  const signed = await promised<SignedBootstrap | null>((done) => loadBootstrap(checked, done), {
+    // With a new directory, this is a new server that has signed nothing.
+    DAMAGED: 'move the directory away and start this server again',
+  }).catch((error: unknown) => {
+    const isDamage = hasCode(error, 'DAMAGED');
+    if (!isDamage || membership === null) throw error;
+    return setAside(directory, log);
+  });
+  const bootstrapMember = signed?.record.bootstrapMembers.find(
+    (each) => each.incarnation === incarnation,
+  );
+  if (signed === null || bootstrapMember === undefined) return null;
+  const other = signed.record.clusterName;
+  if (membership === null && clusterName !== null && other !== clusterName) {
+    throw new QuorateError(
+      'WRONG_CLUSTER',
+      `data directory ${directory} was used to create cluster "${other}", not ` +
+        `"${clusterName}": use another directory, or --cluster ${other}`,
+    );
+  }
+  if (membership === null && bootstrapMember.name !== serverName) {
+    throw new QuorateError(
+      'WRONG_CLUSTER',
+      `data directory ${directory} was used by server "${bootstrapMember.name}", not ` +
+        `"${serverName}": use another directory, or --id ${bootstrapMember.name}`,
+    );
+  }
+  return signed;
+}
+
+/** Renames a damaged record. Otherwise it would bind this server again after an eviction. */
+function setAside(directory: string, log: Log): null {
+  const file = `${directory}/bootstrap.json`;
+  fs.renameSync(file, `${file}.damaged`);
+  log.warn({ file }, 'a damaged bootstrap record was set aside; a member no longer needs it');
+  return null;
+}

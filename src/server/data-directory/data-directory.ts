@@ -1,0 +1,454 @@
+/**
+ * The data directory of a server: lock, identity, log and address book. They are opened in an order
+ * that ensures that one directory is one server. A directory that does not fit is rejected, with
+ * one line that says what is wrong and what to do. Nothing is repaired by discarding data.
+ *
+ *   lock             held by one process at a time
+ *   identity.json    key, incarnation and membership; written before others rely on them
+ *   ran-twice.json   a copy of this directory was in use: the directory is not opened
+ *   bootstrap.json   what this server has signed to create a cluster with others
+ *   peers.json       last known addresses of the others (a cache)
+ *   log/             the write-ahead log
+ *   store/           the state of the machine at an entry of that log
+ *   snapshots/       a snapshot that is to be loaded into a new store
+ *   incoming/        a snapshot that another server is sending
+ */
+
+import * as fs from 'node:fs';
+import { assert } from '../../base/assert.js';
+import type { SignedBootstrap } from '../../base/bootstrap-record.js';
+import type { Clock } from '../../base/clock.js';
+import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { PeerAddresses } from '../../base/encoding/address-list.js';
+import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
+import type { LogBase, Membership } from '../../raft/types.js';
+import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.js';
+import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
+import { SpaceWaiter } from '../../replica/health/space-waiter.js';
+import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.js';
+import {
+  type Identity,
+  loadAddressBook,
+  loadIdentity,
+  saveAddressBook,
+  saveBootstrap,
+  saveIdentity,
+} from '../../storage/directory/directory-files.js';
+import type { DirectoryLock } from '../../storage/directory/directory-lock.js';
+import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
+import { type DiskError, type Done, inSequence, type Step } from '../../storage/disk/disk.js';
+import { attempted, diskErrorOf, logErrorText, promised } from '../../storage/disk/disk-errors.js';
+import { NodeDisk } from '../../storage/disk/node-disk.js';
+import { reserveName } from '../../storage/log/disk-space-guard.js';
+import { newestConfiguration } from '../../storage/log/log-store.js';
+import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
+import type { WalDeps } from '../../storage/log/wal-options.js';
+import { Scrubber } from '../../storage/offline/scrubber.js';
+import { openIncoming } from '../../storage/snapshots/incoming-files.js';
+import { installSnapshot } from '../../storage/snapshots/installing.js';
+import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
+import { LmdbStore } from '../../storage/store/lmdb-store.js';
+import { rejectIfCopied } from '../copies/copy-mark.js';
+import { randomHex, readBootstrap } from './bootstrap.js';
+import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
+import { asideName, setLogAside } from './log-aside.js';
+import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
+import { removeState, stateDirectories, withState } from './snapshots.js';
+import { storeScrub } from './store-scrub.js';
+
+/** The directory and its expected owner. */
+export interface DirectoryOptions {
+  readonly path: string;
+  readonly serverName: string;
+  /** Null: it was given no name, so the directory may be of any cluster. */
+  readonly clusterName: string | null;
+  /** Rate at which files are checked for damage while a member runs. @default 0: never */
+  readonly scrubBytesPerSecond?: number;
+  /** Size of a segment of the log, unless the disk is small. @default 64 MiB */
+  readonly segmentBytesMax?: number;
+}
+
+export interface DirectoryDeps extends Pick<WalDeps, 'meters'> {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Called when the log could not be written. It must end the process at once. */
+  readonly fatal: (reason: string) => void;
+}
+
+/**
+ * Opens or creates a data directory, and takes its lock.
+ * @throws QuorateError with one line: unreadable, in use, damaged, or of another cluster.
+ */
+export async function openDataDirectory(
+  options: DirectoryOptions,
+  deps: DirectoryDeps,
+): Promise<OpenDirectory> {
+  const { path } = options;
+  makeDirectory(path);
+  const { log, fatal } = deps;
+  const lock = await takeLock(path, {
+    lost: fatal,
+    reserve: `${path}/log/${reserveName}`,
+    watching: (holder) => {
+      const event = 'waiting a few seconds: another process may still use the data directory';
+      log.info({ holder }, event);
+    },
+  });
+  const disk = new NodeDisk({
+    outOfFiles: (error) => {
+      const event = 'too many open files: disk access is paused; increase the limit (ulimit -n)';
+      log.error({ error }, event);
+    },
+  });
+  try {
+    const contents = await readDirectory(options, directoryAt(path, disk), log);
+    return new OpenDirectory(options, { ...deps, lock, disk }, contents);
+  } catch (error) {
+    disk.close();
+    lock.release();
+    throw error;
+  }
+}
+
+/** What is held while the directory is open. */
+interface HeldDeps extends DirectoryDeps {
+  readonly lock: DirectoryLock;
+  readonly disk: NodeDisk;
+}
+
+/** Reads the small files of a directory, and checks that it is this server's. */
+async function readDirectory(options: DirectoryOptions, checked: CheckedDirectory, log: Log) {
+  const { path, clusterName } = options;
+  const written = await promised<Identity | null>((done) => loadIdentity(checked, done), {
+    DAMAGED: 'restore that file from a copy, or move the directory away and start again',
+  });
+  if (written === null) rejectUnownedFiles(path);
+  const identity = written ?? (await newIdentity());
+  const belongsTo = identity.membership?.clusterName;
+  if (belongsTo !== undefined && clusterName !== null && belongsTo !== clusterName) {
+    throw new QuorateError(
+      'WRONG_CLUSTER',
+      `data directory ${path} belongs to cluster "${belongsTo}", not "${clusterName}": to join ` +
+        `"${clusterName}", move the directory away (if no client has written, --peers without ` +
+        '--cluster is enough); to keep its data, start with --cluster ' +
+        `${belongsTo} (make: CLUSTER; quorate etcd: --initial-cluster-token)`,
+    );
+  }
+  rejectIfCopied(path, identity.incarnation);
+  if (identity.former !== undefined) setLogAside(path, identity.former, log);
+  const signed = await readBootstrap(options, checked, identity, log);
+  const addresses = await new Promise<readonly PeerAddresses[]>((resolve) => {
+    loadAddressBook(checked, log, resolve);
+  });
+  return { identity, isWritten: written !== null, signed, addresses };
+}
+
+async function newIdentity(): Promise<Identity> {
+  return { privateKey: await generatePeerKey(), incarnation: randomHex(), membership: null };
+}
+
+/** A server writes its identity first. So without one, these files are not its own to delete. */
+function rejectUnownedFiles(path: string): void {
+  if (fs.existsSync(`${path}/log`)) {
+    throw new QuorateError(
+      'DAMAGED',
+      `${path} has a log but no identity.json: restore that file, or move the directory away ` +
+        'and start again',
+    );
+  }
+  const name = stateDirectories.find((each) => fs.existsSync(`${path}/${each}`));
+  if (name === undefined) return;
+  const advice = 'move it away, or name an empty directory with --data';
+  throw new QuorateError('BAD_REQUEST', `a new server would delete ${path}/${name}: ${advice}`);
+}
+
+/** A data directory that this process has opened and locked. */
+export class OpenDirectory implements DataDirectory, BootstrapStore {
+  /** What this incarnation has signed to create a cluster with others; null: nothing. */
+  readonly signed: SignedBootstrap | null;
+  /** The store that was opened last. It may be closed by now. */
+  store: LmdbStore | null = null;
+  /** Last known addresses of peers, as the previous run saved them. */
+  addresses: readonly PeerAddresses[];
+  /** Size of a segment of its log, bytes. */
+  readonly segmentBytes: number;
+  /** How much of the log its disk can keep for servers that are behind, bytes. */
+  readonly keptBytesMax: number;
+  readonly #options: DirectoryOptions;
+  readonly #deps: HeldDeps;
+  readonly #files: ReturnType<typeof directoryAt>;
+  #identity: Identity;
+  /** Whether the identity is on disk. */
+  #isWritten: boolean;
+  /** Resolves when no small file is being written. */
+  #writing: Promise<void> = Promise.resolve();
+  #isClosed = false;
+
+  constructor(
+    options: DirectoryOptions,
+    deps: HeldDeps,
+    contents: Awaited<ReturnType<typeof readDirectory>>,
+  ) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#files = directoryAt(options.path, deps.disk);
+    this.#identity = contents.identity;
+    this.#isWritten = contents.isWritten;
+    this.signed = contents.signed;
+    this.addresses = contents.addresses;
+    this.segmentBytes = segmentBytesFor(options.path, options.segmentBytesMax);
+    this.keptBytesMax = keptBytesMaxFor(options.path);
+  }
+
+  get identity(): Identity {
+    return this.#identity;
+  }
+
+  /** The server's membership; null: it is in no cluster. */
+  get membership(): Membership | null {
+    return this.#identity.membership;
+  }
+
+  /** The name of the cluster to which this directory is bound; null: it is bound to none. */
+  get clusterName(): string | null {
+    const { membership, former } = this.#identity;
+    return (membership ?? former ?? this.signed?.record)?.clusterName ?? null;
+  }
+
+  /**
+   * Opens the log of a member, and its store.
+   * @throws QuorateError when it is damaged, missing, or of another server.
+   */
+  openLog(membership: Membership): Promise<OpenedLog> {
+    const { error } = this.#identity;
+    if (error === undefined) return this.#openLog(membership);
+    const todo = 'move the directory away and start this server again, or let it repair itself';
+    const message = `${this.#options.path}: ${error}; ${todo}`;
+    return Promise.reject(new QuorateError('DAMAGED', message));
+  }
+
+  async #openLog(membership: Membership, signal?: AbortSignal): Promise<OpenedLog> {
+    const opened = await promised<OpenedWal>(
+      (done) => openWal(this.#walOptions(membership), this.#walDeps(), done),
+      {
+        ENOENT:
+          'restore that directory from a copy, or move the data directory away and start again',
+        EACCES: 'allow the user of this server to read and write it',
+      },
+    );
+    const { members } = newestConfiguration(opened.recovered).configuration;
+    const name = members.find(({ id }) => id === membership.memberId)?.name;
+    const { path, serverName } = this.#options;
+    if (name !== undefined && name !== serverName) {
+      await new Promise<void>((closed) => opened.store.close(closed));
+      throw new QuorateError(
+        'WRONG_CLUSTER',
+        `data directory ${path} belongs to server "${name}", not "${serverName}": use another ` +
+          `directory, or --id ${name}`,
+      );
+    }
+    return this.#withState(membership, opened, signal);
+  }
+
+  keepIdentity(done: Done): void {
+    if (this.#isWritten) done(null);
+    else this.#saveIdentity((identity) => identity, done);
+  }
+
+  /** Creates an empty log, then makes this server the member that owns it, durably. */
+  async initializeLog(membership: Membership, base: LogBase): Promise<OpenedLog> {
+    // A log without an identity would be a damaged directory.
+    await promised((done) => this.keepIdentity(done));
+    const opened = await promised<OpenedLog>((done) => this.createLog(membership, base, done));
+    await promised((done) => this.saveMembership(membership, done));
+    return opened;
+  }
+
+  createLog(
+    membership: Membership,
+    base: LogBase,
+    done: (error: DiskError | null, opened: OpenedLog | null) => void,
+  ): void {
+    const options = this.#walOptions(membership);
+    const { path } = this.#options;
+    const failed = ({ code = 'EIO', message }: NodeJS.ErrnoException): void => {
+      done({ code, message }, null);
+    };
+    const create = (): void => {
+      createWal(options, base, this.#walDeps(), (error, opened) => {
+        if (opened === null) return done(error, null);
+        this.#withState(membership, opened).then(
+          (whole) => process.nextTick(done, null, whole),
+          (failure) => process.nextTick(done, diskErrorOf(failure), null),
+        );
+      });
+    };
+    // A log without a membership in the identity is left over from an interrupted attempt to join.
+    // Nothing in it was ever acknowledged.
+    removeState(path)
+      .then(() => fs.promises.rm(options.directory, { recursive: true, force: true }))
+      .then(create, failed);
+  }
+
+  openIncoming(
+    offer: SnapshotOffer,
+    signal: AbortSignal,
+    done: (error: DiskError | null, incoming: IncomingSnapshot | null) => void,
+  ): void {
+    const { membership } = this.#identity;
+    assert(membership !== null, 'only a member is sent a snapshot');
+    const { directory: logDirectory, segmentBytesMax } = this.#walOptions(membership);
+    const directory = this.#files;
+    const order = { directory, logDirectory, owner: membership, segmentBytesMax };
+    openIncoming({ ...order, signal }, offer, done);
+  }
+
+  installIncoming(
+    membership: Membership,
+    signal: AbortSignal,
+    done: (error: DiskError | null, opened: OpenedLog | null) => void,
+  ): void {
+    installSnapshot(this.#files, this.#walOptions(membership), this.#walDeps(), (error) => {
+      // Ignores the mark of `distrust`, so that a member found wrong meanwhile can end in order.
+      this.#openLog(membership, signal).then(
+        (opened) => done(error, opened),
+        (problem: unknown) => done(diskErrorOf(problem), null),
+      );
+    });
+  }
+
+  saveMembership(membership: Membership, done: Done): void {
+    this.#saveIdentity(
+      ({ privateKey, incarnation }) => ({ privateKey, incarnation, membership }),
+      done,
+    );
+  }
+
+  /** Lets this server start over, with a new incarnation. Renames its log, which must be closed. If
+   * this is interrupted, the next opening of the directory completes it.
+   * @param privateKey a new one if the cluster does not know that the old member is gone: two
+   * members cannot have one key. */
+  async setAside(membership: Membership, privateKey = this.#identity.privateKey): Promise<void> {
+    const { clusterName, clusterId, memberId } = membership;
+    const { clock, log } = this.#deps;
+    const name = asideName(this.#options.path, memberId, clock.wallMillis());
+    const former = { clusterName, clusterId, memberId, log: name };
+    const young = { privateKey, incarnation: randomHex(), membership: null, former };
+    const change = ({ restored }: Identity) => ({ ...young, ...(restored && { restored }) });
+    await promised((done) => this.#saveIdentity(change, done));
+    setLogAside(this.#options.path, former, log);
+  }
+
+  /** Makes this an empty directory again, durably, after its server has given up its cluster. The
+   * log must be closed. It is deleted when the next one is created. The key is new, because a copy
+   * of this directory may give up its cluster too. @param giveUp ends a wait for disk space */
+  async reset(giveUp: AbortSignal): Promise<void> {
+    const empty = await newIdentity();
+    const save = (done: (error: DiskError | null, result: null) => void): void => {
+      this.#saveIdentity(
+        () => empty,
+        (error) => done(error, null),
+      );
+    };
+    await promised((done) => new SpaceWaiter(this, this.#deps).repeat(save, done, giveUp));
+  }
+
+  /** Marks the directory, durably: until `setAside`, no start may continue from it.
+   * @param error the reason, one line. */
+  distrust(error: string): Promise<void> {
+    return promised((done) => this.#saveIdentity((identity) => ({ ...identity, error }), done));
+  }
+
+  /** Writes the group of a restored server (cluster/bootstrap/restored-start.ts), durably. */
+  saveGroup(group: readonly string[], done: Done): void {
+    const { restored } = this.#identity;
+    assert(restored !== undefined, 'only a restored server has a group');
+    this.#saveIdentity((identity) => ({ ...identity, restored: { ...restored, group } }), done);
+  }
+
+  saveBootstrap(bootstrap: SignedBootstrap, done: Done): void {
+    const save: Step = (saved) => saveBootstrap(this.#files, bootstrap, saved);
+    inSequence([(next) => this.keepIdentity(next), (next) => this.#write(save, next)], done);
+  }
+
+  saveIncarnation(incarnation: string, done: Done): void {
+    // The record that the old incarnation signed stays in its file, but is void from now on.
+    this.#saveIdentity((identity) => ({ ...identity, incarnation }), done);
+  }
+
+  saveAddresses(addressBook: readonly PeerAddresses[]): void {
+    // The last addresses may arrive when another process already uses the directory.
+    if (this.#isClosed) return;
+    this.addresses = addressBook;
+    const saveIfLatest: Step = (done) => {
+      if (this.addresses === addressBook) saveAddressBook(this.#files, addressBook, done);
+      else done(null);
+    };
+    this.#write(saveIfLatest, (error) => {
+      if (error !== null) this.#deps.log.warn({ error: error.message }, 'address book not saved');
+    });
+  }
+
+  /** Releases the directory when nothing is written there any more: the next process uses the same
+   * names. The log must be closed before. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#writing;
+    this.#deps.disk.close();
+    this.#deps.lock.release();
+  }
+
+  /** Writes one small file at a time, since all versions of a file use the same temporary name. */
+  #write(write: Step, done: Done): void {
+    this.#writing = this.#writing.then(async () => {
+      const [error] = await attempted(write);
+      // Outside the promise, so that what it throws is an ordinary exception.
+      process.nextTick(done, error);
+    });
+  }
+
+  /** @param change gets the identity that the writes before this one have left */
+  #saveIdentity(change: (identity: Identity) => Identity, done: Done): void {
+    this.#write((saved) => {
+      const identity = change(this.#identity);
+      saveIdentity(this.#files, identity, (error) => {
+        if (error === null) {
+          this.#identity = identity;
+          this.#isWritten = true;
+        }
+        saved(error);
+      });
+    }, done);
+  }
+
+  /** Adds its state to a log, and the scrubber, which checks their files while they are in use. */
+  async #withState(
+    { clusterId }: Membership,
+    wal: OpenedWal,
+    signal?: AbortSignal,
+  ): Promise<OpenedLog> {
+    const { path, scrubBytesPerSecond: bytesPerSecond = 0 } = this.#options;
+    const { clock, log } = this.#deps;
+    const opened = await withState(path, clusterId, wal, { log, signal });
+    const { engine } = opened.state.store;
+    assert(engine instanceof LmdbStore, 'a data directory has a store on disk');
+    this.store = engine;
+    const store = storeScrub(engine, opened.state.store, log);
+    const scrub = new Scrubber(path, { bytesPerSecond }, { ...this.#files, clock, store });
+    return { ...opened, scrub };
+  }
+
+  #walOptions({ clusterId, memberId }: Membership) {
+    const directory = `${this.#options.path}/log`;
+    return { directory, clusterId, memberId, segmentBytesMax: this.segmentBytes };
+  }
+
+  #walDeps(): WalDeps {
+    const { log, fatal, meters } = this.#deps;
+    const disk = guardedDisk(this.#deps.disk, log);
+    const clock = guardedClock(this.#deps.clock, log);
+    const onFatal = (error: DiskError): void => fatal(logErrorText(error));
+    return { disk, meters, checksum: this.#files.checksum, clock, log, onFatal };
+  }
+}

@@ -1,0 +1,183 @@
+/**
+ * Repairs a member whose log is damaged, whose state differs from that of the others, or that has
+ * no snapshot to begin from. If its cluster works without it, its data is set aside, and it joins
+ * again as a new server with the same name. It receives all data from the others and replaces the
+ * old member. Its votes and acknowledgements are lost with the log, so it must not continue as that
+ * member.
+ *
+ * Invariant: nothing is set aside before a leader of that cluster has answered. The leader must
+ * have this server as a member, and a majority without it must have confirmed the leader since the
+ * request: one that has not yet noticed the loss of its majority may need this very log. Without a
+ * leader, the log may be needed for `force-new-cluster`. So the server keeps asking, since the
+ * others may still be starting, and can be stopped at any time.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import { hasCode } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import { nodeClock } from '../../base/node-clock.js';
+import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
+import type { Membership } from '../../raft/types.js';
+import { Seeds } from '../../cluster/discovery/seeds.js';
+import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import type { ServerConfig } from '../settings/config.js';
+import { statusOf } from '../remote-status.js';
+import { seedSources } from '../settings/seed-sources.js';
+import type { OpenDirectory } from './data-directory.js';
+
+/** Time between two rounds of requests, milliseconds: an election takes no longer. */
+const pauseMillis = 1000;
+
+/** How often to log what the server waits for, milliseconds. */
+const reportMillis = 60_000;
+
+export interface RepairDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Where other members may be. */
+  readonly seeds: Seeds;
+  /** Requests the status of a server, after a majority has confirmed its leader. Rejects on a
+   * timeout, or when `giveUp` is aborted. */
+  readonly ask: (address: string, giveUp: AbortSignal) => Promise<ClusterStatus>;
+  /** Sets the log aside, durably; the server can then join as a new one. */
+  readonly setAside: () => Promise<void>;
+}
+
+/** What the status of another server means for the damaged one. */
+interface Answer {
+  /** Name of the leader. */
+  readonly leader: string;
+  readonly isMember: boolean;
+}
+
+/**
+ * Sets the data of a damaged member aside, if its cluster works without it. Waits for a leader
+ * while there is none.
+ * @param error why the member could not start
+ * @param giveUp ends the wait
+ * @returns false: nothing was changed, and the error remains
+ */
+export async function beginsAnew(
+  error: unknown,
+  membership: Membership | null,
+  deps: RepairDeps,
+  giveUp: AbortSignal,
+): Promise<boolean> {
+  const { log, seeds, setAside } = deps;
+  const isDamage = hasCode(error, 'DAMAGED');
+  if (!isDamage || membership === null || !seeds.areGiven) return false;
+  log.error({ error: error.message }, 'the log is damaged; asking the other members for a leader');
+  const answer = await firstAnswer(membership, deps, giveUp);
+  if (answer === null) return false;
+  const { leader, isMember } = answer;
+  if (!isMember) {
+    log.error({ leader }, 'the cluster has a leader, but this server is no longer a member');
+    return false;
+  }
+  log.warn(
+    { leader },
+    'the cluster has a leader: this server joins again and receives all data from the others',
+  );
+  await setAside();
+  return true;
+}
+
+/** Asks all addresses, round after round, until one reports a leader; null: aborted. */
+async function firstAnswer(
+  membership: Membership,
+  { clock, log, seeds, ask }: RepairDeps,
+  giveUp: AbortSignal,
+): Promise<Answer | null> {
+  let reportAt = clock.monotonicMillis();
+  while (!giveUp.aborted) {
+    seeds.refresh();
+    const { addresses } = seeds;
+    const errors = new Set<string>();
+    for (const address of addresses) {
+      const status = await ask(address, giveUp).catch((error: Error) => {
+        errors.add(error.message);
+        return null;
+      });
+      if (giveUp.aborted) return null;
+      const answer = status === null ? null : answerIn(status, membership);
+      if (answer !== null) return answer;
+    }
+    if (clock.monotonicMillis() >= reportAt) {
+      reportAt = clock.monotonicMillis() + reportMillis;
+      const todo =
+        'start the other members; until then nothing is changed, and you can stop this server';
+      log.warn({ addresses, errors: [...errors], todo }, 'no leader found yet; still asking');
+    }
+    await pause(clock, giveUp);
+  }
+  return null;
+}
+
+/** Evaluates a status; null: it reports no leader of that cluster. */
+function answerIn(
+  { clusterId, leader, members, self }: ClusterStatus,
+  membership: Membership,
+): Answer | null {
+  if (clusterId !== membership.clusterId || leader === null) return null;
+  if (leader.memberId === membership.memberId) return null;
+  const isMember = members.some(({ memberId }) => memberId === membership.memberId);
+  // A follower may not have applied the admission yet; the leader has.
+  const isSure = isMember || self.memberId === leader.memberId;
+  return isSure ? { leader: leader.name, isMember } : null;
+}
+
+function pause(clock: Clock, giveUp: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      giveUp.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = clock.after(pauseMillis, end);
+    giveUp.addEventListener('abort', end);
+  });
+}
+
+/** How many addresses an evicted server asks in each round. */
+const seedsMax = 64;
+
+/**
+ * Repairs the data directory of a server that could not start, if its cluster works without it.
+ *
+ * @param error why it could not start
+ * @param giveUp ends the wait for a leader
+ * @returns false: nothing was changed, and the error remains
+ */
+export async function repairDirectory(
+  error: unknown,
+  { config, directory, log }: { config: ServerConfig; directory: OpenDirectory; log: Log },
+  giveUp: AbortSignal,
+): Promise<boolean> {
+  // The cluster in a restored directory has no other members.
+  if (!config.repair || directory.identity.restored !== undefined) return false;
+  const { membership } = directory;
+  const sources = seedSources(config);
+  const seeds = new Seeds(seedsOf(config, directory, []), { sources, clock: nodeClock, log });
+  const deps = {
+    clock: nodeClock,
+    log,
+    seeds,
+    ask: (address: string, signal: AbortSignal) =>
+      statusOf(config, address, signal, 'confirmedStatus'),
+    setAside: async () => {
+      if (membership !== null) await directory.setAside(membership, await generatePeerKey());
+    },
+  };
+  return await beginsAnew(error, membership, deps, giveUp).finally(() => seeds.stop());
+}
+
+/** Where an evicted server looks for its cluster: it may have been started without PEERS. */
+export function seedsOf(
+  { peers }: ServerConfig,
+  { addresses, identity }: Pick<OpenDirectory, 'addresses' | 'identity'>,
+  others: readonly string[],
+): readonly string[] {
+  const named = identity.restored?.peers ?? [];
+  const known = addresses.flatMap((peer) => peer.addresses);
+  return [...new Set([...peers, ...named, ...others, ...known])].slice(0, seedsMax);
+}

@@ -1,0 +1,133 @@
+/**
+ * A restored data directory at its first start. Its log is open, but unused, until the server knows
+ * whether it starts this cluster or joins another one (cluster/bootstrap/restored-start-runner.ts).
+ *
+ * Invariant: the identity loses the mark `restored` before the cluster runs. So a log that may have
+ * accepted a write is never set aside here, after whatever crash.
+ */
+
+import type { Log } from '../../base/log.js';
+import type { Membership } from '../../raft/types.js';
+import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
+import type { ReplicaOptions } from '../../cluster/member/replica.js';
+import { promised } from '../../storage/disk/disk-errors.js';
+import type { RestoredReport } from '../../transport/messages/handshake.js';
+import type { ServerConfig } from '../settings/config.js';
+import { hasPeers } from '../settings/seed-sources.js';
+import type { OpenDirectory } from './data-directory.js';
+
+export interface RestoredDirectoryDeps {
+  readonly directory: OpenDirectory;
+  readonly log: Log;
+  /** The server may run as the only member of the restored cluster. */
+  readonly started: (membership: Membership, opened: OpenedLog) => void;
+  /** The log is set aside: the server must start over, and join at these addresses. */
+  readonly setAside: (addresses: readonly string[]) => void;
+  readonly fatal: (reason: string) => void;
+}
+
+/** A restored directory whose server may not be the only restored one. */
+export class RestoredDirectory {
+  /** What the replica needs to look for the others. */
+  readonly options: Required<Pick<ReplicaOptions, 'seeds' | 'restored'>>;
+  /** What the handshakes of this server say about it. */
+  readonly self: Pick<ReplicaOptions['self'], 'restored'>;
+  readonly #membership: Membership;
+  readonly #deps: RestoredDirectoryDeps;
+  /** Null while the log is closed, and once a member has it. */
+  #opened: OpenedLog | null = null;
+  /** The last write to the directory. */
+  #writing: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  /** Null if the server starts at once: it was not just restored, cannot meet another server, or
+   * has --leader. */
+  static of(config: ServerConfig, deps: RestoredDirectoryDeps): RestoredDirectory | null {
+    const { membership, restored } = deps.directory.identity;
+    if (membership === null || restored === undefined || config.leader) return null;
+    const settings = hasPeers(config) ? config : { ...config, peers: restored.peers };
+    const isAlone = !hasPeers(settings) && !config.mdns && restored.group.length <= 1;
+    if (isAlone) return null;
+    const report = {
+      clusterId: membership.clusterId,
+      index: restored.index,
+      group: restored.group,
+    };
+    return new RestoredDirectory(membership, report, settings, deps);
+  }
+
+  private constructor(
+    membership: Membership,
+    report: RestoredReport,
+    { peers, expect }: ServerConfig,
+    deps: RestoredDirectoryDeps,
+  ) {
+    this.#membership = membership;
+    this.#deps = deps;
+    this.self = { restored: report };
+    this.options = {
+      seeds: peers,
+      restored: {
+        // It waits for all its seeds anyway.
+        expect: expect === 'srv' ? null : expect,
+        saveGroup: (group, saved) => {
+          const saving = promised((done) => deps.directory.saveGroup(group, done));
+          this.#write(saving, saved);
+        },
+        start: () => this.#start(),
+        join: (clusterId, addresses) => this.#join(clusterId, addresses),
+      },
+    };
+  }
+
+  /** Takes the open log, which has shown that the directory is intact and this server's. */
+  hold(opened: OpenedLog): void {
+    this.#opened = opened;
+  }
+
+  /** Waits for the last write, and closes the log unless a member has it. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#writing;
+    await this.#closeLog();
+  }
+
+  #start(): void {
+    const { directory, log, started } = this.#deps;
+    const unmarked = promised((done) => directory.saveMembership(this.#membership, done));
+    this.#write(unmarked, () => {
+      const opened = this.#opened as OpenedLog;
+      this.#opened = null;
+      log.info(
+        { clusterId: this.#membership.clusterId.slice(0, 12) },
+        'started the restored cluster',
+      );
+      started(this.#membership, opened);
+    });
+  }
+
+  #join(clusterId: string, addresses: readonly string[]): void {
+    const { directory, log, setAside } = this.#deps;
+    const event = 'a cluster has started from the same backup: this server joins it';
+    log.info({ clusterId: clusterId.slice(0, 12) }, event);
+    const moved = this.#closeLog().then(() =>
+      directory.setAside({ ...this.#membership, clusterId }),
+    );
+    this.#write(moved, () => setAside(addresses));
+  }
+
+  /** Goes on after a write, unless the server is being stopped. */
+  #write(write: Promise<unknown>, then: () => void): void {
+    this.#writing = write
+      .then(() => {
+        if (!this.#isClosed) then();
+      })
+      .catch((error: Error) => this.#deps.fatal(`the restored server fails: ${error.message}`));
+  }
+
+  async #closeLog(): Promise<void> {
+    const opened = this.#opened;
+    this.#opened = null;
+    if (opened !== null) await new Promise<void>((closed) => closeOpened(opened, closed));
+  }
+}

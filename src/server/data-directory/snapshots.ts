@@ -1,0 +1,89 @@
+/**
+ * The state in a data directory: its store, and the files of snapshots that it has received.
+ * Both belong to one log: a new log begins without them.
+ */
+
+import * as fs from 'node:fs';
+import type { Log } from '../../base/log.js';
+import { ProgressLog } from '../../base/progress-log.js';
+import { machineVersions } from '../../state/versions.js';
+import { nodeClock } from '../../base/node-clock.js';
+import type { StoreDirectory } from '../../replica/checkpoints/open-state.js';
+import { addState, type OpenedLog } from '../../replica/data-directory.js';
+import { promised } from '../../storage/disk/disk-errors.js';
+import type { OpenedWal } from '../../storage/log/open-wal.js';
+import { incomingDirectory } from '../../storage/snapshots/incoming-files.js';
+import {
+  SnapshotFiles,
+  type SnapshotFilesDeps,
+  snapshotsDirectory,
+} from '../../storage/snapshots/snapshot-files.js';
+import { openStore } from '../../storage/store/lmdb-store.js';
+import { storeError } from '../../storage/store/store-error.js';
+import { syncDirectory } from '../../storage/store/store-files.js';
+import { directoryAt } from './directory-access.js';
+
+/** Name of the store's directory within the data directory. */
+export const storeName = 'store';
+
+/** The directories that `removeState` deletes. */
+export const stateDirectories = [storeName, snapshotsDirectory, incomingDirectory] as const;
+
+/**
+ * Adds its state to an opened log. After an error the log is closed.
+ * @throws QuorateError when neither the store, a snapshot nor the log gives the state.
+ */
+export async function withState(
+  data: string,
+  clusterId: string,
+  opened: OpenedWal,
+  { log, signal }: Pick<SnapshotFilesDeps, 'log' | 'signal'>,
+): Promise<OpenedLog> {
+  const snapshots = new SnapshotFiles(data, { ...directoryAt(data), log, signal });
+  const { newest: newestVersion } = machineVersions;
+  const reading = new ProgressLog('reading the snapshot', { clock: nodeClock, log });
+  const moved = (index: number, bytes: number): void => reading.moved({ index, bytes });
+  const directory = storeDirectory(data, log);
+  const sources = { clusterId, snapshots, directory, newestVersion, log, moved };
+  return await promised((done) => addState(opened, sources, done));
+}
+
+/** Removes the state of a log that will be replaced, and incoming snapshots. A power cut may bring
+ * some of it back; that is harmless, since it is checked against the log. */
+export async function removeState(data: string): Promise<void> {
+  for (const name of stateDirectories) {
+    await fs.promises.rm(`${data}/${name}`, { recursive: true, force: true });
+  }
+}
+
+function storeDirectory(data: string, log: Log): StoreDirectory {
+  const path = `${data}/${storeName}`;
+  const open = async () => {
+    fs.mkdirSync(path, { recursive: true, mode: 0o700 });
+    syncDirectory(data);
+    const verifying = new ProgressLog('verifying the store', { clock: nodeClock, log });
+    let verifiedBytes = 0;
+    return await openStore(path, {
+      onVerify: () => log.warn({ path }, 'verifying the store, because this server keeps crashing'),
+      onProgress: (bytes) => {
+        verifiedBytes += bytes;
+        verifying.moved({ bytes: verifiedBytes });
+      },
+      onShrink: (before, after) => {
+        log.info({ from: before.fileBytes, to: after.fileBytes }, 'the store has given space back');
+      },
+    });
+  };
+  return {
+    // The callbacks run outside the promise, so that what they throw is an ordinary exception.
+    open: (done) => {
+      open().then(
+        (store) => process.nextTick(done, null, store),
+        (error) => process.nextTick(done, storeError(error), null),
+      );
+    },
+    remove: (done) => {
+      fs.rm(path, { recursive: true, force: true }, (error) => done(error && storeError(error)));
+    },
+  };
+}

@@ -1,0 +1,89 @@
+/**
+ * Turns the settings for gRPC and JSON into what the transport and the front ends need.
+ */
+
+import { createHash, randomInt } from 'node:crypto';
+import { createServer } from 'node:https';
+import type { Api, Backend } from '../../api/common/api.js';
+import { type QuorateOptions, quorateApi } from '../../api/quorate/quorate-api.js';
+import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import { mebibyte } from '../../base/text/units.js';
+import { etcdApi } from '../../api/etcd/etcd-api.js';
+import type { StoreFile } from '../../api/etcd/etcd-context.js';
+import { hostOf } from '../../base/encoding/addresses.js';
+import {
+  type Certificates,
+  clientPathOf,
+  createTlsServer,
+} from '../../transport/port/http-access.js';
+import type { MetricsTls } from '../../api/metrics/http-front.js';
+import { nodeClock } from '../../base/node-clock.js';
+import { readCertificates } from '../auth/certificate-files.js';
+import type { ServerConfig } from './config.js';
+import { etcdStorage } from '../../api/etcd/files/etcd-storage.js';
+import { memoryBudget } from './memory-budget.js';
+
+/** The hash from which etcd's ids of clusters and members come. */
+export function hashText(text: string): Uint8Array {
+  return createHash('sha256').update(text).digest();
+}
+
+/** The APIs that a server offers by gRPC and JSON. */
+export function apisOf(
+  config: ServerConfig,
+  backend: Backend,
+  storeFile: () => StoreFile | null,
+  options: QuorateOptions,
+): readonly Api[] {
+  const etcd = etcdApi(backend, {
+    hash: hashText,
+    random: () => randomInt(2 ** 47),
+    progressMillis: config.watchProgressNotifyInterval,
+    txnOpsMax: config.maxTxnOps,
+    requestBytesMax: config.maxRequestBytes,
+    responseBytesMax: Math.min(memoryBudget(config.memoryBytesMax).clients / 8, 64 * mebibyte),
+    storage: etcdStorage,
+    storeFile,
+  });
+  return [etcd, quorateApi(backend, options)];
+}
+
+/** The names of this server that HTTP requests may use. */
+export function hostNamesOf(config: ServerConfig): readonly string[] {
+  const { host, advertise, etcdListen, metricsListen, allowHost } = config;
+  const named = [...advertise, ...etcdListen, ...config.zookeeperListen].map(hostOf);
+  const all = [host, metricsListen?.host ?? host, ...named, ...allowHost];
+  return all.map((name) => name.toLowerCase());
+}
+
+/** TLS for the port of the metrics. A client without a certificate is served as it is without TLS,
+ * unless the handshake requires one. */
+export function metricsTlsOf(certificates: Certificates): MetricsTls {
+  const protection = { certificates, hasSecret: false, hasUsers: false };
+  return {
+    createServer: (limits) =>
+      createTlsServer(certificates, (tls) => createServer({ ...tls, ...limits })),
+    clientOf: (socket) => ({ ...clientPathOf(socket, protection), needsLogin: false }),
+  };
+}
+
+/** Whether a server has certificates for its clients. */
+export function usesTls(config: Pick<ServerConfig, 'tls' | 'autoTls' | 'certFile'>): boolean {
+  return config.tls || config.autoTls || config.certFile !== null;
+}
+
+/** The certificates of a server; null: it has none. @throws QuorateError if they cannot be used */
+export async function certificatesOf(config: ServerConfig, log: Log): Promise<Certificates | null> {
+  const { tls, secret, certUsers: namesAreUsers } = config;
+  if (config.certFile !== null || !usesTls(config)) return readCertificates(config, log);
+  // Loaded only here, because the encoding of certificates is large.
+  const { ownCertificates, unverifiableCertificates } = await import('../auth/own-certificates.js');
+  if (!tls) return unverifiableCertificates(hostNamesOf(config), nodeClock);
+  if (secret === null) {
+    const todo = 'create one with quorate secret new FILE, and give it with --secret-file';
+    throw new QuorateError('BAD_REQUEST', `tls needs a secret: ${todo}`);
+  }
+  const own = ownCertificates({ secret, hostNames: hostNamesOf(config), namesAreUsers }, nodeClock);
+  return { ...own, isClientCertOptional: !config.requireClientCert };
+}

@@ -1,0 +1,72 @@
+/**
+ * Translates the settings of a server to the options of its member: milliseconds become ticks, and
+ * the budget for memory becomes limits.
+ */
+
+import { machineVersions } from '../../state/versions.js';
+import { defaultPolicy } from '../../cluster/planner/policy.js';
+import { raftOptionsDefault } from '../../raft/options.js';
+import { checkpointDefaults } from '../../replica/checkpoints/checkpointer.js';
+import type { MemberOptions } from '../../cluster/member/member.js';
+import { storeCapacityBytes } from '../../storage/store/store-files.js';
+import { unshippedMillisMax } from '../backup/backups.js';
+import type { ServerConfig } from './config.js';
+import type { OpenDirectory } from '../data-directory/data-directory.js';
+import { memoryBudget } from './memory-budget.js';
+
+/** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
+const ticksPerHeartbeat = 5;
+
+/** `RaftOptions.unanimousTicks`, in longest election timeouts. A running voter needs one of them to
+ * campaign, and up to a second to connect to a server that has started. */
+const unanimousTimeouts = 3;
+
+/** `RaftOptions.idlePauseTicks`, milliseconds. It is no setting, because all servers must agree. */
+const idlePauseMillis = 200;
+
+export function memberOptions(config: ServerConfig, directory: OpenDirectory): MemberOptions {
+  const { segmentBytes, keptBytesMax } = directory;
+  const tickMillis = config.heartbeatInterval / ticksPerHeartbeat;
+  const electionTicksMin = Math.round(config.electionTimeoutMin / tickMillis);
+  const electionTicksMax = Math.max(
+    electionTicksMin + 1,
+    Math.round(config.electionTimeoutMax / tickMillis),
+  );
+  const memory = memoryBudget(config.memoryBytesMax);
+  return {
+    tickMillis,
+    snapshotEntries: config.snapshotEntries,
+    segmentBytes,
+    checkpoints: {
+      logBytes: Math.min(segmentBytes, checkpointDefaults.logBytes),
+      unwrittenBytesMax: memory.logTail,
+      diskBytesMin: segmentBytes / 2,
+    },
+    transferBytesPerSecond: config.snapshotBytesPerSecond,
+    versions: machineVersions,
+    laggardBytesMax: Math.min(config.catchUpBytes, keptBytesMax),
+    keptMillis: config.backupTo === null ? 0 : unshippedMillisMax,
+    stateCheckMillis: config.stateCheck,
+    stateBounds: {
+      total: config.stateBytesMax,
+      heap: memory.stateHeap,
+      capacity: storeCapacityBytes(),
+    },
+    raft: {
+      ...raftOptionsDefault,
+      heartbeatTicks: ticksPerHeartbeat,
+      idlePauseTicks: Math.round(idlePauseMillis / tickMillis),
+      electionTicksMin,
+      electionTicksMax,
+      transferTicksMax: electionTicksMax,
+      unanimousTicks: unanimousTimeouts * electionTicksMax,
+      uncommittedBytesMax: memory.uncommitted,
+      tailBytesMax: memory.logTail,
+    },
+    policy: {
+      ...defaultPolicy,
+      votersWanted: config.voters,
+      stabilisationMillis: config.stabilisation,
+    },
+  };
+}

@@ -1,0 +1,52 @@
+/**
+ * Summarises the settings for backups and security, which all servers should share. Gossip spreads
+ * the summary, and `status` names the servers whose summaries differ.
+ *
+ * Invariant: the summary has no secret and no path.
+ */
+
+import { nodeClock } from '../../base/node-clock.js';
+import { readInTime } from '../auth/watched-files.js';
+import { publicKeysIn } from '../backup/backup-keys.js';
+import type { ServerConfig } from './config.js';
+import { hashText } from './http-settings.js';
+import { settingName, settings } from './settings.js';
+
+/** Of these, only a departure from the default counts: paths may differ between machines, and
+ * even a hash of a digest would help to guess its password. */
+const switches = [
+  ...['tls', 'requireClientCert', 'autoTls', 'certFile', 'trustedCaFile', 'clientCrlFile'],
+  ...['certUsers', 'auditLog', 'zookeeperOpen', 'zookeeperSuperDigest', 'zookeeperJaasFile'],
+] as const;
+
+/** Enough of a hash to tell the values of one cluster apart, bytes. */
+const hashBytes = 4;
+
+/** See `MemberRecord.settings`. */
+export async function settingsSummary(config: ServerConfig): Promise<string> {
+  const { backupTo, backupRetention, backupKeyFile } = config;
+  const compared = {
+    backupTo: backupTo?.replace(/\/+$/, '') ?? null,
+    backupRetention: backupTo && String(backupRetention),
+    backupKeyFile: backupKeyFile && (await publicKeysOf(backupKeyFile)),
+  };
+  const hashes = Object.entries(compared).flatMap(([name, value]) => {
+    if (value === null) return [];
+    return `${settingName(name)}=${Buffer.from(hashText(value)).toString('hex', 0, hashBytes)}`;
+  });
+  const changed = switches
+    .filter((name) => config[name] !== settings[name].fallback)
+    .map((name) => `${config[name] === false ? 'no-' : ''}${settingName(name)}`);
+  return [...hashes, ...changed].join(' ');
+}
+
+/** A file with a private key equals a file with its public key. A bad file does not stop the
+ * server: the agent for backups raises the alarm. */
+async function publicKeysOf(file: string): Promise<string> {
+  try {
+    const keys = await publicKeysIn(String(await readInTime(file, nodeClock)));
+    return [...new Set(keys)].sort().join();
+  } catch {
+    return 'unusable';
+  }
+}

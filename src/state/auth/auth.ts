@@ -1,0 +1,256 @@
+/**
+ * The users and roles of a machine, and the check of permissions. The machine checks commands with
+ * it, and front ends check reads. Source: etcd's file `auth/range_perm_cache.go`; docs/adr/0028.
+ *
+ * Invariant: a range is allowed only if each possible name in it is in a permission of the user.
+ */
+
+import { type ByteText, byteText } from '../../base/text/byte-text.js';
+import type { GroupName } from '../../base/data.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { leasesMax } from '../../base/limits.js';
+import {
+  type Access,
+  type AuthState,
+  type AuthView,
+  type Caller,
+  type ChangeAuth,
+  type Need,
+  type Permission,
+  root,
+  type Space,
+  type User,
+} from '../commands/auth-commands.js';
+import { toConsume } from '../commands/built-commands.js';
+import type { ApplyMeta, Reply } from '../commands/commands.js';
+import type { Groups } from '../queues/groups.js';
+import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
+import type { LeaseView } from '../leases/leases.js';
+import { type RowsOf, StateRowError } from '../snapshot/state-rows.js';
+import type { FrozenPart, StatePart, Weight } from '../state-part.js';
+import type { ZnodeView } from '../zookeeper/znodes.js';
+import { AuthDraft, copyOf } from './auth-draft.js';
+
+const noLogin: ErrorInfo = {
+  code: 'UNAUTHENTICATED',
+  message: 'authentication is on: log in, or use a client certificate',
+};
+
+const oldLogin: ErrorInfo = {
+  code: 'LOGIN_EXPIRED',
+  message: 'the password has changed, or the user was deleted: log in again',
+};
+
+const noUser: ErrorInfo = {
+  code: 'PERMISSION_DENIED',
+  message: 'there is no user with the name of this client: add one with quorate user add',
+};
+
+const notRoot: ErrorInfo = { code: 'PERMISSION_DENIED', message: 'this needs the role root' };
+
+/** The names that a user may read and write. */
+class Rights {
+  /** Groups that the user is known to be allowed to consume. A lease may hold thousands. */
+  readonly groups = new WeakSet<GroupName>();
+  /** The last check of the keys of all leases. These change only with the revision. */
+  allLeases: { readonly revision: number; readonly access: string; readonly ok: boolean } | null =
+    null;
+  readonly #permissions: readonly Permission[];
+  readonly #spans = { read: new Map<unknown, SpanSet>(), write: new Map<unknown, SpanSet>() };
+
+  constructor(permissions: readonly Permission[]) {
+    this.#permissions = permissions;
+  }
+
+  /** @param space @default keys */
+  spans(access: Access['access'], space?: Space): SpanSet {
+    let spans = this.#spans[access].get(space);
+    if (spans === undefined) {
+      const fits = (one: Permission): boolean =>
+        one.space === space && (one.access === access || one.access === 'readWrite');
+      spans = new SpanSet(this.#permissions.filter(fits).map(spanOf));
+      this.#spans[access].set(space, spans);
+    }
+    return spans;
+  }
+}
+
+/** The parts of the machine that know what depends on a lease or on a user. */
+interface AuthParts {
+  readonly store: { readonly revision: number };
+  readonly leases: LeaseView;
+  readonly groups: Pick<Groups, 'heldBy'>;
+  readonly znodes: Pick<ZnodeView, 'sessions'>;
+  readonly idempotency: { forget(user: string): void };
+  readonly rates: { forget(user: string): void };
+}
+
+/** The replicated users and roles. It checks permissions for commands and reads. */
+export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
+  readonly storedBytesOf: AuthView['storedBytesOf'];
+  readonly #parts: AuthParts;
+  #state = new AuthDraft();
+  /** Those of the users who were checked since the last change. */
+  readonly #rights = new Map<User, Rights>();
+
+  constructor(parts: AuthParts, storedBytesOf: AuthView['storedBytesOf']) {
+    this.storedBytesOf = storedBytesOf;
+    this.#parts = parts;
+  }
+
+  get state(): AuthState {
+    return this.#state;
+  }
+
+  get weight(): Weight {
+    return { heap: this.#state.bytes, total: this.#state.bytes };
+  }
+
+  apply({ index, term }: ApplyMeta, { change }: ChangeAuth): Reply {
+    const draft = new AuthDraft(this.#state);
+    const error = draft.change(change, index);
+    if (error === null) {
+      this.#state = draft;
+      this.#rights.clear();
+      if (change.kind === 'deleteUser') {
+        this.#parts.idempotency.forget(change.user);
+        this.#parts.rates.forget(change.user);
+      }
+    }
+    return { kind: 'authChanged', error, index, term };
+  }
+
+  denial({ name, passwordIndex }: Caller, need: Need): ErrorInfo | null {
+    const { tokenKey, users } = this.#state;
+    if (tokenKey === null) return null;
+    if (name === '') return noLogin;
+    const user = users.get(name);
+    if (passwordIndex !== 0 && passwordIndex !== user?.passwordIndex) return oldLogin;
+    // A certificate outlasts its user.
+    if (user === undefined) return noUser;
+    if (user.roles.includes(root)) return null;
+    if (need === 'root') return notRoot;
+    const rights = this.#rightsOf(user);
+    const missing = withEachLeaseOnce(need).find((one) => !this.#allows(rights, one));
+    return missing === undefined ? null : notPermitted(missing);
+  }
+
+  /** The span of znodes around a path in UTF-8 that a user may write; null: the user may not write
+   * this one. */
+  writableZnodes(name: string, path: ByteText): KeySpan | null {
+    const user = this.#state.users.get(name);
+    if (user === undefined) return null;
+    if (user.roles.includes(root)) return { from: '', end: null };
+    return this.#rightsOf(user).spans('write', 'znodes').spanWith(path);
+  }
+
+  #allows(rights: Rights, wanted: Access): boolean {
+    if ('range' in wanted) {
+      const { from, end } = spanOf(wanted.range);
+      // No name is empty, and the permission for all names begins at the byte 0.
+      const first = from === '' && wanted.range.end !== null ? '\0' : from;
+      const span = rights.spans(wanted.access, wanted.range.space).spanWith(first);
+      return span !== null && (span.end === null || (end !== null && end <= span.end));
+    }
+    const { leases, groups, znodes } = this.#parts;
+    const { access, lease } = wanted;
+    const spans = rights.spans(access);
+    if (lease === 'all') return this.#allowsAllLeases(rights, access);
+    // Its end would delete znodes.
+    if (znodes.sessions.has(lease)) return false;
+    // Otherwise a consumer without its permission could keep its records from all others.
+    const toHold = access === 'write' ? groups.heldBy(lease) : [];
+    return leases.isWithin(lease, spans) && toHold.every((one) => this.#mayConsume(rights, one));
+  }
+
+  #mayConsume(rights: Rights, group: GroupName): boolean {
+    if (rights.groups.has(group)) return true;
+    const ok = toConsume(group).every((one) => this.#allows(rights, one));
+    if (ok) rights.groups.add(group);
+    return ok;
+  }
+
+  #allowsAllLeases(rights: Rights, access: Access['access']): boolean {
+    const { leases, store } = this.#parts;
+    const last = rights.allLeases;
+    if (last?.revision === store.revision && last.access === access) return last.ok;
+    const spans = rights.spans(access);
+    const ok = leases.list(0, leasesMax).every((id) => leases.isWithin(id, spans));
+    rights.allLeases = { revision: store.revision, access, ok };
+    return ok;
+  }
+
+  #rightsOf(user: User): Rights {
+    let rights = this.#rights.get(user);
+    if (rights === undefined) {
+      rights = new Rights(user.roles.flatMap((role) => this.#state.roles.get(role) ?? []));
+      this.#rights.set(user, rights);
+    }
+    return rights;
+  }
+
+  freeze(): FrozenPart {
+    return { rows: rowsOf(this.#state) };
+  }
+
+  restore(row: RowsOf<'auth'>): void {
+    const state = this.#state;
+    const [lastRole = '', lastUser = ''] = [state.roles.maxKey(), state.users.maxKey()];
+    const [permissions, user] = [state.roles.get(lastRole), state.users.get(lastUser)];
+    if (row.kind === 'auth' && state.revision === 1 && row.revision > 1) {
+      state.revision = row.revision;
+      state.tokenKey = row.tokenKey && new Uint8Array(row.tokenKey);
+    } else if (state.revision === 1) throw new StateRowError('users without their revision');
+    else if (row.kind === 'role' && row.name > lastRole) state.setRole(row.name, []);
+    else if (row.kind === 'permission' && permissions !== undefined) {
+      state.setRole(lastRole, [...permissions, copyOf(row)]);
+    } else if (row.kind === 'user' && row.name > lastUser && row.passwordIndex > 0) {
+      state.setUser(row.name, { hash: row.hash, passwordIndex: row.passwordIndex, roles: [] });
+    } else if (row.kind === 'userLimits' && user && !state.limits.has(lastUser)) {
+      state.setLimits(lastUser, row);
+    } else if (row.kind === 'userRole' && user && row.name > (user.roles.at(-1) ?? '')) {
+      state.setUser(lastUser, { ...user, roles: [...user.roles, row.name] });
+    } else throw new StateRowError(`a row of kind ${row.kind} out of order`);
+  }
+
+  restored(): void {
+    if (this.#state.tokenKey !== null && this.#state.rootError !== null) {
+      throw new StateRowError('authentication is on without the user root and its role');
+    }
+  }
+}
+
+/** It does not name a key: those of a lease may be secret. */
+function notPermitted(missing: Access): ErrorInfo {
+  const { space = 'keys', key } = 'range' in missing ? missing.range : {};
+  const what = key && space === 'actions' ? `the action ${byteText(key)}` : `these ${space}`;
+  const message = `no role of this user has the permission ${missing.access} for ${what}`;
+  return { code: 'PERMISSION_DENIED', message };
+}
+
+/** Each put of a transaction may name the same lease. */
+function withEachLeaseOnce(need: readonly Access[]): readonly Access[] {
+  if (need.length <= 2) return need;
+  const idOf = (one: Access) => ('lease' in one ? `${one.access} ${one.lease}` : one);
+  return [...new Map(need.map((one) => [idOf(one), one])).values()];
+}
+
+function* rowsOf({
+  revision,
+  tokenKey,
+  roles,
+  users,
+  limits,
+}: AuthState): Generator<RowsOf<'auth'>> {
+  if (revision > 1) yield { kind: 'auth', revision, tokenKey };
+  for (const [name, permissions] of roles.entries()) {
+    yield { kind: 'role', name };
+    for (const permission of permissions) yield { kind: 'permission', ...permission };
+  }
+  for (const [name, { hash, passwordIndex, roles: granted }] of users.entries()) {
+    yield { kind: 'user', name, hash, passwordIndex };
+    const own = limits.get(name);
+    if (own !== undefined) yield { kind: 'userLimits', ...own };
+    for (const role of granted) yield { kind: 'userRole', name: role };
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * The leases and the sessions of ZooKeeper that users with a limit for stored bytes have created.
+ * A cluster can have only so many of both, and one such user must not take them all. Rows:
+ *
+ *     table · "l" · lease → its user, and what it counts as
+ *     table · "u" · user  → the sum of that
+ *
+ * Source: docs/adr/0029.
+ */
+
+import { utf8Text } from '../../base/text/byte-text.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { decode, encode, record, text, u32 } from '../../base/encoding/format.js';
+import { type AuthState, authNameBytesMax } from '../commands/auth-commands.js';
+import type { Command } from '../commands/commands.js';
+import { leavesOf, type WriteOp } from '../commands/key-commands.js';
+import { addToCounter, counterAt } from '../store/counters.js';
+import type { Rows } from '../store/rows.js';
+import { numberKey, table } from '../store/tables.js';
+
+/** What each counts as, bytes. A session of ZooKeeper has its longest identities included. */
+export const heldBytes = { lease: 250, session: 5000 } as const;
+
+/** A user's leases and sessions may take as much as its limit, within these bounds. They do not
+ * depend on its data: a consumer needs a lease to empty its queue. The upper one is a tenth of all
+ * leases, or a twentieth of all sessions. */
+const allowedBytes = { least: 1_000_000, most: 25_000_000 } as const;
+
+const holding = record({ user: text(authNameBytesMax, 'name'), bytes: u32 });
+
+interface HolderParts {
+  readonly rows: Rows;
+  readonly auth: { readonly state: AuthState };
+}
+
+/** The holders of a machine's leases. */
+export class LeaseHolders {
+  /** The user of the command that is being applied; undefined: it has none. */
+  actor: string | undefined;
+  readonly #parts: HolderParts;
+
+  constructor(parts: HolderParts) {
+    this.#parts = parts;
+  }
+
+  /** What the leases and sessions of a user count as, bytes. */
+  bytesOf(user: string): number {
+    return counterAt(this.#parts.rows, userKey(user));
+  }
+
+  /** Whether a user may not have another one, besides `lease`. @param lease 0: a new one */
+  isFull(user: string, lease: LeaseId = 0): boolean {
+    const limit = this.#limitOf(user);
+    if (limit === 0 || this.#parts.rows.get(leaseKey(lease)) !== null) return false;
+    return this.bytesOf(user) >= Math.min(Math.max(limit, allowedBytes.least), allowedBytes.most);
+  }
+
+  /** Why a user's leases forbid a command, or null. */
+  validate(user: string, command: Command | WriteOp): ErrorInfo | null {
+    if (this.#limitOf(user) === 0 || !grantsLease(command) || !this.isFull(user)) return null;
+    const what = 'this user has too many leases, keys with a time to live and ZooKeeper sessions';
+    return { code: 'STATE_FULL', message: `${what}: end some` };
+  }
+
+  /** Counts a lease for a user who has a limit, unless it counts for somebody already. */
+  add(lease: LeaseId, user: string, bytes: number): void {
+    const { rows } = this.#parts;
+    if (this.#limitOf(user) === 0 || rows.get(leaseKey(lease)) !== null) return;
+    rows.put(leaseKey(lease), encode(holding, { user, bytes }));
+    addToCounter(rows, userKey(user), bytes);
+  }
+
+  /** See `Leases.listener`. */
+  granted(lease: LeaseId): void {
+    if (this.actor !== undefined) this.add(lease, this.actor, heldBytes.lease);
+  }
+
+  ended(lease: LeaseId): void {
+    const { rows } = this.#parts;
+    const row = rows.get(leaseKey(lease));
+    if (row === null) return;
+    const { user, bytes } = decode(holding, row);
+    rows.delete(leaseKey(lease));
+    addToCounter(rows, userKey(user), -bytes);
+  }
+
+  #limitOf(user: string): number {
+    return this.#parts.auth.state.limits.get(user)?.storedBytes ?? 0;
+  }
+}
+
+function grantsLease(command: Command | WriteOp): boolean {
+  if (command.op === 'writeOnce') return grantsLease(command.write);
+  const ops = command.op === 'txn' ? leavesOf(command) : [command];
+  return ops.some((op) => op.op === 'grantLease' || ('ttlMillis' in op && Boolean(op.ttlMillis)));
+}
+
+function leaseKey(lease: LeaseId): string {
+  return `${table.leaseHolders}l${numberKey(lease)}`;
+}
+
+function userKey(user: string): string {
+  return `${table.leaseHolders}u${utf8Text(user)}`;
+}

@@ -1,0 +1,190 @@
+/**
+ * The stored bytes of the users who have a limit for them: the size of all keys, streams, groups
+ * and znodes that the user may write, whoever wrote them. Source: docs/adr/0029.
+ *
+ * Invariants: the result depends only on the present state, so snapshots contain nothing of this.
+ * Without such users, nothing is counted.
+ */
+
+import { utf8Text } from '../../base/text/byte-text.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { type AuthState, root, type User } from '../commands/auth-commands.js';
+import type { Command } from '../commands/commands.js';
+import { leavesOf, type WriteOp } from '../commands/key-commands.js';
+import { weightOf } from '../formats.js';
+import type { Groups } from '../queues/groups.js';
+import type { Idempotency } from '../idempotency/idempotency.js';
+import { storedBytesOf } from '../keys/key-sections.js';
+import { isWithin, type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
+import type { KeyValues } from '../keys/key-values.js';
+import { bytesOf } from '../keys/key-version.js';
+import type { Streams } from '../streams/streams.js';
+import { totalsOf, type Znode } from '../zookeeper/znode.js';
+import type { Znodes } from '../zookeeper/znodes.js';
+import type { LeaseHolders } from './lease-holders.js';
+import { type Sized, SpanTotals } from './span-totals.js';
+
+/** The parts of the machine that are measured, and the users. */
+interface Parts {
+  readonly auth: { readonly state: AuthState };
+  readonly store: KeyValues;
+  readonly streams: Streams;
+  readonly groups: Groups;
+  readonly znodes: Znodes;
+  readonly idempotency: Idempotency;
+  readonly holders: LeaseHolders;
+}
+
+const spaces = ['keys', 'streams', 'groups', 'znodes'] as const;
+type Space = (typeof spaces)[number];
+
+/** Counts the stored bytes of each user who has a limit for them. */
+export class StoredBytes {
+  readonly #parts: Parts;
+  readonly #totals: Readonly<Record<Space, SpanTotals>>;
+  /** What each user with a limit may write, by `#known`. */
+  #spans = new Map<string, readonly (readonly [Space, KeySpan])[]>();
+  #known: AuthState | null = null;
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.#totals = {
+      keys: new SpanTotals(keysOf(parts)),
+      streams: new SpanTotals(streamsOf(parts)),
+      groups: new SpanTotals(groupsOf(parts)),
+      znodes: new SpanTotals(znodesOf(parts)),
+    };
+  }
+
+  /** The stored bytes of a user; null: the user has no limit for them. */
+  of(name: string): number | null {
+    if (!this.#parts.auth.state.limits.get(name)?.storedBytes) return null;
+    this.#follow();
+    const spans = this.#spans.get(name) ?? [];
+    // These have no names that a permission could cover.
+    const own = this.#parts.idempotency.bytesOf(name) + this.#parts.holders.bytesOf(name);
+    return spans.reduce((sum, [space, span]) => sum + this.#totals[space].of(span), own);
+  }
+
+  /** Whether a user has reached the limit. */
+  isFull(name: string): boolean {
+    const limit = this.#parts.auth.state.limits.get(name)?.storedBytes ?? 0;
+    return limit > 0 && (this.of(name) as number) >= limit;
+  }
+
+  /** Why the limit of a user forbids a command, or null. */
+  validate(name: string, command: Command | WriteOp): ErrorInfo | null {
+    const { holders, idempotency } = this.#parts;
+    const error = holders.validate(name, command) ?? this.#validateBytes(name, command);
+    // A repeat stores nothing, and its client must learn that the first write was applied.
+    return error && command.op === 'writeOnce' && !idempotency.isNew(command, name) ? null : error;
+  }
+
+  #validateBytes(name: string, command: Command | WriteOp): ErrorInfo | null {
+    const { limits } = this.#parts.auth.state;
+    if (limits.size === 0 || !this.#storesData(command) || !this.isFull(name)) return null;
+    const used = `${this.of(name)} bytes, and the limit is ${limits.get(name)?.storedBytes}`;
+    const todo = 'delete some, or raise it with quorate user limit';
+    return { code: 'STATE_FULL', message: `this user stores ${used}: ${todo}` };
+  }
+
+  /** Call it between two commands, so that the memory for changes stays small. */
+  flush(): void {
+    if (this.#spans.size === 0) return;
+    this.#follow();
+    for (const space of spaces) this.#totals[space].flush();
+  }
+
+  #storesData(command: Command | WriteOp): boolean {
+    if (command.op !== 'changeStream' && command.op !== 'editZnodes') return storesData(command);
+    return weightOf(command, (name) => this.#parts.streams.find(name) !== undefined) === 'adds';
+  }
+
+  /** Tracks the spans of the present users and roles. */
+  #follow(): void {
+    const { auth, store, streams, groups, znodes } = this.#parts;
+    const { state } = auth;
+    if (state === this.#known) return;
+    this.#known = state;
+    const limited = [...state.limits.entries()].filter(([, { storedBytes }]) => storedBytes > 0);
+    this.#spans = new Map(
+      limited.map(([name]) => [name, writable(state, state.users.get(name) as User)]),
+    );
+    const all = [...this.#spans.values()].flat();
+    const sources = { keys: store, streams, groups, znodes };
+    for (const space of spaces) {
+      const spans = all.filter(([of]) => of === space).map(([, span]) => span);
+      this.#totals[space].track(spans);
+      sources[space].beforeChange = spans.length > 0 ? this.#totals[space].touch : null;
+    }
+  }
+}
+
+function storesData(command: Command | WriteOp): boolean {
+  // The reply is stored, and that of a deletion can contain the deleted values.
+  if (command.op === 'writeOnce') return true;
+  const stores = ({ op }: { readonly op: string }) =>
+    op === 'put' || op === 'add' || op === 'append';
+  return command.op === 'txn' ? leavesOf(command).some(stores) : stores(command);
+}
+
+function writable({ roles }: AuthState, user: User): readonly (readonly [Space, KeySpan])[] {
+  if (user.roles.includes(root)) return spaces.map((space) => [space, { from: '', end: null }]);
+  const all = user.roles.flatMap((role) => roles.get(role) ?? []);
+  return spaces.flatMap((space) => {
+    const own = all.filter((one) => one.access !== 'read' && (one.space ?? 'keys') === space);
+    return new SpanSet(own.map(spanOf)).spans.map((span) => [space, span] as const);
+  });
+}
+
+function keysOf({ store }: Parts): Sized {
+  return {
+    textOf: (key) => key,
+    sizeOf: (key) => {
+      const version = store.get(key);
+      return version === null ? 0 : storedBytesOf({ count: 1, bytes: bytesOf(version) });
+    },
+    measure: (span) => storedBytesOf(store.measure(span)),
+  };
+}
+
+function streamsOf({ streams }: Parts): Sized {
+  const sizeOf = (name: string): number => streams.find(name)?.storedBytes ?? 0;
+  return {
+    textOf: utf8Text,
+    sizeOf,
+    measure: (span) => {
+      let bytes = 0;
+      // Beyond ASCII, streams are in another order than spans.
+      for (const name of streams.names(commonAsciiOf(span))) {
+        if (isWithin(utf8Text(name), span)) bytes += sizeOf(name);
+      }
+      return bytes;
+    },
+  };
+}
+
+/** Permissions name a group without its stream. */
+function groupsOf({ groups }: Parts): Sized {
+  return {
+    textOf: (id) => utf8Text(id.slice(0, id.indexOf('\n'))),
+    sizeOf: (id) => groups.bytesOf(id),
+    measure: (span) => groups.bytesOfAll((name) => isWithin(utf8Text(name), span)),
+  };
+}
+
+function znodesOf({ znodes }: Parts): Sized {
+  const sizeOf = (node?: Znode): number => (node ? totalsOf(node).bytes : 0);
+  return {
+    textOf: utf8Text,
+    sizeOf: (path) => sizeOf(znodes.tree.find(path)),
+    measure: (span) => znodes.tree.bytesIn(span),
+  };
+}
+
+/** The characters of ASCII with which all names of a span begin. */
+function commonAsciiOf({ from, end }: KeySpan): string {
+  let length = 0;
+  while (from.charCodeAt(length) < 0x80 && from[length] === end?.[length]) length += 1;
+  return from.slice(0, length);
+}

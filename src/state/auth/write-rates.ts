@@ -1,0 +1,88 @@
+/**
+ * Limits how fast a user with a limit for stored bytes adds to the history of keys. The history is
+ * compacted only as a whole, so a user could not free its share, and must not be stopped by it.
+ * Instead each user has a leaky bucket: one row, with its bytes and the time of its last write.
+ * Source: docs/adr/0029.
+ *
+ * Invariant: the time is that of the log entries. A clock that jumps can only empty a bucket.
+ */
+
+import { utf8Text } from '../../base/text/byte-text.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { decode, encode, record, u64 } from '../../base/encoding/format.js';
+import type { AuthState } from '../commands/auth-commands.js';
+import type { Command } from '../commands/commands.js';
+import { type KeyOp, leavesOf } from '../commands/key-commands.js';
+import type { Rows } from '../store/rows.js';
+import { table } from '../store/tables.js';
+
+/** A bucket holds as much as the user's limit, and empties in this time, milliseconds. */
+const periodMillis = 60_000;
+
+/** It holds at least this much, bytes: 100 KB a second, or 150 puts of 256 bytes. */
+const bucketBytesMin = 6_000_000;
+
+/** A rejected write is in the log too, so it should not be repeated often, milliseconds. */
+const retryAfterMillis = 500;
+
+const bucket = record({ bytes: u64, atMillis: u64 });
+
+interface RateParts {
+  readonly rows: Rows;
+  readonly auth: { readonly state: AuthState };
+}
+
+/** The buckets of a machine's users. */
+export class WriteRates {
+  readonly #parts: RateParts;
+
+  constructor(parts: RateParts) {
+    this.#parts = parts;
+  }
+
+  /** Why a user's command must wait, or null. Deletions never wait. */
+  validate(user: string, command: Command, nowMillis: number): ErrorInfo | null {
+    const bytesMax = this.#bytesMaxOf(user);
+    if (bytesMax === 0 || !putsKeys(command) || this.#bytesOf(user, nowMillis) < bytesMax)
+      return null;
+    const todo = 'write more slowly, or raise its stored bytes with quorate user limit';
+    const message = `this user may write ${bytesMax} bytes of keys in a minute: ${todo}`;
+    return { code: 'OVERLOADED', message, retryAfterMillis };
+  }
+
+  /** Counts what a command of a user has added to the keys and their history. */
+  add(user: string, bytes: number, atMillis: number): void {
+    if (bytes === 0 || this.#bytesMaxOf(user) === 0) return;
+    const row = encode(bucket, { bytes: this.#bytesOf(user, atMillis) + bytes, atMillis });
+    this.#parts.rows.put(keyOf(user), row);
+  }
+
+  /** A user is deleted. */
+  forget(user: string): void {
+    this.#parts.rows.delete(keyOf(user));
+  }
+
+  /** 0: the user has no limit. */
+  #bytesMaxOf(user: string): number {
+    const limit = this.#parts.auth.state.limits.get(user)?.storedBytes ?? 0;
+    return limit === 0 ? 0 : Math.max(limit, bucketBytesMin);
+  }
+
+  #bytesOf(user: string, nowMillis: number): number {
+    const row = this.#parts.rows.get(keyOf(user));
+    if (row === null) return 0;
+    const { bytes, atMillis } = decode(bucket, row);
+    const periods = Math.abs(nowMillis - atMillis) / periodMillis;
+    return Math.max(0, bytes - Math.floor(periods * this.#bytesMaxOf(user)));
+  }
+}
+
+function putsKeys(command: Command | KeyOp): boolean {
+  if (command.op === 'writeOnce') return putsKeys(command.write);
+  if (command.op === 'txn') return leavesOf(command).some(putsKeys);
+  return command.op === 'put' || command.op === 'putEach' || command.op === 'add';
+}
+
+function keyOf(user: string): string {
+  return table.writeRates + utf8Text(user);
+}

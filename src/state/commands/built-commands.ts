@@ -1,0 +1,280 @@
+/**
+ * Builds commands that the client library and the front ends both need: writes with a fence, a
+ * condition or an idempotency key, ranges that take several answers, and the permissions that all
+ * these need. So they mean the same in every protocol.
+ */
+
+import type {
+  AddResult,
+  DeleteRangeResult,
+  GroupName,
+  KeyRange,
+  KeyResult,
+  KeyValue,
+  PutResult,
+} from '../../base/data.js';
+import { QuorateError } from '../../base/errors.js';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { keyBytesMax } from '../../base/limits.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
+import {
+  type Access,
+  action,
+  type NameRange,
+  type Need,
+  named,
+  type Space,
+  toRead,
+  toUseLease,
+  toWrite,
+} from './auth-commands.js';
+import type { Command, Reply } from './commands.js';
+import type {
+  Claim,
+  DeleteRangeOp,
+  KeyOp,
+  PutOp,
+  RangeOp,
+  TxnOp,
+  WriteOp,
+} from './key-commands.js';
+import type { SessionTag } from '../../base/session-tag.js';
+
+/** A command that belongs to a session. */
+type Tagged = Extract<Command, { readonly tag: SessionTag | null }>;
+
+/** A command without its session tag. */
+export type UntaggedCommand = Tagged extends infer Each
+  ? Each extends Tagged
+    ? Omit<Each, 'tag'>
+    : never
+  : never;
+
+/** Placeholder for the tag that a command gets when it is sent. */
+const placeholder: SessionTag = { session: 0, sequence: 0, acknowledgedBelow: 0 };
+
+/** Adds the session tag. @param tag @default a placeholder */
+export function withTag(order: UntaggedCommand, tag = placeholder): Tagged {
+  // With the tag last, this takes ten times as long: longer than the encoding of a put.
+  return { tag, ...order };
+}
+
+/** The checked options that make a write idempotent. */
+interface Once {
+  readonly idempotencyKey: string | undefined;
+  readonly idempotencyMillis: number;
+}
+
+/**
+ * Applies the idempotency key of a write, if it has one.
+ * @param call the kind of write, and `target` its stream or key. An idempotency key only counts
+ *   among writes with the same ones, so the stored reply always fits the call.
+ */
+export function once(
+  write: WriteOp,
+  { idempotencyKey, idempotencyMillis: ttlMillis }: Once,
+  call: string,
+  target: string | Uint8Array,
+): UntaggedCommand {
+  if (idempotencyKey === undefined) return write;
+  const head = utf8Bytes(`${call}\n${idempotencyKey}\n`);
+  const tail = typeof target === 'string' ? utf8Bytes(target) : target;
+  return { op: 'writeOnce', key: joinBytes([head, tail]), ttlMillis, write };
+}
+
+/** The write, done only if the key has the expected mod revision; undefined: always. */
+export function conditional(
+  op: PutOp | DeleteRangeOp,
+  expected: number | null | undefined,
+): PutOp | DeleteRangeOp | TxnOp {
+  if (expected == null) return op;
+  if (op.op === 'deleteRange' && op.end !== null) {
+    const message =
+      'an expected mod revision is for a single key; a transaction has conditions for more';
+    throw new QuorateError('BAD_REQUEST', message);
+  }
+  const target = { of: 'mod', number: expected } as const;
+  const compare = { key: op.key, end: null, relation: '=', target } as const;
+  const actual = { ...wholeRange({ key: op.key, end: null }), keysOnly: true };
+  return { op: 'txn', compares: [compare], success: [op], failure: [actual] };
+}
+
+/** The operation, done only while the fence is held; undefined: always. */
+export function fenced<Op extends WriteOp>(op: Op, fence: Claim | undefined): Op | TxnOp {
+  if (fence === undefined) return op;
+  const { key, createRevision: number } = fence;
+  const compare = { key, end: null, relation: '=', target: { of: 'create', number } } as const;
+  return { op: 'txn', compares: [compare], success: [op], failure: [] };
+}
+
+/** The error of a write whose fence does not hold. */
+export function fenceLost(): QuorateError {
+  const message = 'the lock or leadership that protects this write is lost: nothing was written';
+  return new QuorateError('FENCED', message);
+}
+
+/** The result of a write, with or without conditions; an error if one of them did not hold; null
+ * for a reply of another kind. */
+export function resultOf<Result extends PutResult | AddResult | DeleteRangeResult>(
+  reply: Reply | KeyResult,
+  kind: Result['kind'],
+): Result | QuorateError | null {
+  if (reply.kind === kind) return reply as Result;
+  if (reply.kind !== 'txn') return null;
+  const [first] = reply.results;
+  // Only a fence that does not hold has an empty result.
+  if (first === undefined) return reply.succeeded ? null : fenceLost();
+  if (first.kind !== 'range') return resultOf(first, kind);
+  if (reply.succeeded) return null;
+  const expected = first.keys[0]?.modRevision ?? 0;
+  const stands = expected === 0 ? 'the key does not exist' : `the key is at revision ${expected}`;
+  return new QuorateError('CONFLICT', `${stands}: the condition does not hold`, { expected });
+}
+
+/** Reads all current keys of a range, ascending. */
+export function wholeRange({ key, end }: KeyRange): RangeOp {
+  return {
+    op: 'range',
+    key,
+    end,
+    revision: 0,
+    limit: 0,
+    sortBy: 'key',
+    descending: false,
+    keysOnly: false,
+    countOnly: false,
+    minModRevision: 0,
+    maxModRevision: 0,
+    minCreateRevision: 0,
+    maxCreateRevision: 0,
+  };
+}
+
+/**
+ * The request for the rest of a range, after an answer that did not hold all of it.
+ * @returns null if nothing is left.
+ */
+export function restOf(op: RangeOp, found: readonly KeyValue[]): RangeOp | null {
+  const last = found.at(-1)?.key;
+  const limit = op.limit === 0 ? 0 : op.limit - found.length;
+  if (last === undefined || (op.limit > 0 && limit <= 0)) return null;
+  if (op.sortBy !== 'key') {
+    const message = 'keys that are not sorted by key must fit one reply: give a limit';
+    throw new QuorateError('TOO_LARGE', message);
+  }
+  if (op.descending) return { ...op, limit, end: last, page: 'next' };
+  const next = keyAfter(last);
+  return next === null ? null : { ...op, limit, key: next, page: 'next' };
+}
+
+/** The first possible key after `key`; null if there is none. */
+export function keyAfter(key: Uint8Array): Uint8Array | null {
+  if (key.length < keyBytesMax) return joinBytes([key, Uint8Array.of(0)]);
+  const next = prefixEnd(key);
+  return next.length === 0 ? null : next;
+}
+
+/** The first key after all that begin with `prefix`. Empty (to the end) if there is none: for the
+ * empty prefix, and for one of 0xff bytes only. */
+export function prefixEnd(prefix: Uint8Array): Uint8Array {
+  for (let at = prefix.length - 1; at >= 0; at--) {
+    const byte = prefix[at] as number;
+    if (byte === 0xff) continue;
+    // Copied, because `slice` of a Buffer shares its memory and would change the caller's prefix.
+    const end = new Uint8Array(prefix.subarray(0, at + 1));
+    end[at] = byte + 1;
+    return end;
+  }
+  return new Uint8Array(0);
+}
+
+/** The range of all names with a prefix. */
+export function prefixed(space: Space, prefix: string): NameRange {
+  const key = utf8Bytes(prefix);
+  return { space, key, end: prefixEnd(key) };
+}
+
+/** The need to be a consumer of a group, or to pause, resume or delete it. */
+export function toConsume({ stream, group }: GroupName): readonly Access[] {
+  return [toRead(named('streams', stream)), toWrite(named('groups', group))];
+}
+
+/** What a command or a read needs, whichever branches it takes. What is not listed needs root. */
+export function needOf(op: Command | UntaggedCommand | KeyOp): Need {
+  const all: Access[] = [];
+  return addAccess(op, all) ? all : 'root';
+}
+
+/** @returns false: the operation needs root */
+function addAccess(op: Command | UntaggedCommand | KeyOp, all: Access[]): boolean {
+  switch (op.op) {
+    case 'range':
+      all.push(toRead(op));
+      return true;
+    case 'put': {
+      const range = { key: op.key, end: op.sequential ? prefixEnd(op.key) : null };
+      all.push(toWrite(range));
+      if (op.prevKv) all.push(toRead(range));
+      if (op.lease) all.push(toUseLease(op.lease));
+      return true;
+    }
+    case 'deleteRange':
+      all.push(toWrite(op));
+      if (op.prevKv) all.push(toRead(op));
+      return true;
+    case 'txn':
+      for (const compare of op.compares) all.push(toRead(compare));
+      return [...op.success, ...op.failure].every((inner) => addAccess(inner, all));
+    case 'writeOnce':
+      return addAccess(op.write, all);
+    case 'revokeLease':
+      all.push(toUseLease(op.lease));
+      return true;
+    default: {
+      const others = otherAccess(op);
+      all.push(...(others ?? []));
+      return others !== null;
+    }
+  }
+}
+
+/** @returns null: the operation needs root */
+function otherAccess(op: Command | UntaggedCommand | KeyOp): readonly Access[] | null {
+  switch (op.op) {
+    case 'grantLease':
+      return [];
+    case 'add':
+      return [toRead, toWrite].map((access) => access({ key: op.key, end: null }));
+    case 'append': {
+      const { key, isZnode } = op.conditions?.claim ?? {};
+      const fence = key ? [toRead({ key, end: null, ...(isZnode && { space: 'znodes' }) })] : [];
+      return [toWrite(named('streams', op.stream)), ...fence];
+    }
+    case 'changeStream':
+    case 'deleteStream':
+      return [toWrite(named('streams', op.stream))];
+    case 'consume':
+      return [
+        ...toConsume(op),
+        ...(op.trims ? [toWrite(named('streams', op.stream))] : []),
+        // The owner of a lease could not renew it if it held the records of another user.
+        ...(op.limit > 0 ? [toUseLease(op.lease)] : []),
+      ];
+    case 'acknowledge':
+    case 'pauseGroup':
+    case 'resumeGroup':
+    case 'deleteGroup':
+      return toConsume(op);
+    case 'compactKeys':
+      return [toWrite(action('storage'))];
+    case 'setAlarm':
+      return [toWrite(action('alarms'))];
+    case 'setListings':
+      return [toWrite(action('members'))];
+    default:
+      return null;
+  }
+}
+
+/** A linearizable read of this is only a barrier. */
+export const noKeys = { op: 'txn', compares: [], success: [], failure: [] } as const;

@@ -1,0 +1,60 @@
+/**
+ * Permissions as people write them: `write` on the streams with the prefix `orders/`. The command
+ * line and the console both translate here, so they show a permission alike.
+ *
+ * Locks and elections are keys (client/calls/lock-calls.ts), and so are their permissions.
+ */
+
+import { byteText, textBytes } from '../../base/text/byte-text.js';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
+import { actions, type NameRange, spaces } from './auth-commands.js';
+import { prefixEnd } from './built-commands.js';
+import { compareBytes } from './byte-order.js';
+
+/** What a permission can be for. */
+export const permissionKinds = ['keys', 'locks', 'elections', ...spaces] as const;
+
+/** One name, or all names with a prefix. */
+export interface Names {
+  readonly on: (typeof permissionKinds)[number];
+  /** As a prefix, it may be empty. */
+  readonly name: Uint8Array;
+  readonly isPrefix: boolean;
+}
+
+/** All names come after the byte 0, and a permission cannot begin with an empty one. */
+const firstName = Uint8Array.of(0);
+
+/** The range of a permission for these names. */
+export function rangeOfNames({ on, name, isPrefix }: Names): NameRange {
+  if (on === 'locks' || on === 'elections') {
+    const kind = utf8Bytes(on === 'locks' ? 'lock/' : 'election/');
+    const key = joinBytes([kind, name, utf8Bytes(isPrefix ? '' : '//')]);
+    return { key, end: prefixEnd(key) };
+  }
+  const key = isPrefix && name.length === 0 ? firstName : name;
+  return { key, end: isPrefix ? prefixEnd(name) : null, ...(on !== 'keys' && { space: on }) };
+}
+
+/** The inverse of `rangeOfNames`. Null: the range has another end, as etcdctl can give it. */
+export function namesOfRange({ space, key, end }: NameRange): Names | null {
+  const on = space ?? 'keys';
+  if (end === null) return { on, name: key, isPrefix: false };
+  const name = end.length === 0 && compareBytes(key, firstName) === 0 ? new Uint8Array(0) : key;
+  if (compareBytes(end, prefixEnd(name)) !== 0) return null;
+  const queue = on === 'keys' && /^(lock|election)\/(.*?)(\/\/)?$/s.exec(byteText(key));
+  if (!queue) return { on, name, isPrefix: true };
+  const [, kind, rest = '', ending] = queue;
+  return { on: kind === 'lock' ? 'locks' : 'elections', name: textBytes(rest), isPrefix: !ending };
+}
+
+/** Why a permission for these names would allow nothing, one line; null: it may allow something. */
+export function validateNames({ on, name, isPrefix }: Names): string | null {
+  const text = decodeUtf8(name) ?? '';
+  if (name.length === 0) return isPrefix ? null : 'the name is empty: for all names, use a prefix';
+  if (on === 'znodes' && !text.startsWith('/')) return 'the path of a znode begins with /';
+  const isMeant = (action: string): boolean =>
+    isPrefix ? action.startsWith(text) : action === text;
+  return on !== 'actions' || actions.some(isMeant) ? null : `the actions are ${actions.join(', ')}`;
+}

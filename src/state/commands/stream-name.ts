@@ -1,0 +1,20 @@
+/**
+ * Valid names of streams: text that fits on one line of a terminal and in one path segment of a log
+ * message. The machine checks a name when it creates the stream; front ends may check it before.
+ */
+
+import { streamNameBytesMax } from '../../base/limits.js';
+import { isOneLine } from '../../base/text/one-line.js';
+import { utf8Length } from '../../base/text/utf8.js';
+
+/** Returns in one line why `name` is not valid, or null when it is. */
+export function validateStreamName(name: string): string | null {
+  if (name.length === 0) return 'a stream needs a name';
+  // Every UTF-16 unit takes at least one byte, so this rejects absurd lengths quickly.
+  if (name.length > streamNameBytesMax || utf8Length(name) > streamNameBytesMax) {
+    return `a stream's name has at most ${streamNameBytesMax} bytes`;
+  }
+  if (!isOneLine(name))
+    return "a stream's name has no control characters and is well-formed Unicode";
+  return null;
+}

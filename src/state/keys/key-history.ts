@@ -1,0 +1,332 @@
+/**
+ * The changes of the key-value store, in order: for watches and reads of the past. They are stored
+ * in blocks, in the table `history`, by the position of their first change. The table
+ * `historyIndex` says where each block begins, and is also in memory.
+ *
+ * The cost of a change estimates the space that it keeps in use until it is compacted. It depends
+ * only on the log, so that all replicas compact at the same point. The borders of blocks do not.
+ */
+
+import { type ByteText, byteText } from '../../base/text/byte-text.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { Queue } from '../../base/collections/queue.js';
+import { firstIndex } from '../../base/collections/search.js';
+import { ByteReader } from '../../base/encoding/byte-reader.js';
+import { ByteWriter } from '../../base/encoding/byte-writer.js';
+import { StateRowError } from '../snapshot/state-rows.js';
+import { RecentlyUsed } from '../store/recently-used.js';
+import { type Rows, rowsIn } from '../store/rows.js';
+import { numberInKey, numberKey, table, withPrefix } from '../store/tables.js';
+import { liveOf, type StoredVersion } from './key-index.js';
+import type { KeyTotals } from './key-sections.js';
+import type { KeySpan } from './key-span.js';
+import { type KeyVersion, readVersion, writeVersion } from './key-version.js';
+
+/** The cost of a change without its key and values, bytes. */
+const changeCost = 64;
+
+/** Estimated bytes in V8 of the start of a block. */
+const startCost = 80;
+
+/** About the memory of a decoded block or section with short keys, bytes. Long keys add to it. */
+export const decodedBytes = 256 * 1024;
+
+/** At most so many decoded blocks stay in memory. */
+const cachedBlocks = 16;
+
+/** A change of one key. */
+export interface KeyChange {
+  readonly now: KeyVersion;
+  /** The version before it, which may be a deletion; null: this server knew none. */
+  readonly previous: StoredVersion | null;
+}
+
+/** A deletion of many keys. It takes one position for each, in the order of the keys. */
+export interface LargeDeletion extends Readonly<KeyTotals> {
+  /** Those of its first key. */
+  readonly position: number;
+  readonly modRevision: number;
+  readonly subRevision: number;
+  /** See `spanAround`. */
+  readonly span: KeySpan;
+  /** Not 0: only the keys of this lease were deleted. */
+  readonly lease: LeaseId;
+}
+
+/** An item of the history. */
+export type HistoryEntry = KeyChange | LargeDeletion;
+
+/** Where a block begins: the position and revision of its first change, and the cost of all earlier
+ * changes. */
+interface BlockStart {
+  readonly position: number;
+  readonly revision: number;
+  readonly cost: number;
+}
+
+/** The entries of a block, and for each the cost of all changes up to and including it. */
+interface Block {
+  readonly entries: HistoryEntry[];
+  readonly costs: number[];
+}
+
+/** The history of one store. */
+export class KeyHistory {
+  readonly #rows: Rows;
+  readonly #blockBytes: number;
+  /** The last block is still open. It is never removed. */
+  readonly #starts = new Queue<BlockStart>();
+  #open: Block = { entries: [], costs: [] };
+  /** The open block as it is stored, and how much of that its row has. */
+  readonly #writer = new ByteWriter(64 * 1024, 256);
+  #writtenBytes = 0;
+  readonly #decoded = new RecentlyUsed<number, Block>(cachedBlocks * decodedBytes);
+  #end = 1;
+  #cost = 0;
+
+  /** @param blockBytes a block is closed when it has this size */
+  constructor(rows: Rows, blockBytes: number) {
+    this.#rows = rows;
+    this.#blockBytes = blockBytes;
+  }
+
+  /** The position of the oldest change that is still stored. */
+  get start(): number {
+    return this.#starts.at(0)?.position ?? this.#end;
+  }
+
+  /** The position that the next change will get. */
+  get end(): number {
+    return this.#end;
+  }
+
+  /** The cost of all changes that were ever added, bytes. */
+  get cost(): number {
+    return this.#cost;
+  }
+
+  /** Estimated memory of the index, bytes. */
+  get heapBytes(): number {
+    return this.#starts.length * startCost;
+  }
+
+  /** Adds the newest entry. Its position must be `end`. */
+  push(entry: HistoryEntry): void {
+    if (this.#starts.length === 0 || this.#writer.length >= this.#blockBytes) this.#begin(entry);
+    writeEntry(this.#writer, entry);
+    this.#end += countOf(entry);
+    this.#cost += costOf(entry);
+    this.#open.entries.push(entry);
+    this.#open.costs.push(this.#cost);
+  }
+
+  /** The entry that contains a position, from `start` up to `end`. */
+  entryAt(position: number): HistoryEntry {
+    return this.#first(
+      (start) => start.position > position,
+      (entry) => endOf(entry) > position,
+    ).entry as HistoryEntry;
+  }
+
+  /** The position of the first change at or after a revision; `end` when there is none. */
+  positionOf(revision: number): number {
+    const { entry } = this.#from(revision);
+    return entry === null ? this.#end : originOf(entry).position;
+  }
+
+  /** The cost of all changes before a revision, bytes. */
+  costBefore(revision: number): number {
+    return this.#from(revision).costBefore;
+  }
+
+  /** Returns the first revision to compact, with all before it, so that the rest costs at most
+   * `costMax` bytes. All changes together must cost more. */
+  revisionToCompact(costMax: number): number {
+    const least = this.#cost - costMax;
+    const { entry } = this.#first(
+      (start) => start.cost >= least,
+      (_, cost) => cost >= least,
+    );
+    return originOf(entry as HistoryEntry).modRevision;
+  }
+
+  /** Removes the blocks that end at or before a position. */
+  removeBefore(position: number): void {
+    while ((this.#starts.at(1)?.position ?? Number.POSITIVE_INFINITY) <= position) {
+      const first = numberKey((this.#starts.shift() as BlockStart).position);
+      this.#rows.delete(table.history + first);
+      this.#rows.delete(table.historyIndex + first);
+    }
+  }
+
+  /** Writes the row of the open block. */
+  flush(): void {
+    const start = this.#starts.at(this.#starts.length - 1);
+    if (start === undefined || this.#writtenBytes === this.#writer.length) return;
+    this.#writtenBytes = this.#writer.length;
+    this.#rows.put(table.history + numberKey(start.position), this.#writer.unfinished());
+  }
+
+  /** Reads the index and the open block. @throws StateRowError when that block is missing. */
+  load(): void {
+    for (const [key, row] of rowsIn(this.#rows, withPrefix(table.historyIndex))) {
+      const reader = new ByteReader(row);
+      const position = numberInKey(key, 1);
+      this.#starts.push({ position, revision: reader.varint(), cost: reader.varint() });
+    }
+    const last = this.#starts.at(this.#starts.length - 1);
+    if (last === undefined) return;
+    const row = this.#rows.get(table.history + numberKey(last.position));
+    if (row === null) throw new StateRowError('a history without its end');
+    this.#writer.raw(row);
+    this.#writtenBytes = row.length;
+    this.#open = decodeBlock(row, last);
+    this.#end = endOf(this.#open.entries.at(-1) as HistoryEntry);
+    this.#cost = this.#open.costs.at(-1) as number;
+  }
+
+  /** Closes the open block, and begins one for this entry. */
+  #begin(entry: HistoryEntry): void {
+    this.flush();
+    this.#writer.finish();
+    this.#writtenBytes = 0;
+    this.#open = { entries: [], costs: [] };
+    const start = { position: this.#end, revision: originOf(entry).modRevision, cost: this.#cost };
+    this.#starts.push(start);
+    const writer = new ByteWriter(16);
+    writer.varint(start.revision);
+    writer.varint(start.cost);
+    this.#rows.put(table.historyIndex + numberKey(start.position), writer.finish());
+  }
+
+  #from(revision: number) {
+    return this.#first(
+      (start) => start.revision >= revision,
+      (entry) => originOf(entry).modRevision >= revision,
+    );
+  }
+
+  /**
+   * Finds the first entry that is wanted, and the cost of all before it. All later entries must be
+   * wanted too.
+   * @param isLate whether the wanted entry is at the start of this block, or before it
+   */
+  #first(
+    isLate: (start: BlockStart) => boolean,
+    isWanted: (entry: HistoryEntry, cost: number) => boolean,
+  ): { readonly entry: HistoryEntry | null; readonly costBefore: number } {
+    const starts = this.#starts;
+    const late = firstIndex(starts.length, (at) => isLate(starts.at(at) as BlockStart));
+    for (let number = Math.max(0, late - 1); number < starts.length; number++) {
+      const start = starts.at(number) as BlockStart;
+      const { entries, costs } = number === starts.length - 1 ? this.#open : this.#closed(start);
+      const at = firstIndex(entries.length, (i) => {
+        return isWanted(entries[i] as HistoryEntry, costs[i] as number);
+      });
+      const entry = entries[at];
+      if (entry !== undefined)
+        return { entry, costBefore: at > 0 ? (costs[at - 1] as number) : start.cost };
+    }
+    return { entry: null, costBefore: this.#cost };
+  }
+
+  #closed(start: BlockStart): Block {
+    const known = this.#decoded.get(start.position);
+    if (known !== undefined) return known;
+    const row = this.#rowOf(start);
+    return this.#decoded.add(
+      start.position,
+      decodeBlock(row, start),
+      Math.max(decodedBytes, row.length),
+    );
+  }
+
+  #rowOf({ position }: BlockStart): Uint8Array {
+    const row = this.#rows.get(table.history + numberKey(position));
+    if (row === null) throw new StateRowError(`the changes from ${position} on are missing`);
+    return row;
+  }
+}
+
+/** The numbers of the first change of an entry. */
+export function originOf(entry: HistoryEntry): Pick<KeyVersion, 'position' | 'modRevision'> {
+  return 'now' in entry ? entry.now : entry;
+}
+
+/** The position after the last change of an entry. */
+export function endOf(entry: HistoryEntry): number {
+  return originOf(entry).position + countOf(entry);
+}
+
+function countOf(entry: HistoryEntry): number {
+  return 'now' in entry ? 1 : entry.count;
+}
+
+/** A change keeps its key, the replaced value, and a copy of a short new value. */
+function costOf(entry: HistoryEntry): number {
+  if (!('now' in entry)) return entry.count * changeCost + entry.bytes;
+  const { key, inline } = entry.now;
+  const replacedBytes = liveOf(entry.previous)?.valueBytes ?? 0;
+  return changeCost + key.length + (inline?.length ?? 0) + replacedBytes;
+}
+
+// ---- the format of a block: its entries, each after the number of its kind ----
+
+const entryKind = { firstVersion: 0, laterVersion: 1, deletion: 2 } as const;
+
+function writeEntry(writer: ByteWriter, entry: HistoryEntry): void {
+  if (!('now' in entry)) return writeDeletion(writer, entry);
+  const { now, previous } = entry;
+  writer.u8(previous === null ? entryKind.firstVersion : entryKind.laterVersion);
+  writeKey(writer, now.key);
+  writeVersion(writer, now);
+  if (previous === null) return;
+  writeVersion(writer, previous.version);
+  writer.varint(previous.deletedAt);
+}
+
+const deletionNumbers = ['position', 'modRevision', 'subRevision', 'count', 'bytes'] as const;
+
+function writeDeletion(writer: ByteWriter, deletion: LargeDeletion): void {
+  const { from, end } = deletion.span;
+  writer.u8(entryKind.deletion);
+  writeKey(writer, from);
+  writeKey(writer, end ?? '');
+  writer.i64(deletion.lease);
+  for (const name of deletionNumbers) writer.varint(deletion[name]);
+}
+
+function decodeBlock(row: Uint8Array, start: BlockStart): Block {
+  const block: Block = { entries: [], costs: [] };
+  let { cost } = start;
+  for (const reader = new ByteReader(row); reader.remaining > 0; ) {
+    const entry = readEntry(reader);
+    cost += costOf(entry);
+    block.entries.push(entry);
+    block.costs.push(cost);
+  }
+  return block;
+}
+
+function readEntry(reader: ByteReader): HistoryEntry {
+  const kind = reader.u8();
+  const key = readKey(reader);
+  if (kind === entryKind.deletion) {
+    const span = { from: key, end: readKey(reader) || null };
+    const lease = reader.i64();
+    const numbers = Object.fromEntries(deletionNumbers.map((name) => [name, reader.varint()]));
+    return { ...(numbers as Record<(typeof deletionNumbers)[number], number>), span, lease };
+  }
+  const now = readVersion(reader, key);
+  if (kind === entryKind.firstVersion) return { now, previous: null };
+  return { now, previous: { version: readVersion(reader, key), deletedAt: reader.varint() } };
+}
+
+function writeKey(writer: ByteWriter, key: ByteText): void {
+  writer.varint(key.length);
+  writer.latin1(key);
+}
+
+function readKey(reader: ByteReader): ByteText {
+  return byteText(reader.raw(reader.varint()));
+}

@@ -1,0 +1,313 @@
+/**
+ * The newest version of each key, in the table `keys`, and the long values of all versions, in the
+ * table `values` by their positions. A deleted key keeps its row until its deletion is compacted,
+ * because readers of the past find the older versions through it.
+ *
+ * A large deletion changes no row. It adds a tombstone to the sections of its keys
+ * (key-sections.ts), as RocksDB's DeleteRange does.
+ *
+ * Invariant: the totals of a section are those of its rows that are neither a deletion nor covered
+ * by a tombstone.
+ */
+
+import type { ByteText } from '../../base/text/byte-text.js';
+import type { RowSpan } from '../../base/store.js';
+import { ByteWriter } from '../../base/encoding/byte-writer.js';
+import { StateRowError } from '../snapshot/state-rows.js';
+import type { Rows } from '../store/rows.js';
+import { contains, overlap, shortestAbove } from '../store/sections.js';
+import { numberKey, table, withPrefix } from '../store/tables.js';
+import {
+  deletedBy,
+  KeySections,
+  type KeyTotals,
+  keyKibOf,
+  type MeasuredKeys,
+  type RangeTombstone,
+  type Section,
+  sizeOf,
+} from './key-sections.js';
+import type { KeySpan } from './key-span.js';
+import { bytesOf, decodeVersion, isLive, type KeyVersion, writeVersion } from './key-version.js';
+
+/** Small rows share buffers of this size, bytes. */
+const slabBytes = 16 * 1024;
+
+/** A section is sparse if most of its rows, and this share of a full one, are of deleted keys. */
+const sparseShare = 16;
+
+/** A version of a key, and whether a large deletion has ended it. */
+export interface StoredVersion {
+  readonly version: KeyVersion;
+  /** The position of that deletion; 0: there was none. */
+  readonly deletedAt: number;
+}
+
+/** The version, if it is a key that still exists; else null. */
+export function liveOf(stored: StoredVersion | null): KeyVersion | null {
+  return stored?.deletedAt === 0 && isLive(stored.version) ? stored.version : null;
+}
+
+/** The index of one store. */
+export class KeyIndex {
+  readonly sections: KeySections;
+  readonly #rows: Rows;
+  readonly #sectionSizeMax: number;
+  readonly #writer = new ByteWriter(slabBytes, 256);
+  #totals: KeyTotals = { count: 0, bytes: 0 };
+  /** No tombstone has a higher position, so later versions are read without their section. */
+  #lastTombstoneAt = 0;
+  /** The first keys of the sections that `splitSparse` has to look at. */
+  readonly #sparse: ByteText[] = [];
+
+  /** @param sectionSizeMax a larger section is split */
+  constructor(rows: Rows, sectionSizeMax: number) {
+    this.#rows = rows;
+    this.#sectionSizeMax = sectionSizeMax;
+    this.sections = new KeySections(rows);
+  }
+
+  /** The totals of all live keys. */
+  get totals(): Readonly<KeyTotals> {
+    return this.#totals;
+  }
+
+  /** Reads the sections of a restored store. */
+  load(): void {
+    const { count, bytes } = this.sections.load();
+    this.#totals = { count, bytes };
+    for (const section of this.sections.within({ from: '', end: null })) {
+      const { from, tombstones } = section;
+      if (tombstones.length > 0 && this.#isToSplit(section)) this.#sparse.push(from);
+      this.#lastTombstoneAt = Math.max(this.#lastTombstoneAt, tombstones.at(-1)?.position ?? 0);
+    }
+  }
+
+  /** The newest version of a key; null: it has no row. */
+  find(key: ByteText): StoredVersion | null {
+    const row = this.#rows.get(table.keys + key);
+    return row === null ? null : this.#decode(key, row);
+  }
+
+  /** Passes the newest versions of a span to `take`, until it returns false. */
+  scan(
+    span: KeySpan,
+    direction: 'ascending' | 'descending',
+    take: (newest: StoredVersion) => boolean,
+  ): void {
+    this.#rows.scan(rowsOf(span), direction, (key, row) => take(this.#decode(key.slice(1), row)));
+  }
+
+  /** The value of a version that is not compacted. Never write to it. */
+  valueOf({ inline, position }: KeyVersion): Uint8Array {
+    const value = inline ?? this.#rows.get(table.values + numberKey(position));
+    if (value === null) throw new StateRowError(`the value of change ${position} is missing`);
+    return value;
+  }
+
+  /** The totals of the live keys of a span. */
+  measure(span: KeySpan): MeasuredKeys {
+    const totals = { count: 0, bytes: 0, keyKib: 0 };
+    for (const section of this.sections.within(span)) {
+      if (section.count === 0) continue;
+      const isWhole = contains(span, section);
+      const { count, bytes, keyKib } = isWhole ? section : this.#sum(overlap(span, section));
+      totals.count += count;
+      totals.bytes += bytes;
+      totals.keyKib += keyKib;
+    }
+    return totals;
+  }
+
+  /** The live key in which this byte is, if all keys and values were written one after the other.
+   * It reads one section. */
+  keyAt(offset: number): ByteText | undefined {
+    const found = this.sections.seek(offset, ({ bytes }) => bytes);
+    if (found === undefined) return undefined;
+    const sums = { count: 0, bytes: 0, keyKib: 0, size: 0 };
+    let key: ByteText | undefined;
+    this.scan(found.section, 'ascending', (newest) => {
+      addTo(sums, newest);
+      key = newest.version.key;
+      return sums.bytes <= found.rest;
+    });
+    return key;
+  }
+
+  /** Whether the sections inside a span have more live keys than `countMax`. It reads no row, so
+   * false proves nothing. */
+  hasMoreThan(span: KeySpan, countMax: number): boolean {
+    let count = 0;
+    for (const section of this.sections.within(span)) {
+      if (contains(span, section)) count += section.count;
+      if (count > countMax) return true;
+    }
+    return false;
+  }
+
+  /**
+   * Makes a version the newest of its key.
+   * @param previous what `find` returns for the key
+   * @returns the version with a copy of its short value, so that `value` may change afterwards
+   */
+  write(now: KeyVersion, value: Uint8Array, previous: StoredVersion | null): KeyVersion {
+    const { key, position } = now;
+    const writer = this.#writer;
+    if (now.inline === null) {
+      writer.raw(value);
+      this.#rows.put(table.values + numberKey(position), writer.finish());
+    }
+    writeVersion(writer, now);
+    const row = writer.finish();
+    this.#rows.put(table.keys + key, row);
+    const before = liveOf(previous);
+    const exists = now.version > 0;
+    const count = Number(exists) - Number(before !== null);
+    const bytes = (exists ? bytesOf(now) : 0) - (before === null ? 0 : bytesOf(before));
+    if (count !== 0 || bytes !== 0 || previous === null) {
+      const section = this.sections.of(key);
+      this.#add(section, { count, bytes, keyKib: count * keyKibOf(key) }, position);
+      if (previous === null) section.size += sizeOf(key);
+      if (this.#isToSplit(section)) this.#halve(section);
+    }
+    return decodeVersion(key, row);
+  }
+
+  /** Deletes all keys of a span, after `splitAround`. */
+  deleteAll(span: KeySpan, tombstone: RangeTombstone): void {
+    for (const section of this.sections.within(span)) {
+      if (section.count > 0) this.deleteIn(section, tombstone, section);
+    }
+  }
+
+  /** Makes each section with live keys lie inside a span or outside it. A tombstone must not reach
+   * beyond the span of its deletion, because the sweeper looks only there. */
+  splitAround({ from, end }: KeySpan): void {
+    for (const border of [from, end]) if (border !== null) this.#splitAt(border);
+  }
+
+  /** Adds a tombstone to a section. @param deleted the totals of the keys that it deletes */
+  deleteIn(section: Section, tombstone: RangeTombstone, deleted: MeasuredKeys): void {
+    const { count, bytes, keyKib } = deleted;
+    this.#lastTombstoneAt = tombstone.position;
+    if (section.tombstones.at(-1) !== tombstone) {
+      section.tombstones = section.tombstones.concat(tombstone);
+    }
+    this.#add(section, { count: -count, bytes: -bytes, keyKib: -keyKib }, tombstone.position);
+    if (this.#isToSplit(section)) this.#sparse.push(section.from);
+  }
+
+  /** Steps that split the sections in which the end of a lease has left few keys. Until then, a
+   * reader of these keys reads all rows between them. null: there is no such section. */
+  splitSparse(): Iterator<void> | null {
+    return this.#sparse.length === 0 ? null : this.#splitSparse();
+  }
+
+  /** Removes the row of a deleted key. */
+  remove(key: ByteText): void {
+    const section = this.sections.of(key);
+    this.#rows.delete(table.keys + key);
+    section.size -= sizeOf(key);
+    this.#shrunk(section);
+  }
+
+  /** Removes the row of a long value. */
+  removeValue({ inline, position }: KeyVersion): void {
+    if (inline === null) this.#rows.delete(table.values + numberKey(position));
+  }
+
+  /** Removes the oldest tombstone of a section. The rows that it covers must be gone. */
+  removeTombstone(section: Section): void {
+    section.tombstones = section.tombstones.slice(1);
+    this.#shrunk(section);
+  }
+
+  #decode(key: ByteText, row: Uint8Array): StoredVersion {
+    const version = decodeVersion(key, row);
+    const mayBeDeleted = isLive(version) && version.position < this.#lastTombstoneAt;
+    return { version, deletedAt: mayBeDeleted ? deletedBy(this.sections.of(key), version) : 0 };
+  }
+
+  #add(section: Section, { count, bytes, keyKib }: MeasuredKeys, position: number): void {
+    section.count += count;
+    section.bytes += bytes;
+    section.keyKib += keyKib;
+    if (count < 0) section.deletedAt = position;
+    this.#totals.count += count;
+    this.#totals.bytes += bytes;
+    this.sections.changed(section);
+  }
+
+  /** Whether a section is too large, or has so many rows of deleted keys that they slow down its
+   * readers. The queue of a lock leaves many such rows. Sections with nothing else are skipped. */
+  #isToSplit({ size, count }: Section): boolean {
+    const others = size - count;
+    const isSparse = count > 0 && others >= Math.max(count, this.#sectionSizeMax / sparseShare);
+    return isSparse || size > this.#sectionSizeMax;
+  }
+
+  *#splitSparse(): Generator<void> {
+    for (let key = this.#sparse.pop(); key !== undefined; key = this.#sparse.pop()) {
+      const section = this.sections.of(key);
+      if (!this.#isToSplit(section)) continue;
+      const { from, end } = section;
+      this.#halve(section);
+      if (section.end !== end) this.#sparse.push(from, section.end as ByteText);
+      yield;
+    }
+  }
+
+  /** Splits a section in the middle, unless it has only one row. */
+  #halve(section: Section): void {
+    const lower = { count: 0, bytes: 0, keyKib: 0, size: 0 };
+    let [last, next] = ['', ''];
+    this.scan(section, 'ascending', (newest) => {
+      [last, next] = [next, newest.version.key];
+      const size = lower.size + sizeOf(next);
+      if (lower.size > 0 && (2 * lower.size >= section.size || size === section.size)) return false;
+      addTo(lower, newest);
+      return true;
+    });
+    if (lower.size === section.size) return;
+    this.sections.split(shortestAbove(last, next), lower);
+    if (lower.count > 0) return;
+    this.sections.mergeDown(section, this.#sectionSizeMax, ({ count }) => count === 0);
+  }
+
+  #shrunk(section: Section): void {
+    this.sections.changed(section);
+    const sizeMax = this.#sectionSizeMax / 2;
+    if (section.size > sizeMax / 2) return;
+    if (section.end !== null) this.sections.mergeDown(this.sections.of(section.end), sizeMax);
+    this.sections.mergeDown(section, sizeMax);
+  }
+
+  #splitAt(border: ByteText): void {
+    const { from, count } = this.sections.of(border);
+    if (from !== border && count > 0) this.sections.split(border, this.#sum({ from, end: border }));
+  }
+
+  /** Reads the rows of a span. */
+  #sum(span: KeySpan): MeasuredKeys & { size: number } {
+    const sums = { count: 0, bytes: 0, keyKib: 0, size: 0 };
+    this.scan(span, 'ascending', (newest) => {
+      addTo(sums, newest);
+      return true;
+    });
+    return sums;
+  }
+}
+
+function addTo(sums: MeasuredKeys & { size: number }, newest: StoredVersion): void {
+  sums.size += sizeOf(newest.version.key);
+  if (liveOf(newest) === null) return;
+  sums.count += 1;
+  sums.bytes += bytesOf(newest.version);
+  sums.keyKib += keyKibOf(newest.version.key);
+}
+
+const allKeys = withPrefix(table.keys);
+
+function rowsOf({ from, end }: KeySpan): RowSpan {
+  return { from: table.keys + from, end: end === null ? allKeys.end : table.keys + end };
+}

@@ -1,0 +1,215 @@
+/**
+ * Reads the key-value store as it was at a position (key-version.ts). It begins at the newest
+ * version of a key, and goes back through the history. The changes of a large deletion are not
+ * stored: they are the keys that existed just before it.
+ *
+ * Invariant: later changes do not affect what is read for a position. The caller must ensure that
+ * the history from there on is not removed meanwhile (`KeyValues.hold`).
+ */
+
+import sortedBTree from 'sorted-btree';
+import { type ByteText, textBytes } from '../../base/text/byte-text.js';
+import type { KeyValue } from '../../base/data.js';
+import { lengthOf, trimBuffer } from '../../base/encoding/join-bytes.js';
+import { StateRowError } from '../snapshot/state-rows.js';
+import { RecentlyUsed } from '../store/recently-used.js';
+import { overlap } from '../store/sections.js';
+import type { KeyChange, KeyHistory, LargeDeletion } from './key-history.js';
+import { decodedBytes } from './key-history.js';
+import { type KeyIndex, liveOf, type StoredVersion } from './key-index.js';
+import type { Section } from './key-sections.js';
+import type { KeySpan } from './key-span.js';
+import { deletionAt, isLive, type KeyVersion, nextVersion, noBytes } from './key-version.js';
+
+/** A scan reads this many rows at first, because many readers want only one. Then it reads more
+ * each time, up to a whole section. */
+const firstRows = 2;
+const rowsGrowth = 8;
+
+/** For so many large deletions and sections of them, the changes stay in memory. */
+const cachedDeletions = 16;
+const cachedSections = 8;
+
+/** For the sections of a large deletion that were read: the first key, by the first position. */
+type SectionStarts = InstanceType<typeof sortedBTree.default<number, ByteText>>;
+
+/** The reader of one store. */
+export class KeyReader {
+  readonly #index: KeyIndex;
+  readonly #history: KeyHistory;
+  readonly #starts = new RecentlyUsed<number, SectionStarts>(cachedDeletions * decodedBytes);
+  readonly #deleted = new RecentlyUsed<number, readonly KeyChange[]>(cachedSections * decodedBytes);
+
+  constructor(index: KeyIndex, history: KeyHistory) {
+    this.#index = index;
+    this.#history = history;
+  }
+
+  /** A key before a position; null: it did not exist. @param position @default now */
+  get(key: ByteText, position = Number.POSITIVE_INFINITY): KeyVersion | null {
+    return this.#versionAt(this.#index.find(key), position);
+  }
+
+  /**
+   * Yields the keys of a span as they were before a position. It yields null for each other row
+   * that it reads, so that the caller can limit its work. The store may change between two steps.
+   * @param position @default each key as it is shortly before its step
+   */
+  *list(
+    span: KeySpan,
+    position = Number.POSITIVE_INFINITY,
+    direction: 'ascending' | 'descending' = 'ascending',
+  ): Generator<KeyVersion | null> {
+    const { sections } = this.#index;
+    const isAscending = direction === 'ascending';
+    let { from, end } = span;
+    for (let count = firstRows; end === null || from < end; count *= rowsGrowth) {
+      const section = sections.firstWithKeys({ from, end }, direction, position);
+      if (section === null) return;
+      const part = overlap({ from, end }, section);
+      const page: StoredVersion[] = [];
+      this.#index.scan(part, direction, (newest) => page.push(newest) < count);
+      for (const newest of page) yield this.#versionAt(newest, position);
+      const last = page.length === count ? page.at(-1)?.version.key : undefined;
+      if (!isAscending) end = last ?? part.from;
+      else if (last !== undefined) from = `${last}\0`;
+      else if (part.end === null) return;
+      else from = part.end;
+    }
+  }
+
+  /** Whether a key was written at a position or later. A large deletion is no write. */
+  isWrittenSince(key: ByteText, position: number): boolean {
+    return (this.#index.find(key)?.version.position ?? 0) >= position;
+  }
+
+  /** The change at a position. */
+  changeAt(position: number): KeyChange {
+    const entry = this.#history.entryAt(position);
+    return 'now' in entry ? entry : this.#deletedAt(entry, position);
+  }
+
+  /** The key of a change as it was before the revision of that change; null: it did not exist. */
+  beforeRevision({ now, previous }: KeyChange): KeyVersion | null {
+    const { modRevision, subRevision } = now;
+    const isOlder = previous?.deletedAt === 0 && previous.version.modRevision < modRevision;
+    if (subRevision === 0 || isOlder) return liveOf(previous);
+    return this.#versionAt(previous, this.#history.positionOf(modRevision));
+  }
+
+  /** Yields the versions of a key, including deletions, the newest first. It ends with the one that
+   * was the newest before a position. */
+  *versionsOf(key: ByteText, position: number): Generator<KeyVersion> {
+    for (let at = this.#index.find(key); at !== null; at = this.#previous(at.version.position)) {
+      const { version, deletedAt } = at;
+      if (deletedAt > 0 && deletedAt < position) return;
+      if (deletedAt > 0)
+        yield deletionOf(version, this.#history.entryAt(deletedAt) as LargeDeletion, 0);
+      yield version;
+      if (version.position < position) return;
+    }
+  }
+
+  /** The value of a version. Never write to it. */
+  valueOf(version: KeyVersion): Uint8Array {
+    return this.#index.valueOf(version);
+  }
+
+  /** Converts a version to a result. The value is copied: a view may keep much more memory. */
+  keyValueOf(version: KeyVersion): KeyValue {
+    return resultOf(version, new Uint8Array(this.valueOf(version)));
+  }
+
+  /** Converts versions to results whose values are views. Do not keep them for long. */
+  viewsOf(versions: readonly KeyVersion[]): KeyValue[] {
+    return versions.map((version) => resultOf(version, this.valueOf(version)));
+  }
+
+  /** Converts versions to results. Their values are copied into one buffer: a buffer for each value
+   * would cost more than all the rest of a long range. */
+  keyValuesOf(versions: readonly KeyVersion[], withValues: boolean): KeyValue[] {
+    if (!withValues) return versions.map((version) => resultOf(version, noBytes));
+    if (versions.length === 1) return versions.map((version) => this.keyValueOf(version));
+    const values = new Uint8Array(versions.reduce((sum, { valueBytes }) => sum + valueBytes, 0));
+    let end = 0;
+    return versions.map((version) => {
+      const value = values.subarray(end, end + version.valueBytes);
+      value.set(this.valueOf(version));
+      end += value.length;
+      return resultOf(version, value);
+    });
+  }
+
+  #versionAt(newest: StoredVersion | null, position: number): KeyVersion | null {
+    let at = newest;
+    while (at !== null && at.version.position >= position) {
+      const { version } = at;
+      at = this.#previous(version.shortcuts.findLast((to) => to >= position) ?? version.position);
+    }
+    if (at === null || (at.deletedAt > 0 && at.deletedAt < position)) return null;
+    const { version } = at;
+    if (!isLive(version)) return null;
+    if (at === newest || version.inline === null) return version;
+    // Otherwise each key of a range may keep a block of the history.
+    return { ...version, inline: trimBuffer(version.inline) };
+  }
+
+  /** The version that the write at a position has replaced. */
+  #previous(position: number): StoredVersion | null {
+    return (this.#history.entryAt(position) as KeyChange).previous;
+  }
+
+  /** Finds a change of a large deletion, from the nearest section whose position is known. */
+  #deletedAt(deletion: LargeDeletion, position: number): KeyChange {
+    const starts =
+      this.#starts.get(deletion.position) ??
+      this.#starts.add(deletion.position, new sortedBTree.default(), decodedBytes);
+    starts.setIfNotPresent(deletion.position, deletion.span.from);
+    let [first, from] = starts.getPairOrNextLower(position) as [number, ByteText];
+    const cached = this.#deleted.get(first)?.[position - first];
+    if (cached !== undefined) return cached;
+    for (const section of this.#index.sections.within({ from, end: deletion.span.end })) {
+      const changes = this.#deletedIn(deletion, section, { first, from });
+      const change = changes[position - first];
+      const isLast = change !== undefined;
+      if (isLast) {
+        const keyBytes = lengthOf(changes.map(({ now }) => now.key));
+        this.#deleted.add(first, changes, Math.max(decodedBytes, keyBytes));
+      }
+      first += changes.length;
+      from = section.end ?? from;
+      starts.set(first, from);
+      if (isLast) return change;
+    }
+    throw new StateRowError(`the key of change ${position} is missing`);
+  }
+
+  /** The changes of a large deletion in a section, from a key and its position on. */
+  #deletedIn(
+    deletion: LargeDeletion,
+    section: Section,
+    { first, from }: { readonly first: number; readonly from: ByteText },
+  ): readonly KeyChange[] {
+    const changes: KeyChange[] = [];
+    if (!section.tombstones.some(({ position }) => position === deletion.position)) return changes;
+    const part = overlap({ from, end: deletion.span.end }, section);
+    for (const version of this.list(part, deletion.position)) {
+      if (version === null || (deletion.lease !== 0 && deletion.lease !== version.lease)) continue;
+      const now = deletionOf(version, deletion, first - deletion.position + changes.length);
+      changes.push({ now, previous: { version, deletedAt: 0 } });
+    }
+    return changes;
+  }
+}
+
+/** The version by which a large deletion deletes a key, after `earlier` other keys. */
+function deletionOf(old: KeyVersion, deletion: LargeDeletion, earlier: number): KeyVersion {
+  const numbers = deletionAt(deletion.modRevision, deletion.subRevision + earlier);
+  const at = { key: old.key, position: deletion.position + earlier };
+  return nextVersion(null, at, numbers, noBytes);
+}
+
+function resultOf(of: KeyVersion, value: Uint8Array): KeyValue {
+  const { createRevision, modRevision, version, lease } = of;
+  return { key: textBytes(of.key), value, createRevision, modRevision, version, lease };
+}

@@ -1,0 +1,86 @@
+/**
+ * Removes the rows that only compacted changes need: replaced values, deleted keys, and the blocks
+ * of the history. It follows the history, in small steps. Each server does so at its own pace.
+ *
+ * Invariant: it changes nothing that a reader sees at or after the position that it has reached. A
+ * step that is repeated after a restart does no harm.
+ */
+
+import type { ByteText } from '../../base/text/byte-text.js';
+import {
+  endOf,
+  type KeyChange,
+  type KeyHistory,
+  type LargeDeletion,
+  originOf,
+} from './key-history.js';
+import type { KeyIndex } from './key-index.js';
+import { isLive, type KeyVersion } from './key-version.js';
+import type { LeaseKeys } from './lease-keys.js';
+
+/** The work of one step, in changes: about a millisecond. */
+const workPerStep = 512;
+
+/** The sweeper of one store. */
+export class KeySweeper {
+  readonly #index: KeyIndex;
+  readonly #history: KeyHistory;
+  readonly #leaseKeys: LeaseKeys;
+  /** The first change that is not done. */
+  #position = 0;
+  /** If that is a large deletion: the first key that is not done; null: it has not begun. */
+  #from: ByteText | null = null;
+
+  constructor(index: KeyIndex, history: KeyHistory, leaseKeys: LeaseKeys) {
+    this.#index = index;
+    this.#history = history;
+    this.#leaseKeys = leaseKeys;
+  }
+
+  /** Does one step for the changes before a revision. @returns whether more is to do */
+  step(revision: number): boolean {
+    const history = this.#history;
+    this.#position = Math.max(this.#position, history.start);
+    let work = 0;
+    while (work < workPerStep && this.#position < history.end) {
+      const entry = history.entryAt(this.#position);
+      if (originOf(entry).modRevision >= revision) break;
+      work += 'now' in entry ? this.#sweepChange(entry) : this.#sweepSection(entry);
+      if (this.#from === null) this.#position = endOf(entry);
+    }
+    history.removeBefore(this.#position);
+    return work >= workPerStep;
+  }
+
+  /** @returns its work */
+  #sweepChange({ now, previous }: KeyChange): number {
+    const index = this.#index;
+    if (previous !== null) index.removeValue(previous.version);
+    const { key, position } = now;
+    if (isLive(now)) return 1 + (key.length >>> 8);
+    if (index.find(key)?.version.position === position) index.remove(key);
+    return 4 + (key.length >>> 8);
+  }
+
+  /** Removes the keys of a large deletion from its next section. @returns its work */
+  #sweepSection({ position, span }: LargeDeletion): number {
+    const index = this.#index;
+    const section = index.sections.of(this.#from ?? span.from);
+    const isLast = section.end === null || (span.end !== null && section.end >= span.end);
+    this.#from = isLast ? null : section.end;
+    if (section.tombstones[0]?.position !== position) return 1;
+    const work = 1 + 2 * section.size;
+    const deleted: KeyVersion[] = [];
+    index.scan(section, 'ascending', ({ version, deletedAt }) => {
+      if (deletedAt === position) deleted.push(version);
+      return true;
+    });
+    for (const version of deleted) {
+      index.remove(version.key);
+      index.removeValue(version);
+      this.#leaseKeys.remove(version);
+    }
+    index.removeTombstone(section);
+    return work;
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * One version of a key: the result of a write, or a deletion. Versions never change.
+ *
+ * All changes of the store are numbered, in their order. That number is the position of a change,
+ * and of the version that it created. A reader names a moment by the position of the first change
+ * that it does not see.
+ */
+
+import type { ByteText } from '../../base/text/byte-text.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { ByteReader } from '../../base/encoding/byte-reader.js';
+import type { ByteWriter } from '../../base/encoding/byte-writer.js';
+
+/** Longer values have a row of their own, bytes. So they are written once, and a scan of keys or a
+ * deletion does not read them. Shorter ones are copied with their version, which saves a read. */
+export const inlineBytesMax = 512;
+
+/** Every 32nd version of a key is a target of the first shortcut, every 1,024th of the second, and
+ * so on. So a reader passes a million versions in about a hundred steps. */
+const shortcutStrides = [32, 32 ** 2, 32 ** 3];
+
+const noShortcuts: readonly number[] = [];
+
+/** The value of a deletion. */
+export const noBytes = new Uint8Array(0);
+
+/** The numbers of a version. For a deletion, only the two revisions of the change are set. */
+export interface VersionNumbers {
+  readonly createRevision: number;
+  readonly modRevision: number;
+  /** 0: the key was deleted. */
+  readonly version: number;
+  readonly lease: LeaseId;
+  /** Number of earlier changes in its revision. etcd's hashes and files contain it. */
+  readonly subRevision: number;
+}
+
+/** The number that a comparison or a sort order means. */
+export const fieldOf = {
+  version: 'version',
+  create: 'createRevision',
+  mod: 'modRevision',
+  lease: 'lease',
+} as const;
+
+/** One version of one key. */
+export interface KeyVersion extends VersionNumbers {
+  readonly key: ByteText;
+  readonly position: number;
+  /** Number of earlier versions, as far as this server knew them when it wrote this one. */
+  readonly depth: number;
+  /** Positions of earlier versions of the key, the nearest first, as in a skip list. */
+  readonly shortcuts: readonly number[];
+  readonly valueBytes: number;
+  /** The value; null: it has a row of its own. */
+  readonly inline: Uint8Array | null;
+}
+
+/** Whether a version exists, and is no deletion. */
+export function isLive(version: KeyVersion | null): version is KeyVersion {
+  return version !== null && version.version > 0;
+}
+
+/** Returns the version that follows `previous`, or the first of a key. It keeps a short `value`. */
+export function nextVersion(
+  previous: KeyVersion | null,
+  { key, position }: Pick<KeyVersion, 'key' | 'position'>,
+  numbers: VersionNumbers,
+  value: Uint8Array,
+): KeyVersion {
+  return {
+    key,
+    createRevision: numbers.createRevision,
+    modRevision: numbers.modRevision,
+    version: numbers.version,
+    lease: numbers.lease,
+    subRevision: numbers.subRevision,
+    position,
+    depth: previous === null ? 0 : previous.depth + 1,
+    shortcuts: previous === null ? noShortcuts : shortcutsAfter(previous),
+    valueBytes: value.length,
+    inline: value.length > inlineBytesMax ? null : value,
+  };
+}
+
+/** The numbers of a deletion. */
+export function deletionAt(modRevision: number, subRevision: number): VersionNumbers {
+  return { createRevision: 0, modRevision, version: 0, lease: 0, subRevision };
+}
+
+function shortcutsAfter({ depth, shortcuts, position }: KeyVersion): readonly number[] {
+  let levels = 0;
+  while (depth > 0 && depth % (shortcutStrides[levels] ?? Number.NaN) === 0) levels += 1;
+  if (levels === 0) return shortcuts;
+  return [...Array.from({ length: levels }, () => position), ...shortcuts.slice(levels)];
+}
+
+/** Writes a version without its key. A short value comes last. */
+export function writeVersion(writer: ByteWriter, version: KeyVersion): void {
+  const { position, modRevision, lease, shortcuts, inline } = version;
+  writer.varint(position);
+  writer.varint(modRevision);
+  writer.varint(modRevision - version.createRevision);
+  writer.varint(version.version);
+  writer.varint(version.subRevision);
+  writer.varint(version.depth);
+  writer.u8(2 * shortcuts.length + Number(lease !== 0));
+  for (const shortcut of shortcuts) writer.varint(position - shortcut);
+  if (lease !== 0) writer.i64(lease);
+  writer.varint(version.valueBytes);
+  if (inline !== null) writer.raw(inline);
+}
+
+/** Reads a version. A short value is a view of the reader's bytes. */
+export function readVersion(reader: ByteReader, key: ByteText): KeyVersion {
+  const position = reader.varint();
+  const modRevision = reader.varint();
+  const createRevision = modRevision - reader.varint();
+  const version = reader.varint();
+  const subRevision = reader.varint();
+  const depth = reader.varint();
+  const flags = reader.u8();
+  const shortcuts = flags < 2 ? noShortcuts : readShortcuts(reader, flags >> 1, position);
+  const lease = flags & 1 ? reader.i64() : 0;
+  const valueBytes = reader.varint();
+  const inline = valueBytes > inlineBytesMax ? null : reader.raw(valueBytes);
+  return {
+    key,
+    createRevision,
+    modRevision,
+    version,
+    lease,
+    subRevision,
+    position,
+    depth,
+    shortcuts,
+    valueBytes,
+    inline,
+  };
+}
+
+/** Decodes a row that contains one version. */
+export function decodeVersion(key: ByteText, row: Uint8Array): KeyVersion {
+  return readVersion(new ByteReader(row), key);
+}
+
+function readShortcuts(reader: ByteReader, count: number, position: number): readonly number[] {
+  const shortcuts: number[] = [];
+  while (shortcuts.length < count) shortcuts.push(position - reader.varint());
+  return shortcuts;
+}
+
+/** Bytes of a version's key and value. */
+export function bytesOf({ key, valueBytes }: Pick<KeyVersion, 'key' | 'valueBytes'>): number {
+  return key.length + valueBytes;
+}
+
+/** Estimated bytes per key in an answer, in addition to key and value. */
+const rowBytes = 48;
+
+/** Bytes of a key and its value in an answer. */
+export function answerBytesOf(key: { readonly length: number }, valueBytes: number): number {
+  return rowBytes + key.length + valueBytes;
+}

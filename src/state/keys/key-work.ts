@@ -1,0 +1,123 @@
+/**
+ * Rejects a transaction that would read too many rows, before it begins. Every server executes it
+ * in one step, and again when it replays its log.
+ *
+ * Invariant: the result depends only on the log, not on how far a server has removed deleted keys.
+ */
+
+import { byteText } from '../../base/text/byte-text.js';
+import type { KeyRange } from '../../base/data.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { keyBytesMax, scannedKeysMax } from '../../base/limits.js';
+import type { Compare, RangeOp, TxnOp } from '../commands/key-commands.js';
+import { keyKibOf } from './key-sections.js';
+import { spanOf } from './key-span.js';
+import type { KeyValues } from './key-values.js';
+
+/** To count or delete a range, at most about so many of its keys are read. */
+const keysAtEnds = 512;
+
+/** A range counts as at least so many keys: even an empty one may have rows of deleted keys. */
+const rangeWorkMin = 64;
+
+/** Each KiB of a long key takes as long as so many short keys. The ends of a range may have two of
+ * the longest. */
+const kibWork = 10;
+const kibAtEnds = 2 * keyKibOf({ length: keyBytesMax });
+
+/** Reading so many bytes takes as long as reading one short key. */
+const bytesPerKey = 2048;
+
+/** The same for sorting by value, which may compare each byte some dozen times. */
+const sortedBytesPerKey = 64;
+
+/** A read of the past takes some steps through the history for a key that has changed since. Each
+ * counts as so many keys. */
+const stepWork = 5;
+const stepsMax = 100;
+
+/** Returns why a transaction is too much work, or null. Both of its branches count. */
+export function validateWork(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
+  const work = { left: scannedKeysMax, writes: 0, writtenKib: 0, valueBytes: 0 };
+  subtract(keys, txn, work);
+  if (work.left >= 0) return null;
+  const message =
+    `the ranges of this transaction cover more than ${scannedKeysMax} keys, or too many ` +
+    'bytes: split it';
+  return { code: 'TOO_MANY_OPS', message };
+}
+
+/** The keys and versions that may still be read, and the keys that earlier operations write. */
+interface Work {
+  left: number;
+  writes: number;
+  writtenKib: number;
+  valueBytes: number;
+}
+
+function subtract(keys: KeyValues, { compares, success, failure }: TxnOp, work: Work): void {
+  for (const compare of compares) if (work.left >= 0) work.left -= compareWork(keys, compare);
+  for (const op of [...success, ...failure]) {
+    if (work.left < 0) return;
+    if (op.op === 'txn') subtract(keys, op, work);
+    else if (op.op === 'deleteRange') work.left -= endsWork(keys, op, { ...work, writes: 0 });
+    else if (op.op === 'range') work.left -= rangeWork(keys, op, work);
+    else if (op.op === 'put' || op.op === 'add') {
+      work.writes += 1;
+      work.writtenKib += keyKibOf(op.key);
+      if (op.op === 'put') work.valueBytes += op.value?.length ?? 0;
+    }
+  }
+}
+
+function compareWork(keys: KeyValues, compare: Compare): number {
+  if (compare.end !== null) return scanWork(keys, compare);
+  const read = compare.target.of === 'value' ? keys.get(byteText(compare.key)) : null;
+  return Math.floor((read?.valueBytes ?? 0) / bytesPerKey);
+}
+
+function rangeWork(keys: KeyValues, op: RangeOp, work: Work): number {
+  const changes = changesSince(keys, op);
+  if (op.end === null) {
+    const position = keys.history.end - changes;
+    const isOld = changes > 0 && keys.reader.isWrittenSince(byteText(op.key), position);
+    return isOld ? Math.min(changes, stepsMax) * stepWork : 0;
+  }
+  if (!scansAll(op)) return endsWork(keys, op, work);
+  const perKey = op.sortBy === 'value' ? sortedBytesPerKey : bytesPerKey;
+  const past = changes === 0 ? 0 : changes + Math.floor(bytesSince(keys, op) / perKey);
+  const written = work.writes + Math.floor(work.valueBytes / perKey);
+  return scanWork(keys, op, perKey) + past + written + kibWork * work.writtenKib;
+}
+
+/** Other ranges end when their answer is full, and the size of all answers is limited. */
+function scansAll(op: RangeOp): boolean {
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = op;
+  const isFiltered = minModRevision + maxModRevision + minCreateRevision + maxCreateRevision > 0;
+  return op.sortBy !== 'key' || op.revision !== 0 || isFiltered;
+}
+
+/** The work to read all keys of a range, with their values. */
+function scanWork(keys: KeyValues, range: KeyRange, perKey = bytesPerKey): number {
+  const { count, bytes, keyKib } = keys.measure(spanOf(range));
+  return Math.max(count, rangeWorkMin) + kibWork * keyKib + Math.floor(bytes / perKey);
+}
+
+/** The work to count or delete a range; 0 for a single key. */
+function endsWork(keys: KeyValues, range: KeyRange, { writes, writtenKib }: Work): number {
+  if (range.end === null) return 0;
+  const { count, keyKib } = keys.measure(spanOf(range));
+  const read = Math.min(Math.max(count + writes, rangeWorkMin), keysAtEnds);
+  return read + kibWork * Math.min(keyKib + writtenKib, kibAtEnds);
+}
+
+/** A range in the past also reads the keys that were deleted since, and later versions. */
+function changesSince({ history, compactedRevision }: KeyValues, { revision }: RangeOp): number {
+  const readsHistory = revision !== 0 && revision >= compactedRevision;
+  return readsHistory ? history.end - history.positionOf(revision + 1) : 0;
+}
+
+/** The size of those changes. It is all that shows whether the deleted keys were long. */
+function bytesSince({ history }: KeyValues, { revision }: RangeOp): number {
+  return history.cost - history.costBefore(revision + 1);
+}

@@ -1,0 +1,80 @@
+/**
+ * Rebuilds a machine from the rows of a frozen one. The result has the same hash, and gives the
+ * same replies to all later commands. Rows are checked one by one. Nobody may use the machine
+ * before all rows are there and the caller has verified the whole snapshot: it may have been cut
+ * off.
+ */
+
+import { PackedRows } from '../base/encoding/packed-rows.js';
+import type { LogBase } from '../raft/types.js';
+import { kindOf, kinds, rowFormats } from './formats.js';
+import { Machine, MachineParts } from './machine.js';
+import { type FrozenState, type StateRow, StateRowError } from './snapshot/state-rows.js';
+import type { StatePart } from './state-part.js';
+import { Rows } from './store/rows.js';
+
+/** The rank of each kind of row. Ranks never fall along a state; kinds of one rank may be mixed. */
+const rankOf = new Map<string, number>();
+
+/** Kinds that have exactly one row in a state. */
+const onlyOnce = new Set<string>();
+
+for (const [kind, { occurs }] of Object.entries(rowFormats)) {
+  rankOf.set(kind, occurs === 'among' ? Math.max(...rankOf.values()) : rankOf.size);
+  if (occurs === 'once') onlyOnce.add(kind);
+}
+
+/** A machine that is being restored. */
+export class MachineRestoring {
+  readonly #base: LogBase;
+  readonly #parts: MachineParts;
+  readonly #keepRun: (run: Uint8Array) => void;
+  /** The kinds of `onlyOnce` that have arrived. */
+  readonly #once = new Set<string>();
+  #rank = 0;
+
+  /**
+   * @param frozen the data that is in no row.
+   * @param rows those of the machine. @default they stay in memory
+   * @param keepRun writes a run of stored rows to the store under `rows`, before `finish` is
+   * called. @default they are put into `rows`
+   */
+  constructor(
+    { base, timeMillis, version }: Omit<FrozenState, 'rows' | 'done'>,
+    rows = new Rows(),
+    keepRun = (run: Uint8Array): void => putRun(rows, run),
+  ) {
+    this.#keepRun = keepRun;
+    this.#parts = new MachineParts(rows);
+    this.#base = base;
+    this.#parts.timeMillis = timeMillis;
+    this.#parts.version.version = version;
+  }
+
+  /** Restores the next row. The machine keeps no view of the row's bytes.
+   * @throws StateRowError when the row contradicts earlier ones; WireError for a broken run. */
+  take(row: StateRow): void {
+    const rank = rankOf.get(row.kind) as number;
+    if (rank < this.#rank || this.#once.has(row.kind)) {
+      throw new StateRowError(`a row of kind ${row.kind} out of order`);
+    }
+    this.#rank = rank;
+    if (onlyOnce.has(row.kind)) this.#once.add(row.kind);
+    const part: StatePart = this.#parts[kindOf.row[row.kind]];
+    part.restore?.(row as never, this.#base);
+    if (row.kind === 'stored') this.#keepRun(row.run);
+  }
+
+  /** Completes the restore. @returns the machine. @throws StateRowError when rows are missing. */
+  finish(): Machine {
+    if (this.#once.size < onlyOnce.size) {
+      throw new StateRowError('a state without its policy, lease time or keys');
+    }
+    for (const kind of kinds) (this.#parts[kind] as StatePart).restored?.(this.#base);
+    return new Machine(this.#base, this.#parts);
+  }
+}
+
+function putRun(rows: Rows, run: Uint8Array): void {
+  for (const [key, value] of new PackedRows([run])) rows.put(key, new Uint8Array(value ?? []));
+}

@@ -1,0 +1,83 @@
+/**
+ * The last deletions of streams. Only a follow of a prefix needs them, to learn whether it has
+ * missed records. They reserve no name. Older ones are merged into two numbers.
+ *
+ * Invariant: each deletion of a stream that ever had a record is listed, or covered by `forgotten`.
+ */
+
+import { streamNameBytesMax } from '../../base/limits.js';
+import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.js';
+import type { Index } from '../../raft/types.js';
+import type { RowOf } from '../snapshot/state-rows.js';
+import type { Rows } from '../store/rows.js';
+import { firstRows, keyOf, section, shared, spanOf } from './stream-table.js';
+
+/** So many deletions are listed: at most 3 MB in the store. */
+export const deletionsMax = 10_000;
+
+const deletion = record({
+  /** The entry that deleted it. */
+  index: u64,
+  stream: text(streamNameBytesMax, 'stream name'),
+  /** Its last record, the entry of that record, and the entry that trimmed or deleted it. */
+  lastSeq: u64,
+  recordIndex: u64,
+  trimIndex: u64,
+});
+
+/** The deletion of a stream. */
+export type Deletion = ValueOf<typeof deletion>;
+
+/** The deletions of a machine. */
+export class DeletedStreams {
+  readonly #rows: Rows;
+  #state: RowOf<'deletions'> = {
+    kind: 'deletions',
+    count: 0,
+    lastIndex: 0,
+    index: 0,
+    recordIndex: 0,
+  };
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  /** The greatest `index` and `recordIndex` of the deletions that are not listed any more. */
+  get forgotten(): Pick<Deletion, 'index' | 'recordIndex'> {
+    return this.#state;
+  }
+
+  /** The entry of the newest deletion; 0: there is none. */
+  get lastIndex(): Index {
+    return this.#state.lastIndex;
+  }
+
+  add(added: Deletion): void {
+    this.#rows.put(keyOf(shared, section.deletions, added.index), encode(deletion, added));
+    const state = { ...this.#state, lastIndex: added.index };
+    if (state.count < deletionsMax) state.count += 1;
+    else {
+      const oldest = this.after(state.index, 1)[0] as Deletion;
+      this.#rows.delete(keyOf(shared, section.deletions, oldest.index));
+      state.index = oldest.index;
+      state.recordIndex = Math.max(state.recordIndex, oldest.recordIndex);
+    }
+    this.#state = state;
+  }
+
+  /** The first listed deletions after an entry. */
+  after(index: Index, limit: number): readonly Deletion[] {
+    if (index >= this.#state.lastIndex) return [];
+    const found = firstRows(this.#rows, spanOf(shared, section.deletions, index + 1), limit);
+    return found.map(([, value]) => decode(deletion, value));
+  }
+
+  freeze(): RowOf<'deletions'> {
+    return this.#state;
+  }
+
+  restore(row: RowOf<'deletions'>): void {
+    this.#state = row;
+  }
+}

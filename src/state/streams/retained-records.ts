@@ -1,0 +1,112 @@
+/**
+ * The kept records of all streams at one applied entry, seen from the log: which entries hold them,
+ * and how many bytes they take in a range of entries. There may be many streams, so both answers
+ * come from generators that pause after a short time.
+ *
+ * Invariant: later commands change no answer. An entry without a kept record never has one again.
+ */
+
+import sortedBTree from 'sorted-btree';
+import { firstIndex } from '../../base/collections/search.js';
+import type { Index } from '../../raft/types.js';
+import type { EntryRange } from './retained-ranges.js';
+import { entryOverheadBytes, type Stream } from './stream.js';
+import type { Streams } from './streams.js';
+
+/** Lookups in the indexes of streams between two pauses: about a millisecond, and some more if
+ * they need rows of the store. */
+const lookupsAtOnce = 200;
+
+/** Approximate bytes in the log for a record besides its payload. */
+const recordOverheadBytes = 4;
+
+/** A log entry with kept records. */
+export interface RetainedEntry {
+  readonly index: Index;
+  /** The streams that keep records of it; null: it was not applied yet, so any may. */
+  readonly streams: readonly string[] | null;
+}
+
+/** A view of the kept records. Memory: the streams that change while it exists are there twice. */
+export class RetainedRecords {
+  /** The last entry that was applied when the view was taken. */
+  readonly index: Index;
+  readonly #streams: ReturnType<Streams['view']>;
+
+  constructor(streams: ReturnType<Streams['view']>, index: Index) {
+    this.#streams = streams;
+    this.index = index;
+  }
+
+  /** Closes its view of the store. It must not be read afterwards. Further calls have no effect. */
+  release(): void {
+    this.#streams.release();
+  }
+
+  /** Yields the entries of a range that hold kept records, in ascending order. Null is a pause. */
+  *entries({ first, last }: EntryRange): Generator<RetainedEntry | null, void> {
+    /** Each stream, under its next entry. */
+    const queue = new sortedBTree.default<Index, Stream[]>(undefined, (a, b) => a - b);
+    const enqueue = (stream: Stream, from: Index): void => {
+      const index = entryFrom(stream, from);
+      if (index > last) return;
+      const others = queue.get(index);
+      if (others === undefined) queue.set(index, [stream]);
+      else others.push(stream);
+    };
+    let lookups = 0;
+    for (const stream of this.#streams.values()) {
+      enqueue(stream, first);
+      if (++lookups % lookupsAtOnce === 0) yield null;
+    }
+    for (let index = queue.minKey(); index !== undefined; index = queue.minKey()) {
+      const streams = queue.get(index) as Stream[];
+      queue.delete(index);
+      yield { index, streams: streams.map(({ name }) => name) };
+      for (const stream of streams) enqueue(stream, index + 1);
+    }
+    for (let index = Math.max(first, this.index + 1); index <= last; index++) {
+      yield { index, streams: null };
+    }
+  }
+
+  /**
+   * Estimates the bytes that the kept records of each range take in the log. Keys of records are
+   * not counted. The work grows with streams and ranges, but not with records.
+   * @param ranges ascending, without overlaps.
+   * @returns bytes for each range; 0 exactly if it has no kept record.
+   */
+  *measure(ranges: readonly EntryRange[]): Generator<null, readonly number[]> {
+    const bytes = ranges.map(() => 0);
+    let lookups = 0;
+    for (const stream of this.#streams.values()) {
+      for (let from = 0; from !== Number.POSITIVE_INFINITY; ) {
+        const index = entryFrom(stream, from);
+        const at = firstIndex(ranges.length, (i) => (ranges[i] as EntryRange).last >= index);
+        const range = ranges[at];
+        if (range !== undefined) bytes[at] = (bytes[at] as number) + bytesWithin(stream, range);
+        from = range === undefined ? Number.POSITIVE_INFINITY : range.last + 1;
+        if (++lookups % lookupsAtOnce === 0) yield null;
+      }
+    }
+    return bytes;
+  }
+}
+
+/** The first entry at or after `index` with a kept record of the stream; infinite: none. */
+function entryFrom(stream: Stream, index: Index): Index {
+  return (
+    stream.offsets.locate(stream.offsets.seqFrom(index), 1)[0]?.index ?? Number.POSITIVE_INFINITY
+  );
+}
+
+function bytesWithin(stream: Stream, { first, last }: EntryRange): number {
+  const fromSeq = stream.offsets.seqFrom(first);
+  const toSeq = stream.offsets.seqFrom(last + 1);
+  const records = toSeq - fromSeq;
+  if (records === 0) return 0;
+  const payload = stream.bytesBefore(toSeq) - stream.bytesBefore(fromSeq);
+  const entries = Math.min(records, last - first + 1);
+  const entryBytes = entryOverheadBytes + stream.name.length;
+  return payload + records * recordOverheadBytes + entries * entryBytes;
+}

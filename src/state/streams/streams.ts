@@ -1,0 +1,530 @@
+/**
+ * All streams by name. The records themselves are stored only once, in the log; a stream contains
+ * the log entries of its sequences. It is created by its first record, by sealing it or by setting
+ * its retention. A deleted stream leaves nothing under its name: the next one is new in every way,
+ * and has another id.
+ * Source: docs/adr/0022.
+ */
+
+import sortedBTree from 'sorted-btree';
+import { assert, unreachable } from '../../base/assert.js';
+import type { AppendOpResult, StreamState } from '../../base/data.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { lengthOf } from '../../base/encoding/join-bytes.js';
+import { batchRecordsMax, counterMax } from '../../base/limits.js';
+import type { Index, LogBase } from '../../raft/types.js';
+import { ascending } from '../commands/byte-order.js';
+import type {
+  Append,
+  ApplyMeta,
+  ChangeStream,
+  DeleteStream,
+  RecordPosition,
+  Reply,
+  StreamChange,
+  StreamCommand,
+} from '../commands/commands.js';
+import type { AppendOp, Claim } from '../commands/key-commands.js';
+import { rejected, rejectedWith } from '../commands/rejected.js';
+import { validateStreamName } from '../commands/stream-name.js';
+import { type Delays, delayBytes } from '../queues/delays.js';
+import { type RowOf, type RowsOf, StateRowError } from '../snapshot/state-rows.js';
+import {
+  chained,
+  type FrozenPart,
+  type StatePart,
+  type Timed,
+  type Weight,
+} from '../state-part.js';
+import { DeletedStreams } from './deleted-streams.js';
+import { Stream } from './stream.js';
+import type { StreamTable } from './stream-table.js';
+import {
+  tooManyRecords,
+  validateAppend,
+  validateChange,
+  validateLastOfKey,
+  validateRecords,
+  validateSameStream,
+} from './stream-validation.js';
+import { TimeCheckpoints } from './time-checkpoints.js';
+
+/** Most places in one result: about half a megabyte of objects. */
+export const locatedRecordsMax = 10_000;
+
+/** Time checkpoints per shortest age limit: records are deleted up to one interval late. */
+const readingPart = 100;
+
+/** Shortest and longest interval between time checkpoints, milliseconds. */
+const readingMillisMin = 1000;
+const readingMillisMax = 600_000;
+
+/** One time checkpoint applies the age limits of this many streams. The leader writes the next one
+ * at once if more are left. */
+const agedAtOnceMax = 500;
+
+/** An append adds at most this many rows for its key, its delay and the indexes. */
+const rowsPerAppend = 6;
+
+/** Which streams to list. */
+export interface StreamsPage {
+  /** Only names that begin with this. */
+  readonly prefix: string;
+  /** Only names after this one; empty: from the first. */
+  readonly after: string;
+  readonly limit: number;
+}
+
+/** Streams by ascending name. */
+export interface StreamsFound {
+  readonly streams: readonly { readonly name: string; readonly state: StreamState }[];
+  /** Whether there are more of them. */
+  readonly more: boolean;
+}
+
+/** What readers outside the machine may use. */
+export interface StreamsView
+  extends Pick<Streams, 'size' | 'list' | 'names' | 'locate' | 'takeChanged'> {
+  readonly deletions: Pick<DeletedStreams, 'after' | 'forgotten' | 'lastIndex'>;
+  /** The result is valid until the next entry is applied. */
+  find(name: string): Pick<Stream, 'state' | 'lastTrim' | 'locateKey' | 'intervalAt'> | undefined;
+}
+
+type StreamTree = InstanceType<typeof sortedBTree.default<string, Stream>>;
+
+/** The parts of the machine that streams use. */
+interface StreamParts {
+  /** Returns why a claim does not hold; null: it holds. */
+  readonly keys: { validateClaim(claim: Claim): ErrorInfo | null };
+  readonly znodes: StreamParts['keys'];
+  readonly groups: { readonly deadlines: Pick<Delays, 'add'>; deleteAll(stream: string): number };
+  readonly streamTable: StreamTable;
+}
+
+/** The streams of a machine. Before you change a stream, get it from `own`. */
+export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'>> {
+  /** Called before a stream is created, changed or deleted. */
+  beforeChange: ((name: string) => void) | null = null;
+  readonly deletions: DeletedStreams;
+  readonly #parts: StreamParts;
+  /** For fast lookups. */
+  readonly #byName = new Map<string, Stream>();
+  /** In the order of JavaScript strings, by UTF-16 units. */
+  readonly #inOrder: StreamTree = new sortedBTree.default(undefined, ascending);
+  /** Streams with an age limit: time alone may trim them. */
+  readonly #aging = new sortedBTree.default<string, undefined>(undefined, ascending);
+  /** The last one that a time checkpoint has trimmed, while others are left; empty: none is
+   * left. */
+  #agedName = '';
+  readonly #timeCheckpoints = new TimeCheckpoints();
+  /** Streams that have got records or were deleted since `takeChanged`. No part of the state. */
+  readonly #changed = new Set<string>();
+  /** The shortest age limit. */
+  #shortestAgeMillis = Number.POSITIVE_INFINITY;
+  /** Whether a stream with an age limit may contain records. */
+  #holdsAging = false;
+  /** The sums of the estimates of all streams, except the one that changed last. */
+  #heapBytes = 0;
+  #storedBytes = 0;
+  #uncounted: Stream | null = null;
+  /** The number of times that the streams were frozen. */
+  #epoch = 0;
+
+  /** The stream that is being restored, and whether it already has views. */
+  #half: { readonly row: RowOf<'stream'>; readonly stream: Stream; hasViews: boolean } | null =
+    null;
+
+  constructor(parts: StreamParts) {
+    this.#parts = parts;
+    this.deletions = new DeletedStreams(parts.streamTable.rows);
+  }
+
+  apply(meta: ApplyMeta, command: StreamCommand): Reply {
+    if (command.op === 'append') return this.#append(meta, command);
+    const reply =
+      command.op === 'deleteStream' ? this.#delete(meta, command) : this.#doChange(meta, command);
+    if (reply.kind !== 'rejected') this.#parts.streamTable.collect();
+    return reply;
+  }
+
+  /** It includes the records, which are in the log, but no garbage. */
+  get weight(): Weight {
+    const heap = this.#heapBytes + (this.#uncounted?.heapBytes ?? 0);
+    return { heap, total: this.#storedBytes + (this.#uncounted?.storedBytes ?? 0) };
+  }
+
+  /** Asks for the next time checkpoint at once while the last one has left work. */
+  get deadlines(): Timed['deadlines'] {
+    const hasWork = this.#agedName !== '' || this.#parts.streamTable.hasGarbage;
+    return { hasFresh: false, nextEndMillis: hasWork ? -1 : null };
+  }
+
+  /** Returns the stream of that name, if it exists. */
+  find(name: string): Stream | undefined {
+    return this.#byName.get(name);
+  }
+
+  /** Creates a stream, ready for a change. The name must be unused. @param id the present entry */
+  make(name: string, id: Index, owner = this.#parts.streamTable.newOwner()): Stream {
+    this.beforeChange?.(name);
+    const table = this.#parts.streamTable;
+    const stream = new Stream({ name, id }, this.#epoch, { table, reader: table.rows, owner });
+    this.#byName.set(name, stream);
+    this.#inOrder.set(name, stream);
+    this.#setUncounted(stream);
+    return stream;
+  }
+
+  /** Returns a stream for a change, which must end before the next call of `own` or `make`. If the
+   * stream is frozen, a copy takes its place. */
+  own(found: Stream): Stream {
+    this.beforeChange?.(found.name);
+    this.#uncount(found);
+    if (found.epoch === this.#epoch) return found;
+    const copy = found.copy(this.#epoch);
+    this.#byName.set(copy.name, copy);
+    this.#inOrder.set(copy.name, copy);
+    this.#uncounted = copy;
+    return copy;
+  }
+
+  /** Changes a stream from `own`. The change must have passed stream-validation.ts. */
+  change(stream: Stream, change: StreamChange, index: Index): void {
+    switch (change.kind) {
+      case 'seal':
+        return stream.seal();
+      case 'openView':
+        return stream.openView();
+      case 'trim':
+        return this.trim(stream.name, change.beforeSeq, index);
+      case 'setRetention':
+        stream.setRetention(change);
+        stream.retain(index);
+        if (change.ageMillisMax === null) this.#aging.delete(stream.name);
+        else this.#ages(stream.name, change.ageMillisMax);
+        return;
+      default:
+        return unreachable(change);
+    }
+  }
+
+  /** Deletes the records below `beforeSeq`, if there are any. @param index the present entry */
+  trim(name: string, beforeSeq: number, index: Index): void {
+    const stream = this.find(name);
+    if (stream === undefined || beforeSeq <= stream.firstSeq) return;
+    this.own(stream).trim(beforeSeq, index);
+  }
+
+  /** Applies the time checkpoint at `index`. Call `expire` next. */
+  addTimeCheckpoint(index: Index, uptimeMillis: number): void {
+    this.#timeCheckpoints.take(index, uptimeMillis);
+  }
+
+  /** Deletes records that are too old, and rows of garbage. No record is deleted before it has
+   * reached the age limit (time-checkpoints.ts). */
+  expire(): void {
+    this.#trimOld();
+    this.#parts.streamTable.collect();
+  }
+
+  /**
+   * Returns how long after the newest time checkpoint the next one is needed, milliseconds; null:
+   * none is needed. Streams without an age limit need them too, because they may get one later.
+   * @param appliedIndex the last applied entry.
+   */
+  readingWithin(appliedIndex: Index): number | null {
+    const hasNews = this.size > 0 && appliedIndex > this.#timeCheckpoints.lastIndex;
+    if (!hasNews && !this.#holdsAging) return null;
+    const wanted = this.#shortestAgeMillis / readingPart;
+    return Math.min(Math.max(wanted, readingMillisMin), readingMillisMax);
+  }
+
+  /** Lists streams after `after` that begin with `prefix`, at most `limit`. */
+  list({ prefix, after, limit }: StreamsPage): StreamsFound {
+    const streams: { readonly name: string; readonly state: StreamState }[] = [];
+    for (const [name, stream] of this.#inOrder.entries(after < prefix ? prefix : after)) {
+      if (name === after) continue;
+      if (!name.startsWith(prefix)) break;
+      if (streams.length >= limit) return { streams, more: true };
+      streams.push({ name, state: stream.state() });
+    }
+    return { streams, more: false };
+  }
+
+  /** The names that begin with `prefix`, ascending. Later changes do not affect them. */
+  *names(prefix: string): Generator<string> {
+    for (const name of this.#inOrder.clone().keys(prefix)) {
+      if (!name.startsWith(prefix)) return;
+      yield name;
+    }
+  }
+
+  /** The names of the streams that have got records or were deleted since the last call. */
+  takeChanged(): readonly string[] {
+    const names = [...this.#changed];
+    this.#changed.clear();
+    return names;
+  }
+
+  /** Finds the log entries of the kept records among fromSeq … fromSeq + limit − 1, at most
+   * `locatedRecordsMax`. Empty for a stream that does not exist. */
+  locate(name: string, fromSeq: number, limit: number): readonly RecordPosition[] {
+    return this.find(name)?.offsets.locate(fromSeq, Math.min(limit, locatedRecordsMax)) ?? [];
+  }
+
+  /** Number of streams. */
+  get size(): number {
+    return this.#byName.size;
+  }
+
+  /** Iterates over all streams, including those that are created or changed meanwhile. */
+  all(): IterableIterator<Stream> {
+    return this.#byName.values();
+  }
+
+  /** The streams as they are now, with a view of their rows, which the caller must release. */
+  view(): { values(): Iterable<Stream>; release(): void } {
+    this.#epoch += 1;
+    const [streams, rows] = [this.#inOrder.clone(), this.#parts.streamTable.rows.view()];
+    function* values(): Generator<Stream> {
+      for (const stream of streams.values()) yield stream.copy(stream.epoch, rows);
+    }
+    return { values, release: () => rows.release() };
+  }
+
+  /** Shares the tree, and each stream until it changes. */
+  freeze(): FrozenPart {
+    this.#epoch += 1;
+    const table = this.#parts.streamTable.freeze();
+    const deletions = this.deletions.freeze();
+    const heads: RowsOf<'streams'>[] = [
+      ...(table.lastOwner > 0 ? [table] : []),
+      ...(deletions.count > 0 ? [deletions] : []),
+      ...(this.#agedName === '' ? [] : [{ kind: 'aging', after: this.#agedName } as const]),
+    ];
+    return {
+      rows: chained([heads, this.#timeCheckpoints.freeze(), rowsOf(this.#inOrder.clone())]),
+    };
+  }
+
+  /** Streams come by ascending name, each followed by its other rows. */
+  restore(row: RowsOf<'streams'>, base: LogBase): void {
+    switch (row.kind) {
+      case 'streamTable':
+        return this.#parts.streamTable.restore(row);
+      case 'deletions':
+        return this.deletions.restore(row);
+      case 'aging':
+        this.#agedName = row.after;
+        return;
+      case 'reading':
+        return this.#timeCheckpoints.restore(row);
+      case 'stream':
+        this.restored(base);
+        this.#half = { row, stream: this.#restoreStream(row), hasViews: false };
+        return;
+      case 'views':
+        if (this.#half === null) throw new StateRowError('a part of no stream');
+        this.#half.stream.views.restoreViews(row, !this.#half.hasViews);
+        this.#half.hasViews = true;
+        return;
+      default:
+        return unreachable(row);
+    }
+  }
+
+  restored({ index }: LogBase): void {
+    const half = this.#half;
+    if (half === null) return;
+    if (!half.hasViews) throw new StateRowError('a stream without views');
+    half.stream.restore(half.row, index);
+    this.#half = null;
+  }
+
+  #restoreStream({ name, id, owner, retention }: RowOf<'stream'>): Stream {
+    const last = this.#inOrder.maxKey();
+    if (last !== undefined && last >= name) throw new StateRowError('a stream out of order');
+    this.#parts.streamTable.validateOwner(owner);
+    const stream = this.make(name, id, owner);
+    if (retention.ageMillisMax !== null) this.#ages(name, retention.ageMillisMax);
+    return stream;
+  }
+
+  /** Returns why the appends of one entry are not possible; null: they are. */
+  validateAppends(appends: readonly AppendOp[]): ErrorInfo | null {
+    let count = 0;
+    for (const append of appends) {
+      const error = this.#validateAppend(append, this.find(append.stream));
+      if (error !== null) return error;
+      count += append.records.length;
+    }
+    return count > batchRecordsMax ? tooManyRecords : null;
+  }
+
+  /** Executes the appends of one entry, which must have passed `validateAppends`. */
+  appendAll(meta: ApplyMeta, appends: readonly AppendOp[]): readonly AppendOpResult[] {
+    const byStream = new Map<string, Uint8Array[]>();
+    for (const { stream, records } of appends) {
+      const all = byStream.get(stream) ?? [];
+      byStream.set(stream, all);
+      all.push(...records);
+    }
+    const nextSeqs = new Map<string, number>();
+    for (const [name, records] of byStream) {
+      nextSeqs.set(
+        name,
+        this.#grow(meta, this.#toChange(name, this.find(name), meta.index), records),
+      );
+    }
+    return appends.map((append) => {
+      const firstSeq = nextSeqs.get(append.stream) as number;
+      const lastSeq = firstSeq + append.records.length - 1;
+      nextSeqs.set(append.stream, lastSeq + 1);
+      this.#finish(append, this.own(this.find(append.stream) as Stream), firstSeq);
+      return { kind: 'appended', firstSeq, lastSeq };
+    });
+  }
+
+  /** An append without conditions to an existing stream is the hot path of the whole system: one
+   * lookup, and no allocation except the reply. */
+  #append(meta: ApplyMeta, append: Append): Reply {
+    const found = this.find(append.stream);
+    const error = this.#validateAppend(append, found);
+    if (error !== null) return rejectedWith(meta, error);
+    const stream = this.#toChange(append.stream, found, meta.index);
+    const firstSeq = this.#grow(meta, stream, append.records);
+    this.#finish(append, stream, firstSeq);
+    const lastSeq = firstSeq + append.records.length - 1;
+    return { kind: 'appended', firstSeq, lastSeq, index: meta.index, term: meta.term };
+  }
+
+  #validateAppend(append: AppendOp, stream: Stream | undefined): ErrorInfo | null {
+    const { conditions } = append;
+    const claim = conditions?.claim;
+    const holders = claim?.isZnode ? this.#parts.znodes : this.#parts.keys;
+    const held = claim === undefined ? null : holders.validateClaim(claim);
+    const error =
+      held ??
+      validateRecords(append) ??
+      validateSameStream(stream, append.stream, conditions?.existedAt);
+    if (error !== null) return error;
+    // The names of existing streams were checked at their creation.
+    const message = stream === undefined ? validateStreamName(append.stream) : null;
+    if (message !== null) return { code: 'BAD_REQUEST', message };
+    if (conditions !== undefined || stream?.views.isSealed === true) {
+      return validateAppend(stream, conditions) ?? validateLastOfKey(stream, append);
+    }
+    return null;
+  }
+
+  #toChange(name: string, found: Stream | undefined, index: Index): Stream {
+    return found === undefined ? this.make(name, index) : this.own(found);
+  }
+
+  /** Adds all records of an entry to a stream. @returns the sequence of the first one. */
+  #grow({ index, timeMillis }: ApplyMeta, stream: Stream, records: readonly Uint8Array[]): number {
+    this.#changed.add(stream.name);
+    const firstSeq = stream.append(index, timeMillis, records.length, lengthOf(records));
+    assert(stream.nextSeq <= counterMax, 'a sequence can be counted');
+    return firstSeq;
+  }
+
+  /** Applies the fence, the key and the delay of an append, and counts what it keeps in the log. */
+  #finish(
+    { records, key, delayMillis, conditions }: AppendOp,
+    stream: Stream,
+    first: number,
+  ): void {
+    const fence = conditions?.fence ?? null;
+    if (fence !== null) stream.raiseFence(fence);
+    this.#parts.streamTable.collect(rowsPerAppend);
+    const [firstSeq, lastSeq] = [Math.max(first, stream.firstSeq), first + records.length - 1];
+    if (firstSeq > lastSeq) return;
+    stream.noteAppend(conditions?.claim?.key.length ?? 0);
+    if (key !== undefined) stream.setKey(firstSeq, lastSeq, key);
+    if (delayMillis === undefined) return;
+    const { name, owner } = stream;
+    const delay = { stream: name, group: '', owner, firstSeq, lastSeq, ttlMillis: delayMillis };
+    this.#parts.groups.deadlines.add(delay);
+    stream.noteDelay(lastSeq, delayBytes(delay));
+  }
+
+  #doChange(meta: ApplyMeta, { stream: name, change, existedAt }: ChangeStream): Reply {
+    const known = this.find(name);
+    const problem = known === undefined ? validateStreamName(name) : null;
+    if (problem !== null) return rejected(meta, 'BAD_REQUEST', problem);
+    const error = validateSameStream(known, name, existedAt) ?? validateChange(known, change);
+    if (error !== null) return rejectedWith(meta, error);
+    const stream = this.#toChange(name, known, meta.index);
+    const { index, term } = meta;
+    this.change(stream, change, index);
+    return { kind: 'streamChanged', state: stream.state(), index, term };
+  }
+
+  #delete(meta: ApplyMeta, { stream: name, existedAt }: DeleteStream): Reply {
+    const stream = this.find(name);
+    const error = validateSameStream(stream, name, existedAt);
+    if (error !== null) return rejectedWith(meta, error);
+    if (stream === undefined) return rejected(meta, 'NOT_FOUND', 'the stream does not exist');
+    const { index, term } = meta;
+    const { firstSeq, nextSeq } = stream;
+    const trim = stream.trimAt(nextSeq, index);
+    if (trim !== null) {
+      const last = { lastSeq: nextSeq - 1, recordIndex: trim.recordIndex, trimIndex: trim.index };
+      this.deletions.add({ index, stream: name, ...last });
+    }
+    const groups = this.#parts.groups.deleteAll(name);
+    this.beforeChange?.(name);
+    this.#uncount(stream);
+    this.#uncounted = null;
+    this.#byName.delete(name);
+    this.#inOrder.delete(name);
+    this.#aging.delete(name);
+    this.#changed.add(name);
+    this.#parts.streamTable.discardOwner(stream.owner);
+    return { kind: 'streamDeleted', records: nextSeq - firstSeq, groups, index, term };
+  }
+
+  /** Applies the age limits of the next streams. */
+  #trimOld(): void {
+    if (this.#agedName === '') {
+      this.#shortestAgeMillis = Number.POSITIVE_INFINITY;
+      this.#holdsAging = false;
+    }
+    for (let aged = 0; aged < agedAtOnceMax; aged++) {
+      this.#agedName = this.#aging.nextHigherKey(this.#agedName) ?? '';
+      const stream = this.find(this.#agedName);
+      if (stream === undefined) return;
+      const ageMillisMax = stream.retention.ageMillisMax as number;
+      const seq = stream.offsets.seqFrom(this.#timeCheckpoints.olderBefore(ageMillisMax));
+      this.trim(stream.name, seq, this.#timeCheckpoints.lastIndex);
+      this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
+      this.#holdsAging ||= seq < stream.nextSeq;
+    }
+  }
+
+  /** Takes a stream out of the sums, before it changes. Appends to one stream need no counting. */
+  #uncount(stream: Stream): void {
+    if (stream === this.#uncounted) return;
+    this.#heapBytes -= stream.heapBytes;
+    this.#storedBytes -= stream.storedBytes;
+    this.#setUncounted(stream);
+  }
+
+  #setUncounted(stream: Stream): void {
+    this.#heapBytes += this.#uncounted?.heapBytes ?? 0;
+    this.#storedBytes += this.#uncounted?.storedBytes ?? 0;
+    this.#uncounted = stream;
+  }
+
+  /** Registers the age limit of a stream. */
+  #ages(name: string, ageMillisMax: number): void {
+    this.#aging.set(name, undefined);
+    this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
+    this.#holdsAging = true;
+  }
+}
+
+function* rowsOf(streams: StreamTree): Generator<RowsOf<'streams'>> {
+  for (const stream of streams.values()) yield* stream.rows();
+}

@@ -1,0 +1,35 @@
+/**
+ * Versions of the machine, which define how log entries are applied. Every server reports the
+ * newest version that it supports. When all members support a new one, the leader activates it by a
+ * log entry (cluster/planner/versions.ts). Only then are its commands accepted
+ * (cluster/planner/version-gate.ts). So an older server never gets an entry that it does not
+ * know; if it does, it stops before it applies it.
+ *
+ * A new command declares its version in its format (`since`). Where the behaviour of an existing
+ * command changes, `apply` must check the active version and keep the old behaviour below it,
+ * because old entries are applied again.
+ * Source: docs/adr/0011.
+ */
+
+import type { Command } from './commands/commands.js';
+import { commandFormats } from './formats.js';
+
+/** The versions of the machine that a program supports. */
+export interface MachineVersions {
+  /** The newest supported version; all earlier ones are supported too. */
+  readonly newest: number;
+  /** Returns the version that introduced the command. */
+  neededBy(command: Command): number;
+}
+
+/** The version at the beginning of every log: that of release 0.1.0. */
+export const firstVersion = 1;
+
+/** Raise it when you add a command or change the behaviour of `apply`. */
+const newest = 1;
+
+/** The versions that this program supports. */
+export const machineVersions: MachineVersions = {
+  newest,
+  neededBy: ({ op }) => commandFormats[op].since ?? firstVersion,
+};

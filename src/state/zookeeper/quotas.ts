@@ -1,0 +1,103 @@
+/**
+ * ZooKeeper's quotas. The limits of a subtree PATH are in `/zookeeper/quota/PATH/zookeeper_limits`.
+ * Its usage is in `zookeeper_stats` beside it, which changes without a new version or an event.
+ * Only hard limits reject writes. Source: ZooKeeper Quota's Guide; StatsTrack.java.
+ */
+
+import { byteText, textBytes } from '../../base/text/byte-text.js';
+import type { Znode } from './znode.js';
+import { limitsName, quotaDepthMax, quotaPath, quotaTopOf, statsName } from './znode-path.js';
+import type { ZnodeTree } from './znode-tree.js';
+
+/** What is needed to find a quota. */
+type QuotaTree = Pick<ZnodeTree, 'find'>;
+
+/** A new quota scans about this many rows at most: the rest of its subtree is in totals. */
+const measuredMax = 1000;
+
+/** One command sets no further quota after it has scanned this many rows. */
+export const measuredPerCommandMax = 100 * measuredMax;
+
+/** A change of usage: nodes, and bytes of data. */
+export interface Growth {
+  readonly count: number;
+  readonly bytes: number;
+}
+
+/** Whether the usage would be above a hard limit after this change of a node. As in ZooKeeper, a
+ * smaller value is rejected too if the usage stays above the limit. */
+export function exceedsQuota(tree: ZnodeTree, path: string, growth: Growth): boolean {
+  const quota = quotaOf(tree, path);
+  if (quota === null) return false;
+  const exceeds = (usage: keyof Growth, limitName: string): boolean => {
+    const limit = numberIn(quota.limits, limitName);
+    return (
+      growth[usage] !== 0 && limit >= 0 && numberIn(quota.stats, usage) + growth[usage] > limit
+    );
+  };
+  return exceeds('count', 'countHardLimit') || exceeds('bytes', 'byteHardLimit');
+}
+
+/** The path of the subtree around a node, if its usage is above a soft limit; else null. */
+export function softQuotaExceeded(tree: QuotaTree, path: string): string | null {
+  const quota = quotaOf(tree, path);
+  if (quota === null) return null;
+  const exceeds = (usage: keyof Growth): boolean => {
+    const limit = numberIn(quota.limits, usage);
+    return limit >= 0 && numberIn(quota.stats, usage) > limit;
+  };
+  return exceeds('count') || exceeds('bytes') ? quota.top : null;
+}
+
+/** Adds the change of a node to the usage of its quota, if it has one. */
+export function countUsage(tree: ZnodeTree, path: string, { count, bytes }: Growth): void {
+  const stats = quotaOf(tree, path)?.stats;
+  if (stats === undefined) return;
+  const before = { count: numberIn(stats, 'count'), bytes: numberIn(stats, 'bytes') };
+  store(tree, stats, { count: before.count + count, bytes: before.bytes + bytes });
+}
+
+/** Whether a node with this path would set a quota that no write looks for. */
+export function isQuotaTooDeep(path: string): boolean {
+  return (quotaTopOf(path, limitsName)?.split('/').length ?? 0) > quotaDepthMax + 1;
+}
+
+/** If this node is for the usage of a quota, measures the subtree and stores the result.
+ * @returns about how many rows that has scanned */
+export function measureUsage(tree: ZnodeTree, stats: Znode): number {
+  const topPath = quotaTopOf(stats.path, statsName);
+  if (topPath === null) return 0;
+  const top = tree.find(topPath);
+  const below = top && tree.totalsBelow(top);
+  const count = below === undefined ? 0 : below.count + 1;
+  store(tree, stats, { count, bytes: (top?.dataBytes ?? 0) + (below?.dataBytes ?? 0) });
+  return Math.min(count, measuredMax);
+}
+
+/** The quota of the nearest node, from this one upwards, that has one. */
+function quotaOf(tree: QuotaTree, path: string) {
+  let nearest: { readonly top: string; readonly limits: Znode } | null = null;
+  // The nodes below `quotaPath` repeat the paths that have quotas, so the search goes downwards.
+  let mirror = tree.find(quotaPath);
+  for (let depth = 0, end = 0; depth < quotaDepthMax && end !== -1 && mirror?.children; depth++) {
+    end = path.indexOf('/', end + 1);
+    const top = end === -1 ? path : path.slice(0, end);
+    mirror = tree.find(quotaPath + top);
+    const limits = mirror && tree.find(mirror.path + limitsName);
+    if (limits !== undefined) nearest = { top, limits };
+  }
+  const stats = nearest && tree.find(quotaPath + nearest.top + statsName);
+  return nearest && stats ? { ...nearest, stats } : null;
+}
+
+/** Reads a number from a text such as `count=5,bytes=-1=;byteHardLimit=9`; −1: there is none.
+ * Long data, which is not loaded with its node, has none: zkCli writes less than 150 bytes. */
+function numberIn({ loadedData: data }: Znode, name: string): number {
+  const pairs = data ? byteText(data).split(/[,;]/) : [];
+  const number = Number(pairs.find((pair) => pair.startsWith(`${name}=`))?.split('=')[1] || -1);
+  return Number.isInteger(number) ? number : -1;
+}
+
+function store(tree: ZnodeTree, stats: Znode, { count, bytes }: Growth): void {
+  tree.put(stats, stats, textBytes(`count=${count},bytes=${bytes}`));
+}

@@ -1,0 +1,171 @@
+/**
+ * Reads a backup file from beginning to end and verifies it on the way. Its content must not be
+ * used before `done` reports that the whole file is good. Memory: one frame, and what the receiver
+ * keeps.
+ */
+
+import { toHex } from '../../base/text/hex.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import type { Entry } from '../../raft/types.js';
+import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
+import {
+  type DiskFile,
+  type Done,
+  type FileReader,
+  type ResultDone,
+  readFile,
+} from '../disk/disk.js';
+import {
+  FrameReading,
+  type FrameSource,
+  type Next,
+  type ReadSnapshot,
+  type SnapshotReadDeps,
+  SnapshotReading,
+} from '../snapshots/snapshot-reader.js';
+import type { SnapshotSink } from '../snapshots/snapshot-store.js';
+import {
+  type BackupAbout,
+  type BackupChecksums,
+  backupEndBytes,
+  backupFile,
+  backupFrame,
+  decodeAbout,
+  decodeBackupEnd,
+  decodeBackupEntries,
+  type RunningHash,
+} from './backup-format.js';
+
+/** Receives the content of a backup. */
+export interface BackupSink {
+  /** Processes the next entries, in ascending order. They are views, valid until `done`. */
+  entries(entries: readonly Entry[], done: Done): void;
+  /** Returns the receiver of the state, or the reason not to use it. */
+  state(header: SnapshotHeader): SnapshotSink | string;
+  /** Called with the bytes read so far, and their total. */
+  progress(bytes: number, total: number): void;
+}
+
+/** A backup file that is good from beginning to end. */
+export interface ReadBackup {
+  readonly about: BackupAbout;
+  readonly state: ReadSnapshot;
+  readonly entries: number;
+  readonly fileBytes: number;
+  /** SHA-256 of the file up to its last frame, hex. */
+  readonly sha256: string;
+}
+
+/** Reads and verifies a backup file. Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, NOT_ADMITTED,
+ * or the disk's own. */
+export function readBackup(
+  path: string,
+  deps: SnapshotReadDeps & BackupChecksums,
+  sink: BackupSink,
+  done: ResultDone<ReadBackup>,
+): void {
+  const read: FileReader<ReadBackup> = (file, size, ended) => {
+    new BackupReading({ file, size }, deps, sink).run(ended);
+  };
+  readFile(deps.disk, path, read, done);
+}
+
+class BackupReading extends FrameReading<ReadBackup> {
+  readonly #sink: BackupSink;
+  readonly #hash: RunningHash;
+  #entries = 0;
+  #entriesAfter = 0;
+  #about: BackupAbout | null = null;
+  #state: ReadSnapshot | null = null;
+
+  constructor(source: FrameSource, deps: SnapshotReadDeps & BackupChecksums, sink: BackupSink) {
+    super(backupFile, source, deps);
+    this.#sink = sink;
+    this.#hash = deps.newHash();
+  }
+
+  protected override passed(bytes: Uint8Array): void {
+    this.#hash.update(bytes);
+  }
+
+  protected override frame(): void {
+    this.#sink.progress(this.position, this.size);
+    super.frame();
+  }
+
+  protected content(kind: number, payload: Uint8Array): Next {
+    switch (kind) {
+      case backupFrame.about:
+        this.#about = decodeAbout(payload);
+        return () => this.frame();
+      case backupFrame.entries:
+        return this.#takeEntries(payload);
+      case backupFrame.state:
+        if (this.#state !== null) throw new WireError('a second state');
+        return () => this.#readState();
+      default:
+        return this.#end(payload);
+    }
+  }
+
+  #takeEntries(payload: Uint8Array): Next {
+    const { after, upTo, entries } = decodeBackupEntries(payload);
+    if (this.#state !== null || after !== this.#entriesAfter) {
+      throw new WireError('entries out of order');
+    }
+    this.#entriesAfter = upTo;
+    this.#entries += entries.length;
+    return () => {
+      this.#sink.entries(entries, (error) => {
+        if (error === null) this.frame();
+        else this.failed(error);
+      });
+    };
+  }
+
+  #readState(): void {
+    const start = this.position;
+    const bytes = this.size - backupEndBytes - start;
+    const part = partOf(this.file, start, (piece) => this.passed(piece));
+    const admit = (header: SnapshotHeader): SnapshotSink | string => this.#sink.state(header);
+    new SnapshotReading({ file: part, size: bytes }, this.deps, admit).run((error, read) => {
+      if (read === null) return this.failed(error);
+      this.#state = read;
+      this.position = start + bytes;
+      this.frame();
+    });
+  }
+
+  #end(payload: Uint8Array): Next {
+    const { entries, hash } = decodeBackupEnd(payload);
+    const found = this.#hash.digest();
+    const [about, state] = [this.#about, this.#state];
+    if (hash.some((byte, i) => byte !== found[i])) throw new WireError('a wrong SHA-256');
+    if (entries !== this.#entries) throw new WireError('other counts than its end says');
+    if (this.position !== this.size) throw new WireError('bytes behind its end');
+    if (about === null || state === null) throw new WireError('a backup without a state');
+    const { base, clusterId } = state.header;
+    if (this.#entriesAfter !== base.index) throw new WireError('entries are missing');
+    const isSame = base.index === about.index && clusterId === about.clusterId;
+    if (!isSame) throw new WireError('the state of another backup');
+    const sha256 = toHex(found);
+    return () => this.end({ about, state, entries, fileBytes: this.size, sha256 });
+  }
+}
+
+/** A part of a file, readable like a separate file from beginning to end. */
+function partOf(
+  file: Pick<DiskFile, 'path' | 'read'>,
+  start: number,
+  seen: (piece: Uint8Array) => void,
+): Pick<DiskFile, 'path' | 'read'> {
+  return {
+    path: file.path,
+    read: (into, position, done) => {
+      file.read(into, start + position, (error, count) => {
+        if (error === null) seen(into.subarray(0, count));
+        done(error, count);
+      });
+    },
+  };
+}

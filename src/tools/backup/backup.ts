@@ -1,0 +1,197 @@
+/**
+ * Writes backup files from what a server sends, and verifies them. storage/ defines the format of
+ * the file, machine/ the meaning of the state in it.
+ *
+ * Invariant: a file gets its final name only after it was read to the end, is undamaged, and
+ * contains every record that its state refers to.
+ */
+
+import { rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import * as path from 'node:path';
+import { pipe } from 'it-pipe';
+import { assert } from '../../base/assert.js';
+import { QuorateError } from '../../base/errors.js';
+import type { Store } from '../../base/store.js';
+import type { Machine } from '../../state/machine.js';
+import { machineVersions } from '../../state/versions.js';
+import type { Entry, Index } from '../../raft/types.js';
+import { machineSink } from '../../replica/consensus/restore.js';
+import { directoryAt } from '../../server/data-directory/directory-access.js';
+import type { Done } from '../../storage/disk/disk.js';
+import { promised } from '../../storage/disk/disk-errors.js';
+import { type BackupAbout, encodeBackup } from '../../storage/backup/backup-format.js';
+import { type ReadBackup, readBackup } from '../../storage/backup/backup-reader.js';
+import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
+import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
+import type { TransferPart } from '../../transport/messages/transfer-position.js';
+import { saveFile } from './save-file.js';
+import { temporaryPath } from '../temporary-path.js';
+import { withTemporaryStore } from '../temporary-store.js';
+
+/** Receives the progress, bytes; a total of 0 is unknown. */
+export type Reported = (bytes: number, total: number) => void;
+
+/** A backup as a server sends it. */
+export interface SentBackup {
+  readonly offer: Extract<TransferMessage, { type: 'offer' }>;
+  readonly parts: AsyncIterable<TransferPart>;
+}
+
+/** The contents of a backup file. */
+export interface BackupSummary extends BackupAbout {
+  readonly file: string;
+  readonly bytes: number;
+  readonly sha256: string;
+  /** Log entries that are included for their records. */
+  readonly entries: number;
+  /** Revision of the key-value store. */
+  readonly revision: number;
+  readonly keys: number;
+  readonly streams: number;
+  readonly leases: number;
+}
+
+/**
+ * Writes a backup file. It is read back before it gets its name and replaces an existing file.
+ * @throws QuorateError when the disk fails or records are missing; errors of `sent.parts`.
+ */
+export function saveBackup(
+  file: string,
+  from: Pick<BackupAbout, 'cluster' | 'server' | 'version'>,
+  sent: SentBackup,
+  reported: Reported,
+): Promise<BackupSummary> {
+  const { clusterId, base } = sent.offer.header;
+  const { index, term } = base;
+  const about = { ...from, clusterId, index, term, time: new Date().toISOString() };
+  const location = directoryAt(path.dirname(path.resolve(file)));
+  // The total size is not known beforehand.
+  const progress = (bytes: number): void => reported(bytes, 0);
+  const check = async (written: string): Promise<BackupSummary> => {
+    return { ...(await verifyBackup(written, () => {}, location.directory)), file };
+  };
+  return pipe(
+    sent.parts,
+    (parts) => encodeBackup(about, parts, location),
+    (parts) => saveFile(file, { parts, progress, check }),
+  );
+}
+
+/** Takes a backup, and calls `use` with its state, to convert it.
+ * @param directory for temporary files @param save writes a backup to the given file */
+export async function withSavedState<T>(
+  directory: string,
+  save: (backup: string) => Promise<unknown>,
+  reported: Reported,
+  use: (machine: Machine) => Promise<T>,
+): Promise<T> {
+  using backup = temporaryPath(path.join(directory, `export.${process.pid}.backup`));
+  await save(backup.path);
+  return await withTemporaryStore(backup.path, directory, async (store) => {
+    const { machine } = await readWhole(backup.path, reported, store);
+    // The converted file may need its space.
+    rmSync(backup.path);
+    return await use(machine);
+  });
+}
+
+/** Reads a backup file to its end. @param parent the directory for a temporary store
+ * @throws QuorateError when it is damaged or incomplete. */
+export function verifyBackup(
+  file: string,
+  reported: Reported,
+  parent = tmpdir(),
+): Promise<BackupSummary> {
+  return withTemporaryStore(file, parent, async (store) => {
+    return (await readWhole(file, reported, store)).summary;
+  });
+}
+
+/** Reads a backup with its state, and checks that no record is missing.
+ * @param store an empty one, for the rows of the machine. @default they stay in memory
+ * @throws QuorateError when it is damaged or incomplete. */
+export async function readWhole(
+  file: string,
+  progress: Reported,
+  store?: Store,
+): Promise<{ readonly summary: BackupSummary; readonly machine: Machine }> {
+  if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) {
+    const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
+    throw new QuorateError('BAD_REQUEST', `${file} is a directory: ${todo}`);
+  }
+  const there: Runs = { firsts: [], lasts: [] };
+  let machine: Machine | null = null;
+  const sink = {
+    entries: (entries: readonly Entry[], done: Done): void => {
+      for (const { index } of entries) addToRuns(there, index);
+      done(null);
+    },
+    state: (header: SnapshotHeader): SnapshotSink | string => {
+      const { newest } = machineVersions;
+      if (header.version > newest) {
+        return `it needs state machine version ${header.version}, this program has ${newest}`;
+      }
+      const keep = (restored: Machine): void => {
+        machine = restored;
+      };
+      return machineSink(header, keep, store);
+    },
+    progress,
+  };
+  const deps = directoryAt(path.dirname(file));
+  const backup = await promised<ReadBackup>((done) => readBackup(file, deps, sink, done), {
+    DAMAGED: 'take another backup, or use another copy of this one',
+    OLDER_FORMAT: 'use the version that made it',
+    NEWER_FORMAT: 'use the newer version',
+    NOT_ADMITTED: 'use the newer version',
+  });
+  const state = machine as Machine | null;
+  assert(state !== null, 'the reader accepts no backup without a state');
+  const missing = firstMissing(state, there);
+  if (missing !== null) {
+    const message =
+      `${file}: records are missing, first in entry ${missing}: the server ` +
+      'that it was taken from cannot read them; take the backup from another one (-t)';
+    throw new QuorateError('DAMAGED', message);
+  }
+  const { about, entries, fileBytes: bytes, sha256 } = backup;
+  return {
+    summary: { ...about, file, bytes, sha256, entries, ...countsOf(state) },
+    machine: state,
+  };
+}
+
+/** The numbers of a state in its summary. */
+export function countsOf({ revision, keyCount: keys, streams, leases }: Machine) {
+  return { revision, keys, streams: streams.size, leases: leases.size };
+}
+
+/** Runs of consecutive entries, ascending. Plain numbers, because there may be millions. */
+interface Runs {
+  readonly firsts: Index[];
+  readonly lasts: Index[];
+}
+
+function addToRuns({ firsts, lasts }: Runs, index: Index): void {
+  if (lasts.at(-1) === index - 1) lasts.pop();
+  else firsts.push(index);
+  lasts.push(index);
+}
+
+/** The first missing entry with records that are still kept; null: none is missing. */
+function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
+  let at = 0;
+  const retained = machine.retainedRecords();
+  try {
+    for (const entry of retained.entries({ first: 1, last: machine.appliedIndex })) {
+      if (entry === null) continue;
+      while (at < lasts.length && (lasts[at] as Index) < entry.index) at++;
+      if (at === lasts.length || (firsts[at] as Index) > entry.index) return entry.index;
+    }
+    return null;
+  } finally {
+    retained.release();
+  }
+}

@@ -1,0 +1,292 @@
+/**
+ * The backups of one cluster in a store. The names of the files say what they contain, so there is
+ * no catalogue that two servers would have to agree on. Source: docs/adr/0031.
+ *
+ *     CLUSTER-ID/full/LAST-1-REVISION-TIME.backup      a file as `quorate snapshot save` writes it
+ *     CLUSTER-ID/log/LAST-FIRST-REVISION-TIME.log.gz   a line of JSON, then entries as in the log
+ *
+ * FIRST and LAST are log indexes. Encrypted files end with `.age`. A file of the log may begin with
+ * the entry before FIRST, which shows whose log it continues.
+ *
+ * Invariant: files contain only committed entries. So they may overlap, and any of them will do.
+ */
+
+import { createReadStream, createWriteStream } from 'node:fs';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { promisify } from 'node:util';
+import * as zlib from 'node:zlib';
+import { QuorateError } from '../../../base/errors.js';
+import type { Entry, Index } from '../../../raft/types.js';
+import { type BackupKeys, readBackupKeys } from '../../../server/backup/backup-keys.js';
+import { decodeEntries, encodeEntry } from '../../../storage/codecs/entry-codec.js';
+import { DirectoryStore, type ObjectStore, temporaryPattern } from './object-store.js';
+import { RetryingStore } from './retrying-store.js';
+
+/** A moment in the history of a cluster. */
+export interface LogPoint {
+  /** The last log entry. */
+  readonly index: Index;
+  /** The revision there. For a file of the log it may be an earlier one. */
+  readonly revision: number;
+  /** Milliseconds since 1970: of that entry, or when the full backup was taken. */
+  readonly timeMillis: number;
+}
+
+/** A full backup, or a file of the log. */
+export interface StoredFile extends LogPoint {
+  /** Its path in the cluster's folder. */
+  readonly name: string;
+  /** Its first entry. */
+  readonly first: Index;
+}
+
+/** A span without a gap: every moment in it can be restored. */
+export interface RestorableSpan {
+  readonly from: LogPoint;
+  readonly to: LogPoint;
+  readonly fullBackups: number;
+}
+
+type FileKind = 'full' | 'log';
+
+const suffixes = { full: '.backup', log: '.log.gz' } as const;
+const namePattern = /^(\d{16})-(\d+)-(\d+)-(\d{8}T\d{6}\.\d{3}Z)\.(?:backup|log\.gz)(?:\.age)?$/;
+
+/** Of the files of the log. */
+const logFormat = 2;
+
+/** An `s3://` location or a directory, and the keys for its files. */
+export class BackupFolder {
+  readonly location: string;
+  readonly #store: ObjectStore;
+  readonly #keys: BackupKeys | null;
+  /** The path of this folder in the store: empty, or it ends with `/`. */
+  readonly #path: string;
+
+  constructor(location: string, store: ObjectStore, keys: BackupKeys | null = null, path = '') {
+    this.location = location;
+    this.#store = store;
+    this.#keys = keys;
+    this.#path = path;
+  }
+
+  /** @throws QuorateError for a wrong key file. */
+  static async open(location: string, keyFile?: string): Promise<BackupFolder> {
+    const keys = keyFile === undefined ? null : await readBackupKeys(keyFile);
+    const store = location.startsWith('s3://')
+      ? new (await import('./s3-store.js')).S3Store(location)
+      : new DirectoryStore(location);
+    return new BackupFolder(location.replace(/(?<=.)\/+$/, ''), new RetryingStore(store), keys);
+  }
+
+  /** The folder of a cluster in this one. */
+  ofCluster(cluster: string, clusterId: string): BackupFolder {
+    return this.#child(`${cluster}-${clusterId.slice(0, 16)}`);
+  }
+
+  /** This folder if it is that of a cluster, else those in it. */
+  async clusters(): Promise<readonly BackupFolder[]> {
+    const names = await this.#list('', '');
+    if (names.includes('full/')) return [this];
+    return names
+      .filter((name) => /-[0-9a-f]{16}\/$/.test(name))
+      .map((name) => this.#child(name.slice(0, -1)));
+  }
+
+  /** The files of a kind that end at entry `from` or later, in the order of their last entries. */
+  async files(kind: FileKind, from: Index = 0): Promise<readonly StoredFile[]> {
+    const names = await this.#list(`${kind}/`, padded(from));
+    return names.flatMap((name) => parseName(kind, name) ?? []);
+  }
+
+  /** @throws QuorateError BAD_REQUEST if these files are encrypted, and new ones would not be. */
+  checkEncryption(files: readonly StoredFile[]): void {
+    if (this.#keys !== null || !files.some(({ name }) => name.endsWith('.age'))) return;
+    const advice = 'give this server backup-key-file too';
+    throw new QuorateError('BAD_REQUEST', `the backups are encrypted: ${advice}`);
+  }
+
+  /** Uploads a backup file. */
+  async putFull(point: LogPoint, file: string): Promise<void> {
+    await this.#put('full', { ...point, first: 1 }, createReadStream(file));
+  }
+
+  /** Downloads a full backup. @param progress gets the bytes so far */
+  async getFull({ name }: StoredFile, file: string, progress: (bytes: number) => void) {
+    const [input, output] = [await this.#get(name), createWriteStream(file)];
+    await pipeline(
+      input,
+      output.on('drain', () => progress(output.bytesWritten)),
+    );
+  }
+
+  /** @param entries consecutive ones, from `about.first` or the entry before it */
+  async putLog(about: Omit<StoredFile, 'name'>, clusterId: string, entries: readonly Entry[]) {
+    const header = Buffer.from(`${JSON.stringify({ format: logFormat, clusterId })}\n`);
+    const plain = Buffer.concat([header, ...entries.map(encodeEntry)]);
+    const packed = await promisify(zlib.gzip)(plain, { level: zlib.constants.Z_BEST_SPEED });
+    await this.#put('log', about, Readable.from([packed]));
+  }
+
+  /** Downloads a file of the log, for `decodeLog`. */
+  async getLog({ name }: StoredFile): Promise<Buffer> {
+    return buffer(await this.#get(name));
+  }
+
+  /** Deletes these full backups, then the log up to entry `last`, and incomplete files of both. */
+  async prune(fulls: readonly StoredFile[], last: Index): Promise<void> {
+    for (const { name } of fulls) await this.#ask((store) => store.delete(this.#path + name));
+    await this.#deleteBefore('full/', padded(last));
+    await this.#deleteBefore('log/', padded(last + 1));
+  }
+
+  /** Reads a small file that is not encrypted; null: there is none. */
+  readText(name: string): Promise<string | null> {
+    return this.#ask(async (store) => {
+      const body = await store.get(this.#path + name);
+      return body && String(await buffer(body));
+    });
+  }
+
+  /** Writes such a file. @param isNew leave an existing one as it is */
+  async writeText(name: string, text: string, isNew = false): Promise<void> {
+    const path = this.#path + name;
+    await this.#ask<unknown>((store) =>
+      isNew ? store.create(path, text) : store.put(path, Readable.from([Buffer.from(text)])),
+    );
+  }
+
+  #child(name: string): BackupFolder {
+    const path = `${this.#path}${name}/`;
+    return new BackupFolder(`${this.location}/${name}`, this.#store, this.#keys, path);
+  }
+
+  #list(folder: string, after: string): Promise<readonly string[]> {
+    return this.#ask(async (store) => {
+      const names: string[] = [];
+      for await (const name of store.list(this.#path + folder, after)) names.push(name);
+      return names;
+    });
+  }
+
+  #deleteBefore(folder: string, end: string): Promise<void> {
+    return this.#ask(async (store) => {
+      for await (const name of store.list(this.#path + folder, '')) {
+        if (name >= end) break;
+        const isOwn = namePattern.test(name.replace(temporaryPattern, ''));
+        if (isOwn) await store.delete(this.#path + folder + name);
+      }
+    });
+  }
+
+  async #put(kind: FileKind, about: Omit<StoredFile, 'name'>, plain: Readable): Promise<void> {
+    const { index, first, revision, timeMillis } = about;
+    const time = new Date(timeMillis).toISOString().replace(/[-:]/g, '');
+    const suffix = suffixes[kind] + (this.#keys === null ? '' : '.age');
+    const name = `${this.#path}${kind}/${padded(index)}-${first}-${revision}-${time}${suffix}`;
+    try {
+      const body = (await this.#keys?.encrypt(plain)) ?? plain;
+      await this.#ask((store) => store.put(name, body));
+    } finally {
+      plain.destroy();
+    }
+  }
+
+  async #get(name: string): Promise<Readable> {
+    const keys = name.endsWith('.age') ? this.#keys : undefined;
+    if (keys === null) {
+      const advice = 'give its key file with --key-file, or to a server with backup-key-file';
+      throw new QuorateError('BAD_REQUEST', `${this.location} is encrypted: ${advice}`);
+    }
+    const body = await this.#ask((store) => store.get(this.#path + name));
+    if (body === null) throw new Error('it was deleted');
+    // A download that breaks off is no damage of the file.
+    const chunks = body[Symbol.asyncIterator]();
+    const next = () => this.#ask(() => chunks.next());
+    const bytes = Readable.from(
+      { [Symbol.asyncIterator]: () => ({ next }) },
+      { objectMode: false },
+    );
+    bytes.on('close', () => body.destroy());
+    if (keys === undefined) return bytes;
+    return keys.decrypt(bytes).catch((error: unknown) => {
+      body.destroy();
+      throw error;
+    });
+  }
+
+  /** @throws QuorateError DISK_FAILED with the location. */
+  async #ask<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
+    try {
+      return await request(this.#store);
+    } catch (error) {
+      // A failure to connect to several addresses has no message.
+      const { message, code } = error as NodeJS.ErrnoException;
+      throw new QuorateError('DISK_FAILED', `${this.location}: ${message || code}`);
+    }
+  }
+}
+
+/** The entries of a file of the log. @throws Error if it is damaged, or of another cluster. */
+export async function decodeLog(packed: Uint8Array, clusterId: string): Promise<readonly Entry[]> {
+  const plain = await promisify(zlib.gunzip)(packed);
+  const start = plain.indexOf('\n') + 1;
+  const header = JSON.parse(plain.toString('utf8', 0, start)) as Record<string, unknown>;
+  if (header['format'] !== logFormat) throw new Error('another version of Quorate wrote it');
+  if (header['clusterId'] !== clusterId) throw new Error('it is of another cluster');
+  return decodeEntries(plain, start);
+}
+
+/** Whether a file of the log has the entry after this one. */
+export function continues(log: StoredFile, index: Index): boolean {
+  return log.first <= index + 1 && log.index > index;
+}
+
+/** The last file that is reached without a gap, from a full backup or another entry. */
+export function endOfLog<From extends { readonly index: Index }>(
+  from: From,
+  logs: readonly StoredFile[],
+): From | StoredFile {
+  return logs.reduce<From | StoredFile>(
+    (end, log) => (continues(log, end.index) ? log : end),
+    from,
+  );
+}
+
+/** What can be restored, judging by the names of the files. The oldest span is first. */
+export async function restorableSpans(folder: BackupFolder): Promise<readonly RestorableSpan[]> {
+  const fulls = await folder.files('full');
+  const logs = await folder.files('log');
+  const spans: RestorableSpan[] = [];
+  for (const full of fulls) {
+    const isInside = full.index <= (spans.at(-1)?.to.index ?? -1);
+    const { from, to, fullBackups } = (isInside && spans.pop()) || {
+      from: latest(full, full),
+      to: endOfLog(full, logs),
+      fullBackups: 0,
+    };
+    spans.push({ from, to: latest(to, full), fullBackups: fullBackups + 1 });
+  }
+  return spans;
+}
+
+function latest(one: LogPoint, other: LogPoint): LogPoint {
+  const max = (field: keyof LogPoint): number => Math.max(one[field], other[field]);
+  return { index: max('index'), revision: max('revision'), timeMillis: max('timeMillis') };
+}
+
+/** So that names sort by their index. */
+function padded(index: Index): string {
+  return String(index).padStart(16, '0');
+}
+
+function parseName(kind: FileKind, name: string): StoredFile | null {
+  const [, index, first, revision, time] = namePattern.exec(name) ?? [];
+  const iso = time?.replace(/(....)(..)(..T..)(..)/, '$1-$2-$3:$4:') ?? '';
+  const timeMillis = Date.parse(iso);
+  if (Number.isNaN(timeMillis)) return null;
+  const numbers = { index: Number(index), first: Number(first), revision: Number(revision) };
+  return { name: `${kind}/${name}`, ...numbers, timeMillis };
+}

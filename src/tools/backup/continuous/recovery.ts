@@ -1,0 +1,341 @@
+/**
+ * Recovery to a point in time: loads a full backup from a cluster's folder, and applies the log
+ * after it, up to a time or a revision.
+ *
+ * Invariant: the result is exactly the state that the cluster had at the target. If a file that
+ * leads there is missing or damaged, that is an error, and never an earlier state.
+ */
+
+import * as fs from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import * as path from 'node:path';
+import { hasCode, QuorateError } from '../../../base/errors.js';
+import type { Store } from '../../../base/store.js';
+import { mebibyte } from '../../../base/text/units.js';
+import type { Machine } from '../../../state/machine.js';
+import { machineVersions } from '../../../state/versions.js';
+import type { Entry, Index } from '../../../raft/types.js';
+import { temporaryNameFor } from '../../../server/backup/commands.js';
+import { promised } from '../../../storage/disk/disk-errors.js';
+import { decodeCommand } from '../../../state/commands/command-codec.js';
+import { type BackupSummary, countsOf, readWhole } from '../backup.js';
+import {
+  checkArguments,
+  type RestoreArguments,
+  type RestoredCluster,
+  restoreFrom,
+  sourceOf,
+} from '../restore-backup.js';
+import { temporaryPath } from '../../temporary-path.js';
+import { withStoreIn } from '../../temporary-store.js';
+import {
+  type BackupFolder,
+  continues,
+  decodeLog,
+  endOfLog,
+  type StoredFile,
+} from './backup-folder.js';
+
+/** Files of the log that are downloaded at once. Most are small, so the round trip is the cost.
+ * After a large one they are fewer, to take about this much memory. */
+const downloadsMax = 16;
+const downloadBytes = 16 * mebibyte;
+
+/** Changed rows gather up to this much memory before they go to the temporary store. */
+const batchBytes = 8 * mebibyte;
+
+const lateWarning =
+  'only a full backup has this revision: its records and znodes may be from a later moment';
+
+/** Where to stop. Without either field: at the end of the log. */
+export interface RecoveryTarget {
+  /** After the last entry of this time or before, milliseconds since 1970. */
+  readonly timeMillis?: number | undefined;
+  /** Right after the change that made this revision. */
+  readonly revision?: number | undefined;
+}
+
+/** Receives the course of a recovery. */
+export interface RecoveryListener {
+  /** @param total 0: unknown */
+  progress(
+    step: 'downloaded' | 'loaded' | 'replayed' | 'written',
+    done: number,
+    total: number,
+  ): void;
+  /** The restore goes on, for example with an older full backup than a damaged one. */
+  warn(line: string): void;
+}
+
+/** The only cluster with backups in a folder. @throws QuorateError if there are none, or several. */
+export async function onlyCluster(folder: BackupFolder): Promise<BackupFolder> {
+  const [first, ...others] = await folder.clusters();
+  if (first === undefined) throw noBackups(folder);
+  if (others.length === 0) return first;
+  const message = `${folder.location} has backups of ${others.length + 1} clusters`;
+  throw new QuorateError('BAD_REQUEST', `${message}: name one that quorate snapshot list shows`);
+}
+
+/** The error for a folder without a full backup. */
+export function noBackups({ location }: BackupFolder): QuorateError {
+  const message = `${location} has no full backup: name the backup-to of the servers`;
+  return new QuorateError('NOT_FOUND', message);
+}
+
+/**
+ * Creates the data directory of a new cluster's first server from the backups of a cluster.
+ * @throws QuorateError when the target cannot be restored, or the store or the directory fails.
+ */
+export async function restoreToPoint(
+  folder: BackupFolder,
+  options: RestoreArguments & { readonly target: RecoveryTarget },
+  listener: RecoveryListener,
+): Promise<RestoredCluster<BackupSummary>> {
+  const { target } = options;
+  checkArguments(options);
+  const fulls = await folder.files('full');
+  using temporary = temporaryPath(await temporaryDirectory(options.data));
+  const file = path.join(temporary.path, 'full.backup');
+  for (const full of await startingPoints(folder, fulls, target)) {
+    const restored = await withStoreIn(temporary.path, async (store) => {
+      const loaded = await load({ folder, full, file, store }, listener);
+      // The clock that dated the backup may have been behind that of the entries.
+      if (loaded === null || isPast(loaded.machine, target)) return null;
+      if (full.revision === target.revision) listener.warn(lateWarning);
+      const replay = new Replay(loaded, target, { folder, store, directory: temporary.path });
+      const from = await replay.run(fulls, listener);
+      const { clusterId, index, revision } = from;
+      // The entry of a revision may be applied only in part.
+      const sharedIndex = index - Number(target.revision !== undefined);
+      const source = {
+        ...sourceOf({ summary: from, machine: loaded.machine, file, sharedIndex }, options),
+        fingerprint: `${clusterId} ${index} ${revision}`,
+        laterEntries: replay.entriesWithRecords(),
+      };
+      const written = (done: number, total: number) => listener.progress('written', done, total);
+      return restoreFrom(async () => source, options, written);
+    });
+    if (restored !== null) return restored;
+  }
+  const [oldest] = fulls;
+  if (oldest === undefined) throw noBackups(folder);
+  const message = isPast(oldest, target)
+    ? `the backups begin at ${pointText(oldest)}: choose that, or a later one`
+    : 'no full backup before that point is intact: choose a later one';
+  throw new QuorateError('NOT_FOUND', message);
+}
+
+/** Creates the directory for the downloads. A server that is killed while it restores starts again,
+ * and must not leave a decrypted copy each time. */
+async function temporaryDirectory(data: string | undefined): Promise<string> {
+  if (data === undefined) return fs.mkdtemp(path.join(tmpdir(), 'quorate-restore-'));
+  const directory = temporaryNameFor('restore', data);
+  await fs.rm(directory, { recursive: true, force: true });
+  await fs.mkdir(directory, 0o700);
+  return directory;
+}
+
+/** The full backups that are not past the target, the best first. */
+async function startingPoints(
+  folder: BackupFolder,
+  fulls: readonly StoredFile[],
+  target: RecoveryTarget,
+): Promise<readonly StoredFile[]> {
+  const usable = fulls.filter((full) => !isPast(full, target));
+  const late = usable.filter(({ revision }) => revision === target.revision);
+  const early = usable.filter((full) => !late.includes(full)).reverse();
+  const [[before], [after]] = [early, late];
+  if (before === undefined || after === undefined) return [...early, ...late];
+  const end = endOfLog(before, await folder.files('log', before.index));
+  return end.index >= after.index ? [...early, ...late] : late;
+}
+
+function isPast(point: Required<RecoveryTarget>, target: RecoveryTarget): boolean {
+  const isAbove = (field: keyof RecoveryTarget): boolean =>
+    Number(point[field]) > (target[field] ?? Number.POSITIVE_INFINITY);
+  return isAbove('timeMillis') || isAbove('revision');
+}
+
+function pointText({ timeMillis, revision }: { timeMillis: number; revision: number }): string {
+  return `${new Date(timeMillis).toISOString()} (revision ${revision})`;
+}
+
+/** Downloads and reads a full backup; null: it is damaged. */
+async function load(
+  from: { folder: BackupFolder; full: StoredFile; file: string; store: Store },
+  { progress, warn }: RecoveryListener,
+): Promise<Awaited<ReturnType<typeof readWhole>> | null> {
+  const { folder, full, file, store } = from;
+  try {
+    await folder.getFull(full, file, (bytes) => progress('downloaded', bytes, 0));
+    return await readWhole(file, (bytes, total) => progress('loaded', bytes, total), store);
+  } catch (error) {
+    const reason = damageOf(error).replace(file, 'it');
+    warn(`${folder.location}/${full.name} cannot be used: ${reason}`);
+    return null;
+  }
+}
+
+/** What is wrong with a file. @throws errors of the store, the network, this disk and the keys. */
+function damageOf(error: unknown): string {
+  const { code = '', message } = error as NodeJS.ErrnoException;
+  if (/^(DISK_FAILED|BAD_REQUEST|E[A-Z]+)$/.test(code)) throw error;
+  return message;
+}
+
+/** Applies the log in a folder to the state of a full backup. */
+class Replay {
+  readonly #summary: BackupSummary;
+  readonly #machine: Machine;
+  readonly #target: RecoveryTarget;
+  readonly #deps: { folder: BackupFolder; store: Store; directory: string };
+  /** The files that were applied. Each is in the directory, under the index of its last entry. */
+  readonly #applied: Index[] = [];
+  #hasSeenLater = false;
+  /** How many files are downloaded at once. */
+  #downloads = 1;
+
+  constructor(
+    { summary, machine }: { summary: BackupSummary; machine: Machine },
+    target: RecoveryTarget,
+    deps: { folder: BackupFolder; store: Store; directory: string },
+  ) {
+    this.#summary = summary;
+    this.#machine = machine;
+    this.#target = target;
+    this.#deps = deps;
+    if (target.revision !== undefined) machine.stopAt(target.revision);
+  }
+
+  /** @returns the summary of the state at the target. @throws QuorateError if it is not reached. */
+  async run(fulls: readonly StoredFile[], { progress }: RecoveryListener): Promise<BackupSummary> {
+    const { folder } = this.#deps;
+    const machine = this.#machine;
+    const logs = await folder.files('log', machine.appliedIndex + 1);
+    const total = logs.findIndex((log) => isPast(log, this.#target)) + 1 || logs.length;
+    const downloads: Promise<Buffer>[] = [];
+    let damage: string | null = null;
+    for (const [at, log] of logs.entries()) {
+      const isNeeded = (file: StoredFile): boolean => continues(file, machine.appliedIndex);
+      if (this.#isReached || !(isNeeded(log) || logs.slice(at).some(isNeeded))) break;
+      for (const ahead of logs.slice(at + downloads.length, at + this.#downloads)) {
+        downloads.push(folder.getLog(ahead));
+        // Its error counts only if the file is needed.
+        downloads.at(-1)?.catch(() => {});
+      }
+      const download = downloads.shift() as Promise<Buffer>;
+      if (!isNeeded(log)) continue;
+      // Another file may have the same entries.
+      damage = await this.#applyFile(log, download);
+      progress('replayed', Math.min(at + 1, total), total);
+    }
+    const { appliedIndex: index, appliedTerm: term, revision } = machine;
+    // A full backup shows that nothing was written until its time.
+    const idle = fulls.filter((full) => full.index === index).map((full) => full.timeMillis);
+    const timeMillis = Math.max(machine.timeMillis, ...idle);
+    const end = Math.max(logs.at(-1)?.index ?? 0, fulls.at(-1)?.index ?? 0);
+    const wanted = this.#target;
+    const isEnough =
+      wanted.timeMillis === undefined
+        ? wanted.revision === undefined && index >= end
+        : wanted.timeMillis <= timeMillis;
+    if (!this.#isReached && !isEnough) {
+      const missing =
+        index < end ? `the log after entry ${index} is missing` : 'the log ends there';
+      const last = `the last time that can be restored is ${pointText({ timeMillis, revision })}`;
+      throw new QuorateError(
+        index < end ? 'DAMAGED' : 'NOT_FOUND',
+        `${last}: ${damage ?? missing}`,
+      );
+    }
+    const time = new Date(machine.timeMillis).toISOString();
+    return { ...this.#summary, ...countsOf(machine), file: folder.location, index, term, time };
+  }
+
+  /** Yields the applied entries that hold records which the streams still have. */
+  async *entriesWithRecords(): AsyncGenerator<readonly Entry[]> {
+    const retained = this.#machine.retainedRecords();
+    try {
+      const all = retained.entries({ first: this.#summary.index + 1, last: retained.index });
+      let next = all.next();
+      for (const last of this.#applied) {
+        const wanted = new Set<Index>();
+        for (; !next.done && (next.value === null || next.value.index <= last); next = all.next()) {
+          if (next.value !== null) wanted.add(next.value.index);
+        }
+        if (wanted.size === 0) continue;
+        const packed = await fs.readFile(path.join(this.#deps.directory, String(last)));
+        const entries = await decodeLog(packed, this.#summary.clusterId);
+        yield entries.filter(({ index }) => wanted.has(index));
+      }
+    } finally {
+      retained.release();
+    }
+  }
+
+  get #isReached(): boolean {
+    const { revision = Number.POSITIVE_INFINITY } = this.#target;
+    return this.#hasSeenLater || this.#machine.revision >= revision;
+  }
+
+  /** @returns null, or why the file cannot be used. */
+  async #applyFile(log: StoredFile, download: Promise<Buffer>): Promise<string | null> {
+    const { folder, directory } = this.#deps;
+    const machine = this.#machine;
+    let entries: readonly Entry[];
+    try {
+      entries = await decodeLog(await download, this.#summary.clusterId);
+      this.#checkContinuity(entries, log);
+    } catch (error) {
+      // The keys have fitted the full backup, so a file that they do not fit may be damaged.
+      const isKeyError = hasCode(error, 'BAD_REQUEST');
+      const reason = isKeyError ? error.message : damageOf(error);
+      return `${folder.location}/${log.name} cannot be used: ${reason}`;
+    }
+    for (const entry of entries) {
+      if (entry.index <= machine.appliedIndex) continue;
+      this.#hasSeenLater = isPast({ timeMillis: entry.timeMillis, revision: 0 }, this.#target);
+      if (this.#isReached) break;
+      apply(machine, entry);
+      if (machine.rows.overlayBytes >= batchBytes) await this.#flush();
+    }
+    const packed = await download;
+    this.#downloads = Math.min(downloadsMax, Math.ceil(downloadBytes / packed.length));
+    await fs.writeFile(path.join(directory, String(log.index)), packed);
+    this.#applied.push(log.index);
+    return null;
+  }
+
+  #checkContinuity(entries: readonly Entry[], log: StoredFile): void {
+    const { appliedIndex, appliedTerm, timeMillis } = this.#machine;
+    const first = log.index - entries.length + 1;
+    if (first > log.first || entries.some(({ index }, at) => index !== first + at)) {
+      throw new Error('it has other entries than its name says');
+    }
+    const shared = entries[appliedIndex - first];
+    // A cluster that began with a snapshot has no entry there, so its first file shares none.
+    if (shared !== undefined && (shared.term !== appliedTerm || shared.timeMillis !== timeMillis)) {
+      throw new Error('it is of a copy of this cluster');
+    }
+  }
+
+  /** Moves the changed rows to the temporary store. */
+  async #flush(): Promise<void> {
+    while (this.#machine.sweep());
+    const { batch, done: release } = this.#machine.takeCheckpoint();
+    release();
+    await promised((done) => this.#deps.store.write(batch.changes, done));
+    batch.written();
+  }
+}
+
+function apply(machine: Machine, entry: Entry): void {
+  const { index, term, timeMillis, configuration } = entry;
+  const meta = { index, term, timeMillis };
+  if (configuration !== null) return machine.applyConfiguration(meta, configuration);
+  if (entry.kind === 'noop') return machine.applyNoop(meta);
+  machine.apply(meta, decodeCommand(entry.data));
+  if (machine.version <= machineVersions.newest) return;
+  const message = `log entry ${index} brings version ${machine.version} of the state machine`;
+  throw new QuorateError('BAD_REQUEST', `${message}: restore with a newer version of Quorate`);
+}

@@ -1,0 +1,107 @@
+/**
+ * An operator's order to rebuild a lost cluster, given to servers with empty disks by a setting.
+ * The first server claims it by a file beside the backups, and restores. The others only join.
+ *
+ * Invariant: an order creates at most one cluster. Its file says `done` before that cluster runs,
+ * so a setting that is left in place restores nothing again, whichever disks are lost later.
+ */
+
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import * as v from 'valibot';
+import { QuorateError } from '../../../base/errors.js';
+import { parseJson } from '../../../base/encoding/schemas.js';
+import { randomHex } from '../../../server/data-directory/bootstrap.js';
+import { directoryAt, lockStopped } from '../../../server/data-directory/directory-access.js';
+import { type Identity, loadIdentity } from '../../../storage/directory/directory-files.js';
+import { promised } from '../../../storage/disk/disk-errors.js';
+import { checkArguments, emptyRestored, type RestoreArguments } from '../restore-backup.js';
+import type { BackupFolder } from './backup-folder.js';
+import {
+  onlyCluster,
+  type RecoveryListener,
+  type RecoveryTarget,
+  restoreToPoint,
+} from './recovery.js';
+
+/** The content of an order's file. */
+const claimSchema = v.object({
+  server: v.string(),
+  /** The absolute path of its data directory, which was empty then. */
+  data: v.string(),
+  /** That of the restored directory. One that an operator has restored by hand has another. */
+  incarnation: v.string(),
+  /** ISO 8601. */
+  time: v.string(),
+  done: v.boolean(),
+});
+type Claim = v.InferOutput<typeof claimSchema>;
+
+/**
+ * Restores the directory of this server, unless the order is another server's, or used.
+ * @param folder that of the lost cluster
+ * @returns the claim, the location of its file, and whether this call has completed the order
+ * @throws QuorateError as `restoreToPoint`. The same server can then try again.
+ */
+export async function restoreOnce(
+  folder: BackupFolder,
+  options: RestoreArguments & { id: string; data: string; target: RecoveryTarget },
+  listener: RecoveryListener,
+): Promise<Claim & { readonly file: string; readonly hasRestored: boolean }> {
+  const { id: server, data, target } = options;
+  const { location } = await onlyCluster(folder);
+  if (location !== folder.location) {
+    // The new cluster will have a folder there too.
+    throw new QuorateError('BAD_REQUEST', `name the folder of the lost cluster: ${location}`);
+  }
+  const name = `restore-to-${target.revision ?? target.timeMillis ?? 'end'}.json`;
+  const file = `${location}/${name}`;
+  const own = { server, data: resolve(data), time: new Date().toISOString(), done: false };
+  let text = await folder.readText(name);
+  while (text === null) {
+    // So all that its directory has after the claim is from this order.
+    checkArguments(options);
+    await folder.writeText(name, JSON.stringify({ ...own, incarnation: randomHex() }), true);
+    text = await folder.readText(name);
+  }
+  const claim = parseClaim(text, file);
+  if (claim.done || claim.server !== server) return { ...claim, file, hasRestored: false };
+  const { incarnation } = claim;
+  if (claim.data !== own.data) {
+    // The operator has named another directory, whose content is not from this order.
+    checkArguments(options);
+    await folder.writeText(name, JSON.stringify({ ...own, incarnation }));
+  }
+  // It may have been killed at any point since the claim. A restore writes the identity last.
+  if (!existsSync(`${data}/identity.json`)) {
+    await removeRemains(data);
+    const restore = { ...options, incarnation, replaces: [] };
+    const { isClockBehind } = await restoreToPoint(folder, restore, listener);
+    if (isClockBehind) listener.warn("the data is ahead of this machine's clock: correct it");
+  } else if (!(await isRestored(data, incarnation))) checkArguments(options);
+  const completed = { ...own, incarnation, done: true };
+  await folder.writeText(name, JSON.stringify(completed));
+  return { ...completed, file, hasRestored: true };
+}
+
+/** Whether a directory is the complete result of an order. */
+async function isRestored(data: string, incarnation: string): Promise<boolean> {
+  const identity = await promised<Identity | null>((done) => loadIdentity(directoryAt(data), done));
+  return identity?.incarnation === incarnation && existsSync(`${data}/log`);
+}
+
+function parseClaim(text: string, file: string): Claim {
+  try {
+    return parseJson(claimSchema, text, 'the order');
+  } catch {
+    const advice = 'delete it, unless a cluster that was restored from here still runs';
+    throw new QuorateError('BAD_REQUEST', `${file} is damaged: ${advice}`);
+  }
+}
+
+/** Removes what a killed restore has left. The lock protects one that still runs. */
+async function removeRemains(data: string): Promise<void> {
+  if (!existsSync(data)) return;
+  using _lock = await lockStopped(data);
+  emptyRestored(data);
+}

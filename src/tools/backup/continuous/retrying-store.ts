@@ -1,0 +1,141 @@
+/**
+ * Gives every operation on a store a deadline, and repeats it after an error of the network. A
+ * restore may need ten thousand files, and must not fail for one download that breaks off.
+ *
+ * Invariant: no call, and no read of a stream, waits for ever.
+ */
+
+import { Readable } from 'node:stream';
+import type { Clock } from '../../../base/clock.js';
+import { nodeClock } from '../../../base/node-clock.js';
+import type { ObjectStore } from './object-store.js';
+
+/** The longest time without progress, milliseconds. AWS's SDK makes three attempts of ten seconds.
+ * An upload shows progress only with each part of 16 MiB. */
+const silenceMillisMax = { usual: 40_000, upload: 600_000 };
+
+/** The pauses before the retries, milliseconds. Progress begins them anew. */
+const pausesMillis = [250, 1000, 4000];
+
+const passingCodes = /^(ECONNRESET|ECONNABORTED|EPIPE|ETIMEDOUT|EAI_AGAIN|EIO|ESTALE)$/;
+
+/** A store with deadlines and retries. */
+export class RetryingStore implements ObjectStore {
+  readonly #store: ObjectStore;
+  readonly #clock: Pick<Clock, 'after'>;
+
+  constructor(store: ObjectStore, clock: Pick<Clock, 'after'> = nodeClock) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  list(folder: string, after: string): AsyncIterable<string> {
+    let last = after;
+    return this.#resuming(
+      () => this.#store.list(folder, last)[Symbol.asyncIterator](),
+      (name) => {
+        last = name;
+      },
+    );
+  }
+
+  /** A download that breaks off continues where it was. */
+  async get(name: string): Promise<Readable | null> {
+    let body = await this.#retried(() => this.#store.get(name));
+    if (body === null) return null;
+    let [bytes, isFresh] = [0, true];
+    const open = async (): Promise<AsyncIterator<Uint8Array>> => {
+      if (!isFresh) {
+        body?.destroy();
+        body = await this.#inTime(this.#store.get(name, bytes));
+      }
+      isFresh = false;
+      if (body === null) throw new Error(`${name} was deleted during its download`);
+      return body[Symbol.asyncIterator]();
+    };
+    const chunks = this.#resuming(open, ({ length }) => {
+      bytes += length;
+    });
+    return Readable.from(chunks, { objectMode: false }).on('close', () => body?.destroy());
+  }
+
+  /** Not repeated, because a stream can be read only once. The shipper does that. */
+  put(name: string, body: Readable): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const wait = () => this.#clock.after(silenceMillisMax.upload, () => reject(silence()));
+      let late = wait();
+      async function* watched(): AsyncGenerator<Uint8Array> {
+        for await (const chunk of body) {
+          late.cancel();
+          late = wait();
+          yield chunk;
+        }
+      }
+      this.#store
+        .put(name, Readable.from(watched(), { objectMode: false }))
+        .finally(() => late.cancel())
+        .then(resolve, reject);
+    });
+  }
+
+  /** After a retry it may return false, although this call has written the object. */
+  create(name: string, body: string): Promise<boolean> {
+    return this.#retried(() => this.#store.create(name, body));
+  }
+
+  delete(name: string): Promise<void> {
+    return this.#retried(() => this.#store.delete(name));
+  }
+
+  /** Yields all items. @param open begins after the last one that was `taken` */
+  async *#resuming<Item>(
+    open: () => AsyncIterator<Item> | Promise<AsyncIterator<Item>>,
+    taken: (item: Item) => void,
+  ): AsyncGenerator<Item> {
+    let items: AsyncIterator<Item> | null = null;
+    for (let failures = 0; ; ) {
+      let next: IteratorResult<Item>;
+      try {
+        items ??= await open();
+        next = await this.#inTime(items.next());
+      } catch (error) {
+        await this.#pauseAfter(error, failures++);
+        items = null;
+        continue;
+      }
+      if (next.done) return;
+      failures = 0;
+      taken(next.value);
+      yield next.value;
+    }
+  }
+
+  async #retried<T>(attempt: () => Promise<T>): Promise<T> {
+    for (let failures = 0; ; failures++) {
+      try {
+        return await this.#inTime(attempt());
+      } catch (error) {
+        await this.#pauseAfter(error, failures);
+      }
+    }
+  }
+
+  /** @param failures how many came before in a row @throws the error if no retry follows */
+  async #pauseAfter(error: unknown, failures: number): Promise<void> {
+    const { code = '', name } = error as NodeJS.ErrnoException;
+    const millis = pausesMillis[failures];
+    if (millis === undefined || !(passingCodes.test(code) || name === 'TimeoutError')) throw error;
+    await new Promise<void>((resolve) => this.#clock.after(millis, resolve));
+  }
+
+  #inTime<T>(work: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const late = this.#clock.after(silenceMillisMax.usual, () => reject(silence()));
+      work.finally(() => late.cancel()).then(resolve, reject);
+    });
+  }
+}
+
+function silence(): Error {
+  return Object.assign(new Error('the store does not answer'), { code: 'ETIMEDOUT' });
+}

@@ -1,0 +1,231 @@
+/**
+ * Opens the data directory of a stopped member, for an operator whose cluster has lost its
+ * majority. Reports which member it is, where its log ends and which servers to ask, and rebuilds
+ * the cluster: it takes a backup of the directory, restores it, and puts the result in the place of
+ * the old data. The rules are in cluster/bootstrap/quorum-loss.ts, the last step in
+ * storage/offline/directory-switch.ts. The directory is locked while it is open here. Opening
+ * changes the log only as a start of the server does.
+ *
+ * Invariant: the rebuilt cluster has a new id, so old members can never vote in it.
+ */
+
+import * as fs from 'node:fs';
+import { QuorateError } from '../../base/errors.js';
+import { silentLog } from '../../base/log.js';
+import type { PeerAddresses } from '../../base/encoding/address-list.js';
+import {
+  type AskedServer,
+  rebuildError,
+  rebuildLosses,
+  type Survivor,
+  votingMembers,
+} from '../../cluster/bootstrap/quorum-loss.js';
+import { peerIdOfKey } from '../../transport/libp2p/peer-key.js';
+import {
+  directoryAt,
+  lockDataDirectory,
+  makeDirectory,
+  settleSwitch,
+} from '../../server/data-directory/directory-access.js';
+import { storeName } from '../../server/data-directory/snapshots.js';
+import { loadAddressBook } from '../../storage/directory/directory-files.js';
+import type { DirectoryLock } from '../../storage/directory/directory-lock.js';
+import { isOutOfSpace } from '../../storage/disk/disk.js';
+import { diskErrorOf } from '../../storage/disk/disk-errors.js';
+import { newestConfiguration } from '../../storage/log/log-store.js';
+import { asideDirectory, commitSwitch, switchPaths } from '../../storage/offline/directory-switch.js';
+import type { VerifyOptions } from '../../storage/store/verifier.js';
+import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import { type Reported, readWhole } from './backup.js';
+import { restoreFrom, sourceOf } from './restore-backup.js';
+import { saveLocked } from './stopped-backup.js';
+import { memberIdentity, openStoppedLog } from '../stopped-directory.js';
+import { temporaryPath } from '../temporary-path.js';
+import { withTemporaryStore } from '../temporary-store.js';
+import { validateStore } from '../verify/verify.js';
+
+/** The status of another server, as the client library returns it. */
+export type AnsweredStatus = Pick<
+  ClusterStatus,
+  'clusterId' | 'leader' | 'lastTerm' | 'lastIndex' | 'self'
+>;
+
+/** What an operator sees before confirming. */
+export type RebuildReport = ReturnType<SurvivorDirectory['report']>;
+
+/** The result of a rebuild. */
+export interface RebuiltCluster {
+  readonly clusterId: string;
+  /** Index at which its log begins. */
+  readonly index: number;
+  /** The directory with the old data. */
+  readonly aside: string;
+}
+
+/**
+ * Locks and opens the data directory of a stopped member. It changes only what any start changes.
+ * @param options for the verification of its store
+ * @throws QuorateError when there is none, a server runs on it, or it is damaged.
+ */
+export async function openSurvivor(
+  path: string,
+  options: VerifyOptions = {},
+): Promise<SurvivorDirectory> {
+  const lock = await lockDataDirectory(path);
+  try {
+    return new SurvivorDirectory(await readSurvivor(path, options), lock);
+  } catch (error) {
+    lock.release();
+    throw error;
+  }
+}
+
+async function readSurvivor(path: string, options: VerifyOptions) {
+  const identity = await memberIdentity(path, 'there is nothing to rebuild');
+  const { store: log, recovered } = await openStoppedLog(path, identity.membership);
+  await new Promise<void>((closed) => log.close(closed));
+  const store = `${path}/${storeName}`;
+  const error = await validateStore(store, recovered, identity.membership.clusterId, options);
+  // The backup builds a store that is missing or does not fit again, as a start does.
+  if (error !== null && error.code !== 'ENOENT' && error.code !== 'NOT_ADMITTED') {
+    const isWhole = recovered.base.index === recovered.origin.index;
+    const result = error.code === 'LOG_TRUNCATED' ? 'go on without them' : 'use the log alone';
+    const or = isWhole ? `; to ${result}, move ${store} away` : '';
+    throw new QuorateError('DAMAGED', `${error.message}: use another voter or a backup${or}`);
+  }
+  const addressBook = await new Promise<readonly PeerAddresses[]>((resolve) => {
+    loadAddressBook(directoryAt(path), silentLog, resolve);
+  });
+  return { path, identity, recovered, book: addressBook };
+}
+
+type SurvivorParts = Awaited<ReturnType<typeof readSurvivor>>;
+
+/** The open data directory. */
+export class SurvivorDirectory {
+  readonly #parts: SurvivorParts;
+  readonly #lock: DirectoryLock;
+  readonly #survivor: Survivor;
+
+  constructor(parts: SurvivorParts, lock: DirectoryLock) {
+    this.#lock = lock;
+    this.#parts = parts;
+    const { base, origin, termRuns, lastIndex } = parts.recovered;
+    this.#survivor = {
+      memberId: parts.identity.membership.memberId,
+      configuration: newestConfiguration(parts.recovered).configuration,
+      lastTerm: termRuns.at(-1)?.term ?? base.term,
+      lastIndex,
+      hasEntries: lastIndex > origin.index,
+    };
+  }
+
+  /** Last known addresses of the other members, `host:port`. */
+  get addresses(): readonly string[] {
+    const { members } = this.#survivor.configuration;
+    const self = peerIdOfKey(this.#parts.identity.privateKey);
+    const others = new Set(members.map(({ peerId }) => peerId).filter((id) => id !== self));
+    return this.#parts.book
+      .filter(({ peerId }) => others.has(peerId))
+      .flatMap(({ addresses }) => addresses);
+  }
+
+  /** The report for the operator, based on the answers of other servers. */
+  report(answers: readonly AnsweredStatus[]) {
+    const { identity, recovered } = this.#parts;
+    const { clusterName: cluster, clusterId } = identity.membership;
+    const { configuration, memberId, lastTerm, lastIndex } = this.#survivor;
+    const { members, votersOutgoing } = configuration;
+    const asked = askedServers(answers, clusterId);
+    const voters = votingMembers(configuration);
+    const self = members.find(({ id }) => id === memberId);
+    const memberRole = self === undefined ? 'none' : 'learner';
+    return {
+      cluster,
+      clusterId,
+      name: self?.name ?? '',
+      memberId,
+      role: voters.some(({ id }) => id === memberId) ? 'voter' : memberRole,
+      /** Term of the hard state. */
+      term: recovered.hardState.term,
+      lastTerm,
+      lastIndex,
+      configurationIndex: newestConfiguration(recovered).index,
+      voters: voters.map(({ name }) => name),
+      /** A joint change was in progress: it needs a majority of the old and of the new voters. */
+      joint: votersOutgoing.length > 0,
+      asked,
+      /** Why the cluster must not be rebuilt; null: it may be. */
+      error: rebuildError(this.#survivor, asked),
+      losses: rebuildLosses(this.#survivor, asked),
+    };
+  }
+
+  /**
+   * Rebuilds the cluster, with this server as its only voter. Durable when it resolves.
+   * @throws QuorateError when the rules reject it, or the disk fails.
+   */
+  async rebuild(answers: readonly AnsweredStatus[], reported: Reported): Promise<RebuiltCluster> {
+    const { error, name } = this.report(answers);
+    if (error !== null) throw new QuorateError('BAD_REQUEST', error);
+    const { path } = this.#parts;
+    const { work, restored } = switchPaths(path);
+    const { clusterId, index } = await this.#restore(name, reported).catch((failure: unknown) => {
+      fs.rmSync(work, { recursive: true, force: true });
+      throw preparationError(failure);
+    });
+    // With the mark `restored`, the server would wait for its old peers, which are lost.
+    const { restored: _, ...next } = await memberIdentity(restored, 'repeat the command');
+    await commitSwitch(directoryAt(path), next).catch((failure: unknown) => {
+      const advice = 'correct that and repeat the command';
+      throw new QuorateError('DISK_FAILED', `${diskErrorOf(failure).message}: ${advice}`);
+    });
+    await settleSwitch(path);
+    return { clusterId, index, aside: asideDirectory(path, clusterId) };
+  }
+
+  /** Releases the directory. */
+  close(): void {
+    this.#lock.release();
+  }
+
+  /** Takes a backup and restores it. All files are in the work directory: TMPDIR may be small. */
+  async #restore(id: string, reported: Reported) {
+    const { path, identity, recovered } = this.#parts;
+    const { work, restored } = switchPaths(path);
+    makeDirectory(work);
+    using backup = temporaryPath(`${work}/backup`);
+    const file = backup.path;
+    await saveLocked(file, path, reported);
+    // The key stays, so that `rebuildError` on another old voter recognizes the rebuilt server.
+    const options = { data: restored, id, replaces: [], privateKey: identity.privateKey };
+    // It is unknown which entries at the end of the log were committed. Clients may have seen other
+    // entries with these indexes.
+    const sharedIndex = recovered.base.index;
+    return await withTemporaryStore(file, work, async (store) => {
+      const read = await readWhole(file, reported, store);
+      const source = sourceOf({ ...read, file, sharedIndex }, options);
+      return await restoreFrom(async () => source, options, reported);
+    });
+  }
+}
+
+/** The error of a backup or a restore that has failed, for the operator of a rebuild. */
+function preparationError(failure: unknown): unknown {
+  if (!(failure instanceof QuorateError)) return failure;
+  const cause = diskErrorOf(failure);
+  const advice = isOutOfSpace(cause) ? ': free about three times the size of the data' : '';
+  return new QuorateError(failure.code, `nothing was changed: ${cause.message}${advice}`);
+}
+
+/** One for each server, even if it has answered at several addresses. */
+function askedServers(answers: readonly AnsweredStatus[], ownId: string): readonly AskedServer[] {
+  const asked = new Map<string, AskedServer>();
+  for (const { clusterId, self, leader, lastTerm, lastIndex } of answers) {
+    const { name, peerId } = self;
+    const joined = clusterId === ownId ? 'same' : 'other';
+    const cluster = clusterId === null ? 'none' : joined;
+    asked.set(peerId, { name, peerId, cluster, leader: leader?.name ?? null, lastTerm, lastIndex });
+  }
+  return [...asked.values()];
+}

@@ -1,0 +1,307 @@
+/**
+ * Creates a data directory from a backup or a snapshot of etcd, for the first server of a new
+ * cluster, which continues with the data that clients had stored in the old one. Its bootstrap
+ * record is that of any server that creates a cluster alone. Its log begins at the backup's state
+ * (storage/offline/new-directory.ts). Whether this cluster ever runs is decided at the first start
+ * (cluster/bootstrap/restored-start.ts): the backup may be restored on other servers too.
+ *
+ * Invariant: nothing that exists is overwritten, and a directory that could not be completed is
+ * left empty.
+ */
+
+import * as fs from 'node:fs';
+import { hostname, tmpdir } from 'node:os';
+import { QuorateError } from '../../base/errors.js';
+import { revisionSkippedMax } from '../../base/limits.js';
+import type { Store } from '../../base/store.js';
+import type { Machine } from '../../state/machine.js';
+import {
+  bumpedFloor,
+  floorAt,
+  numbersBehind,
+  replacedBy,
+  rowsForNewCluster,
+} from '../../state/new-cluster.js';
+import { restoredClusterId } from '../../cluster/bootstrap/restored-start.js';
+import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.js';
+import type { Entry, Index, ReplacedCluster } from '../../raft/types.js';
+import { readConfig } from '../../server/settings/config.js';
+import { bootstrapAlone, randomHex, sha256 } from '../../server/data-directory/bootstrap.js';
+import { directoryAt, lockStopped, makeDirectory } from '../../server/data-directory/directory-access.js';
+import { segmentBytesFor } from '../../server/data-directory/segment-bytes.js';
+import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
+import { clusterNameDefault } from '../../server/settings/settings.js';
+import { isOfLock } from '../../storage/directory/directory-lock.js';
+import { diskErrorOf, promised } from '../../storage/disk/disk-errors.js';
+import { type NewDirectoryInput, writeNewDirectory } from '../../storage/offline/new-directory.js';
+import { outputAdvice } from '../../storage/offline/output-file.js';
+import { StateChunks } from '../../state/snapshot/state-codec.js';
+import { type BackupSummary, type Reported, readWhole } from './backup.js';
+import { importEtcd, isEtcdSnapshot } from '../migrate/etcd/etcd-import.js';
+import { ImportRows } from '../migrate/import-rows.js';
+import { withTemporaryStore } from '../temporary-store.js';
+
+/** What an empty data directory may contain besides our lock: a directory of the file system. */
+const nothingNames: ReadonlySet<string> = new Set(['lost+found']);
+
+/** What a restore writes into a data directory. */
+const restoredNames = /^(?:log|snapshots|identity\.json(?:\.tmp)?)$/;
+
+/** Clocks of two machines may differ by this much without a warning, milliseconds. */
+const skewMillisMax = 60_000;
+
+/** Options for the first server of the new cluster. */
+export interface RestoreArguments {
+  /** @default data/<id>, as when a server starts */
+  readonly data?: string;
+  /** @default that of the server that made the backup */
+  readonly id?: string;
+  /** Name of the cluster. @default that of the backup */
+  readonly cluster?: string;
+  /** Set if the cluster in the backup is lost: the new one replaces it, and those with these ids.
+   * Their clients switch to the new one. @default it is a copy, which these clients reject */
+  readonly replaces?: readonly string[];
+  /** The other servers, `host:port`, for a start without PEERS. @default none */
+  readonly peers?: readonly string[];
+  /** The least amount by which the revision rises. @default 0: the clock decides */
+  readonly bumpRevision?: number;
+  /** That of the new directory, to recognize it later. @default random */
+  readonly incarnation?: string;
+  /** The key of the server, from which its peer id follows. @default a new one */
+  readonly privateKey?: Uint8Array;
+  /** See `WalOptions`. */
+  readonly segmentBytesMax?: number;
+}
+
+/** A new cluster, ready for its first start. */
+export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
+  readonly from: From;
+  readonly cluster: string;
+  readonly clusterId: string;
+  readonly server: string;
+  readonly data: string;
+  /** Index at which its log begins. */
+  readonly index: Index;
+  readonly revision: number;
+  /** Whether authentication is on. */
+  readonly hasAuthentication: boolean;
+  /** Ids of the clusters whose clients switch to it. */
+  readonly replaces: readonly string[];
+  /** Whether this machine's clock is behind the data. Revisions may then be below those of an
+   * earlier restore. */
+  readonly isClockBehind: boolean;
+}
+
+/**
+ * Creates the data directory of a new cluster's first server from a backup.
+ * @throws QuorateError when the backup is damaged, or the directory is not empty or fails.
+ */
+export function restoreBackup(
+  file: string,
+  options: RestoreArguments,
+  reported: Reported,
+): Promise<RestoredCluster> {
+  const read = isEtcdSnapshot(file) ? fromEtcd : fromBackup;
+  return withTemporaryStore(file, tmpdir(), (store) =>
+    restoreFrom(() => read(file, options, reported, store), options, reported),
+  );
+}
+
+/** Like `restoreBackup`, with the state that `read` returns. */
+export async function restoreFrom<From>(
+  read: () => Promise<Source<From>>,
+  options: RestoreArguments,
+  reported: Reported,
+): Promise<RestoredCluster<From>> {
+  const usual = checkArguments(options);
+  const source = await read();
+  const { from, machine, replaces, backup, laterEntries, names = usual } = source;
+  const { cluster = names.cluster, id = names.id, data = `data/${id}` } = options;
+  if (options.bumpRevision !== undefined && machine.revision > revisionSkippedMax) {
+    const message = `the revision would be above ${revisionSkippedMax}: lower --bump-revision`;
+    throw new QuorateError('BAD_REQUEST', message);
+  }
+  makeDirectory(data);
+  using _lock = await lockStopped(data);
+  rejectFull(data);
+  const made = await newCluster(source, { id, cluster }, options);
+  const segmentBytesMax = options.segmentBytesMax ?? segmentBytesFor(data);
+  const input = { directory: directoryAt(data), backup, segmentBytesMax, progress: reported };
+  const later = laterEntries && { addLater: adding(laterEntries) };
+  try {
+    await promised(
+      (done) => writeNewDirectory({ ...input, ...made, ...later }, done),
+      outputAdvice,
+    );
+  } catch (error) {
+    emptyRestored(data);
+    throw error;
+  }
+  const { clusterId } = made.identity.membership;
+  const { index } = made.header.base;
+  const { revision } = machine;
+  const ids = replaces.map((each) => each.clusterId);
+  const state = { index, revision, hasAuthentication: machine.auth.state.tokenKey !== null };
+  const isClockBehind = isAheadOfClock(machine);
+  return { from, cluster, clusterId, server: id, data, ...state, replaces: ids, isClockBehind };
+}
+
+function adding(entries: AsyncIterable<readonly Entry[]>): Required<NewDirectoryInput>['addLater'] {
+  return (add, done) => {
+    const addAll = async (): Promise<void> => {
+      for await (const part of entries) await promised((added) => add(part, added), outputAdvice);
+    };
+    addAll().then(
+      () => done(null),
+      (error: unknown) => done(diskErrorOf(error)),
+    );
+  };
+}
+
+function isAheadOfClock({ revision, znodes, timeMillis }: Machine): boolean {
+  const latestMillis = Date.now() + skewMillisMax;
+  return timeMillis > latestMillis || Math.max(revision, znodes.zxid) > floorAt(latestMillis);
+}
+
+interface Names {
+  readonly id: string;
+  readonly cluster: string;
+}
+
+/** The first state of the new cluster, and where it comes from. */
+export interface Source<From = RestoredCluster['from']> {
+  readonly from: From;
+  /** Its revision is far above those of the old cluster. */
+  readonly machine: Machine;
+  /** For the history of configurations. */
+  readonly origin: string;
+  /** Equal for equal data, on every machine. */
+  readonly fingerprint: string;
+  readonly names?: Names;
+  readonly replaces: readonly ReplacedCluster[];
+  readonly backup: NewDirectoryInput['backup'];
+  /** The entries with records that follow those of the backup. @default none */
+  readonly laterEntries?: AsyncIterable<readonly Entry[]>;
+}
+
+async function fromBackup(
+  file: string,
+  options: RestoreArguments,
+  reported: Reported,
+  store: Store | undefined,
+): Promise<Source> {
+  const read = await readWhole(file, reported, store);
+  return sourceOf({ ...read, file, sharedIndex: read.machine.appliedIndex }, options);
+}
+
+/** Makes the state of a backup that of a new cluster.
+ * @param read `sharedIndex` is the last entry of the old cluster that the state has completely */
+export function sourceOf(
+  read: { summary: BackupSummary; machine: Machine; file: string; sharedIndex: Index },
+  options: RestoreArguments,
+): Source<BackupSummary> {
+  const { summary: from, machine, file, sharedIndex } = read;
+  const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;
+  const names = { id: from.server, cluster: from.cluster };
+  const replaces = replacedIn(options, machine, { clusterId: from.clusterId, sharedIndex });
+  machine.beginAnew(bumpedFloor(floorAt(Date.now()), from.revision, options.bumpRevision ?? 0));
+  return { from, machine, origin, fingerprint: from.sha256, names, replaces, backup: file };
+}
+
+async function fromEtcd(
+  file: string,
+  options: RestoreArguments,
+  reported: Reported,
+  store: Store | undefined,
+): Promise<Source> {
+  if (options.replaces !== undefined) {
+    const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
+    throw new QuorateError('BAD_REQUEST', `${message}: omit --replace and --replace-also`);
+  }
+  const rows = new ImportRows(store);
+  const { summary: from, machine } = await importEtcd(file, reported, rows, options.bumpRevision);
+  const origin = `etcd at revision ${from.revision}`;
+  return { from, machine, origin, fingerprint: from.sha256, replaces: [], backup: null };
+}
+
+/** The clusters that the new one replaces. */
+function replacedIn(
+  { replaces }: RestoreArguments,
+  machine: Machine,
+  lost: ReplacedCluster,
+): readonly ReplacedCluster[] {
+  if (replaces === undefined) return [];
+  // It is unknown which entries the others had in common with it.
+  const others = replaces.map((id) => ({ clusterId: id, sharedIndex: 0 }));
+  return replacedBy([lost, ...others], machine.configuration().configuration);
+}
+
+/** Creates a cluster of one server, whose log begins with the state of another cluster. */
+async function newCluster(
+  { machine, origin: from, fingerprint, replaces }: Source<unknown>,
+  { id: name, cluster: clusterName }: Names,
+  options: RestoreArguments,
+): Promise<Pick<NewDirectoryInput, 'identity' | 'origin' | 'header' | 'chunks'>> {
+  const { peers = [], bumpRevision = 0, incarnation = randomHex() } = options;
+  const privateKey = options.privateKey ?? (await generatePeerKey());
+  const alone = bootstrapAlone(clusterName, { peerId: peerIdOfKey(privateKey), incarnation, name });
+  // Only one of several restored servers keeps its copy, so their options must be equal too.
+  const digest = sha256(Buffer.from(JSON.stringify([fingerprint, replaces, bumpRevision])));
+  const clusterId = restoredClusterId(alone.membership.clusterId, digest);
+  // New servers start from this configuration, so they know the replaced clusters at once, too.
+  const origin = { ...alone.base, configuration: { ...alone.base.configuration, replaces } };
+  const membership = { ...alone.membership, clusterId };
+  const { base, timeMillis, version, rows } = machine.freeze();
+  const index = numbersBehind(base.index, floorAt(Date.now()));
+  const restored = { clusterName, index, peers, group: [] };
+  const time = new Date().toISOString();
+  const reason = `restored by the operator on ${hostname()} at ${time}, from ${from}`;
+  const { term } = base;
+  const configuration = { ...origin.configuration, reason };
+  const beginning = { index, term, timeMillis, reason, bootstrapMember: membership.memberId };
+  return {
+    identity: { privateKey, incarnation, membership, restored },
+    origin,
+    header: {
+      clusterId,
+      base: { index, term, configuration, configurationIndex: index },
+      timeMillis,
+      version,
+    },
+    chunks: new StateChunks(rowsForNewCluster(rows, beginning)),
+  };
+}
+
+/** Checks names as `quorate start` does, and that the directory is empty.
+ * @returns the names, or its defaults. @throws QuorateError BAD_REQUEST */
+export function checkArguments({ id, data, cluster, replaces = [] }: RestoreArguments): Names {
+  const read = readConfig({ flags: { id, data, cluster }, environment: {} });
+  const errors = read.ok ? [] : [...read.errors];
+  for (const lost of replaces) {
+    if (!/^[0-9a-f]{64}$/.test(lost)) errors.push(`"${lost}" is not a cluster id (64 hex digits)`);
+  }
+  if (!read.ok || errors.length > 0) throw new QuorateError('BAD_REQUEST', errors.join('; '));
+  if (data !== undefined) rejectFull(data);
+  return { id: read.config.id, cluster: read.config.cluster ?? clusterNameDefault };
+}
+
+function rejectFull(directory: string): void {
+  if (contentOf(directory).length === 0) return;
+  const message = `${directory} is not empty: move it away, or name another directory with --data`;
+  throw new QuorateError('BAD_REQUEST', message);
+}
+
+/** Removes what a failed restore has left. If anything else is in the directory, an operator has
+ * used it since, and all stays. */
+export function emptyRestored(directory: string): void {
+  const names = contentOf(directory);
+  if (!names.every((name) => restoredNames.test(name))) return;
+  for (const name of names) {
+    fs.rmSync(`${directory}/${name}`, { recursive: true, force: true });
+  }
+}
+
+function contentOf(directory: string): readonly string[] {
+  if (!fs.existsSync(directory)) return [];
+  return fs.readdirSync(directory).filter((name) => !nothingNames.has(name) && !isOfLock(name));
+}

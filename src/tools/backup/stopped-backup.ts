@@ -1,0 +1,119 @@
+/**
+ * Backs up a stopped server from its data directory, for when no server of the cluster runs any
+ * more. The backup contains the records, and the state after the last log entry. The same code
+ * writes and checks it as for a running server (replica/snapshots/backups.ts).
+ *
+ * The last entries may not be committed: a single log does not show which of them are. Opening the
+ * directory changes only what a start would change.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import { silentLog } from '../../base/log.js';
+import type { Machine } from '../../state/machine.js';
+import { machineVersions } from '../../state/versions.js';
+import { nodeClock } from '../../base/node-clock.js';
+import { Applier } from '../../replica/consensus/applier.js';
+import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
+import {
+  encodeState,
+  OutgoingSnapshot,
+  type TransferPart,
+} from '../../replica/snapshots/outgoing-snapshot.js';
+import { lockDataDirectory } from '../../server/data-directory/directory-access.js';
+import { withState } from '../../server/data-directory/snapshots.js';
+import { programVersion } from '../../server/program-version.js';
+import { isLastPart, type TransferPart as Part } from '../../transport/messages/transfer-position.js';
+import { type BackupSummary, type Reported, saveBackup } from './backup.js';
+import { memberIdentity, openStoppedLog } from '../stopped-directory.js';
+
+/** Size of one read, bytes. */
+const partBytes = 1024 * 1024;
+
+/**
+ * Writes a backup file of a stopped server's data directory.
+ * @throws QuorateError when it is not a data directory, a server runs on it, or it is damaged.
+ */
+export async function saveStopped(
+  file: string,
+  data: string,
+  reported: Reported,
+): Promise<BackupSummary> {
+  using _lock = await lockDataDirectory(data);
+  return await saveLocked(file, data, reported);
+}
+
+/** Like `saveStopped`, for a caller that holds the lock of the directory. */
+export async function saveLocked(
+  file: string,
+  data: string,
+  reported: Reported,
+): Promise<BackupSummary> {
+  const { membership } = await memberIdentity(data, 'there is nothing in it');
+  const { clusterName: cluster, clusterId, memberId } = membership;
+  const log = await openStoppedLog(data, membership);
+  const opened = await withState(data, clusterId, log, { log: silentLog });
+  try {
+    const machine = await wholeMachine(opened);
+    const server = machine.members.names().get(memberId) ?? `member ${memberId}`;
+    const snapshot = new OutgoingSnapshot(1, {
+      store: opened.store,
+      machine,
+      encodeState: () => encodeState(clusterId, machine, opened.snapshots),
+      persistedIndex: () => opened.recovered.lastIndex,
+      spareBytes: () => opened.state.store.spareBytes,
+      snapshots: opened.snapshots,
+      clock: nodeClock,
+      log: silentLog,
+    });
+    const from = { cluster, server, version: programVersion() };
+    const sent = { offer: snapshot.offer(1), parts: partsOf(snapshot) };
+    return await saveBackup(file, from, sent, reported).finally(() => snapshot.close());
+  } finally {
+    await new Promise<void>((closed) => closeOpened(opened, closed));
+  }
+}
+
+/** The state after the last entry of the log. The entries after the checkpoint may not be
+ * committed, so their changes stay in memory. */
+async function wholeMachine(opened: OpenedLog): Promise<Machine> {
+  const { machine } = opened.state;
+  const { lastIndex } = opened.recovered;
+  if (machine.appliedIndex >= lastIndex) return machine;
+  await new Promise<void>((resolve, reject) => {
+    const applier = new Applier({
+      machine,
+      core: { entriesInMemory: () => null },
+      store: opened.store,
+      clock: nodeClock,
+      newestVersion: machineVersions.newest,
+      listener: {
+        applied: () => {},
+        sliceEnded: (index) => {
+          if (index >= lastIndex) resolve();
+        },
+        fatal: (reason) => reject(new QuorateError('DAMAGED', reason)),
+      },
+    });
+    applier.applyUpTo(lastIndex);
+  });
+  return machine;
+}
+
+/** The entries with records, then the state, as a running server sends them. */
+async function* partsOf(snapshot: OutgoingSnapshot): AsyncGenerator<Part, void> {
+  let position = { entriesAfter: 0, fileOffset: 0 };
+  for (;;) {
+    snapshot.acknowledge(position);
+    const found = await new Promise<TransferPart | null>((resolve, reject) => {
+      snapshot.read(position, partBytes, (error, part) => {
+        if (error === null) resolve(part);
+        else reject(new QuorateError('DAMAGED', error.message));
+      });
+    });
+    if (found === null) continue;
+    const part = { ...found.body, transfer: 1 };
+    if (isLastPart(part)) return;
+    position = found.end;
+    yield part;
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * Checks of the cluster for `quorate doctor`: whether all servers answer, belong to one cluster,
+ * run the same version and are healthy.
+ */
+
+import { expirySoonMillis } from '../../base/certificate-expiry.js';
+import { backupAlarm, secondClusterWarning } from '../../base/cluster-advice.js';
+import { programVersion } from '../../server/program-version.js';
+import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import { type Finding, finding } from './finding.js';
+
+/** Larger clock differences are problems, milliseconds. The servers also warn about them. */
+const clockOffsetMillisMax = 1000;
+
+/** The answer from one address. */
+export interface Answer {
+  readonly address: string;
+  /** Null: no answer, for this reason. */
+  readonly status: ClusterStatus | null;
+  readonly reason: string;
+}
+
+/** Evaluates the answers from all addresses. @param targets addresses where a server must run */
+export function checkCluster(
+  answers: readonly Answer[],
+  targets: readonly string[] = [],
+): readonly Finding[] {
+  const statuses = answers.flatMap(({ status }) => (status === null ? [] : [status]));
+  const findings = answers.map((answer) => {
+    // Before the first start, no peer can answer.
+    const mustAnswer = statuses.length > 0 || targets.includes(answer.address);
+    return checkAnswer(answer, mustAnswer ? 'problem' : 'warning');
+  });
+  const first = statuses.find(({ leader }) => leader !== null) ?? statuses[0];
+  if (first === undefined) return findings;
+  findings.push(...checkClusterIds(statuses));
+  for (const status of statuses) {
+    if (status !== first) findings.push(...checkServer(status));
+    findings.push(...checkCertificates(status));
+  }
+  const failure = backupAlarm(first.backup);
+  if (failure !== null) findings.push(finding('backups', 'problem', failure));
+  const { differingSettings } = first;
+  if (differingSettings) findings.push(finding('settings', 'warning', differingSettings));
+  for (const other of first.otherClusters) {
+    findings.push(finding('cluster', 'warning', secondClusterWarning(other)));
+  }
+  findings.push(checkHealth(first), ...checkMembers(first), ...checkZones(first));
+  findings.push(checkVersionsOf(first), ...checkClocks(first));
+  return findings;
+}
+
+function checkAnswer({ address, status, reason }: Answer, silence: 'warning' | 'problem'): Finding {
+  if (status !== null) return finding('server', 'ok', `${status.self.name} answers at ${address}`);
+  const message =
+    `no server answers at ${address} (${reason}): start it, or check the address and ` +
+    'firewalls';
+  return finding('server', silence, message);
+}
+
+function checkClusterIds(statuses: readonly ClusterStatus[]): readonly Finding[] {
+  const ids = [...new Set(statuses.flatMap(({ clusterId }) => clusterId ?? []))];
+  if (ids.length < 2) return [];
+  const shown = ids.map((id) => id.slice(0, 12)).join(' and ');
+  const message =
+    `these servers are in different clusters (${shown}), which never merge: check the addresses. ` +
+    'If they should be one cluster, stop the servers of the wrong one (see quorate status), ' +
+    'move their data directories away, and start them with --peers';
+  return [finding('cluster', 'problem', message)];
+}
+
+/** What only the server itself knows. */
+function checkServer({ leader, self }: ClusterStatus): readonly Finding[] {
+  const problem = leader === null ? `it waits for ${self.waitingFor ?? 'a leader'}` : self.alarm;
+  return problem === null ? [] : [finding('server', 'problem', `${self.name}: ${problem}`)];
+}
+
+function checkCertificates({ self }: ClusterStatus): readonly Finding[] {
+  return (self.certificates ?? []).flatMap(({ of, validUntil }) => {
+    const leftMillis = validUntil - Date.now();
+    if (leftMillis >= expirySoonMillis) return [];
+    const day = new Date(validUntil).toISOString().slice(0, 10);
+    const message = `${self.name}: the last day of the ${of} certificate is ${day}: renew it`;
+    return [finding('server', leftMillis < 0 ? 'problem' : 'warning', message)];
+  });
+}
+
+function checkHealth({ leader, members, self, faultTolerance }: ClusterStatus): Finding {
+  if (leader === null) {
+    const message = `it accepts no writes: ${self.name} waits for ${self.waitingFor ?? 'a leader'}`;
+    return finding('cluster', 'problem', message);
+  }
+  const silent = members.filter(({ health }) => health !== 'alive').map(({ name }) => name);
+  const tolerates = `${leader.name} leads, failures that it tolerates now: ${faultTolerance}`;
+  if (self.alarm !== null) return finding('cluster', 'problem', `${self.name}: ${self.alarm}`);
+  if (silent.length === 0) return finding('cluster', 'ok', tolerates);
+  const message = `${tolerates}. Start ${silent.join(', ')}, or see quorate members why NAME`;
+  return finding('cluster', 'warning', message);
+}
+
+function checkMembers({ members }: ClusterStatus): readonly Finding[] {
+  const messages = members.flatMap(({ name, problem, drained }) => [
+    ...(problem ? [`${name} is unhealthy (${problem}): see quorate members why ${name}`] : []),
+    ...(drained
+      ? [`${name} is drained: after its maintenance, run quorate members undrain ${name}`]
+      : []),
+  ]);
+  return messages.map((message) => finding('cluster', 'warning', message));
+}
+
+/** With fewer than three zones, one of them always has half of the votes or more. */
+function checkZones({ leader, members, zoneTolerance }: ClusterStatus): readonly Finding[] {
+  const zones = new Set(members.flatMap(({ zone, role }) => (role !== 'replica' && zone) || []));
+  if (leader === null || zoneTolerance !== 0 || zones.size < 3) return [];
+  const message =
+    `the loss of one zone can stop the cluster, although it has ${zones.size} ` +
+    `(${[...zones].sort().join(', ')}): see quorate members plan`;
+  return [finding('zones', 'warning', message)];
+}
+
+function checkVersionsOf({ members }: ClusterStatus): Finding {
+  const versions = new Set([programVersion(), ...members.flatMap(({ version }) => version ?? [])]);
+  if (versions.size === 1) return finding('versions', 'ok', 'all servers run this version');
+  const message =
+    `this machine and the servers have different versions (${[...versions].join(', ')}): ` +
+    'upgrade the older ones, one server at a time';
+  return finding('versions', 'warning', message);
+}
+
+function checkClocks({ members }: ClusterStatus): readonly Finding[] {
+  return members.flatMap(({ name, clockOffsetMillis }) => {
+    const offset = clockOffsetMillis ?? 0;
+    if (Math.abs(offset) <= clockOffsetMillisMax) return [];
+    const far = `${Math.round(Math.abs(offset) / 1000)} s ${offset > 0 ? 'ahead' : 'behind'}`;
+    return [finding('clock', 'problem', `the clock of ${name} is ${far}: check NTP there`)];
+  });
+}

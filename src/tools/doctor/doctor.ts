@@ -1,0 +1,92 @@
+/**
+ * `quorate doctor`: runs all checks, with the settings that `quorate start` would use.
+ */
+
+import { silentLog } from '../../base/log.js';
+import { formatAddress } from '../../base/encoding/addresses.js';
+import { sourceMillisMax } from '../../cluster/discovery/seeds.js';
+import { type RawConfig, readConfig, type ServerConfig } from '../../server/settings/config.js';
+import { certificatesOf } from '../../server/settings/http-settings.js';
+import { localAddress, statusOf } from '../../server/remote-status.js';
+import { seedSources } from '../../server/settings/seed-sources.js';
+import { readSaslUsers } from '../../server/settings/zookeeper-settings.js';
+import { type Answer, checkCluster } from './cluster-checks.js';
+import { type Finding, finding } from './finding.js';
+import {
+  checkClock,
+  checkDisk,
+  checkFiles,
+  checkListen,
+  checkMemory,
+  checkMulticast,
+  checkNames,
+  checkSpace,
+  checkVersions,
+} from './machine-checks.js';
+
+/** Checks this machine and the servers that the settings or `targets` name. */
+export async function* examine(
+  flags: RawConfig,
+  targets: readonly string[],
+): AsyncGenerator<Finding> {
+  yield checkVersions();
+  yield checkFiles();
+  const read = readConfig({ flags, environment: process.env });
+  if (!read.ok) {
+    for (const error of read.errors) yield finding('settings', 'problem', error);
+    return;
+  }
+  const { config } = read;
+  yield* await checkCredentials(config);
+  const own = localAddress(config);
+  const here = await ask(config, own);
+  yield await checkListen(config, here.status?.self.name ?? null);
+  const peers = yield* peersOf(config);
+  const others = [...new Set([...peers, ...targets])].filter((address) => address !== own);
+  yield* await checkNames([formatAddress(config), ...config.advertise, ...others]);
+  yield await checkMulticast(config);
+  yield await checkClock();
+  yield checkMemory(config.memoryBytesMax);
+  yield await checkDisk(config.data);
+  yield await checkSpace(config);
+  const answers = await Promise.all(others.map((address) => ask(config, address)));
+  const isOwnChecked = here.status !== null || targets.includes(own);
+  yield* checkCluster(isOwnChecked ? [here, ...answers] : answers, targets);
+}
+
+/** Checks that a server can read its certificates and its JAAS file. */
+async function checkCredentials(config: ServerConfig): Promise<readonly Finding[]> {
+  try {
+    await certificatesOf(config, silentLog);
+    readSaslUsers(config);
+    return [];
+  } catch (error) {
+    return [finding('settings', 'problem', (error as Error).message)];
+  }
+}
+
+/** Checks each source of peers. @returns all peers */
+async function* peersOf(config: ServerConfig): AsyncGenerator<Finding, readonly string[]> {
+  const peers = [...config.peers];
+  for (const source of seedSources(config)) {
+    try {
+      const addresses = await source.ask(AbortSignal.timeout(sourceMillisMax));
+      peers.push(...addresses);
+      yield finding('peers', 'ok', `${source.name}: ${addresses.join(', ')}`);
+    } catch (error) {
+      yield finding('peers', 'problem', `${source.name}: ${(error as Error).message}`);
+    }
+  }
+  return peers;
+}
+
+function ask(config: ServerConfig, address: string): Promise<Answer> {
+  return statusOf(config, address).then(
+    (status) => ({ address, status, reason: '' }),
+    ({ message }: Error) => ({
+      address,
+      status: null,
+      reason: message.replace(`${address}: `, ''),
+    }),
+  );
+}

@@ -1,0 +1,43 @@
+/**
+ * Writes the keys, their history, the leases and the users of a cluster as a snapshot file of etcd
+ * (etcd-file.ts). It takes a backup first, and converts it.
+ */
+
+import * as fs from 'node:fs';
+import * as path from 'node:path';
+import { toHex } from '../../../base/text/hex.js';
+import { type EtcdSummary, etcdSummary } from '../../../api/etcd/files/etcd-file.js';
+import { etcdStorage } from '../../../api/etcd/files/etcd-storage.js';
+import { type Reported, withSavedState } from '../../backup/backup.js';
+import { saveFile } from '../../backup/save-file.js';
+
+/** A file that was written, and the number of streams, which are not in it. */
+export interface Exported extends EtcdSummary {
+  readonly streams: number;
+}
+
+/**
+ * Writes a snapshot file of etcd.
+ * @param save writes a backup of the cluster to the given file
+ * @throws QuorateError when the disk fails; errors of `save`.
+ */
+export function exportEtcd(
+  file: string,
+  save: (backup: string) => Promise<unknown>,
+  reported: Reported,
+): Promise<Exported> {
+  return withSavedState(path.dirname(file), save, reported, async (machine) => {
+    /** The last part is the hash of all others. */
+    let last: Uint8Array = new Uint8Array(0);
+    const parts = function* (): Generator<Uint8Array> {
+      for (const part of etcdStorage.snapshot(machine)) {
+        if (part === null) continue;
+        last = part.bytes;
+        yield last;
+      }
+    };
+    const bytes = await saveFile(file, { parts: parts(), check: (name) => fs.statSync(name).size });
+    const [revision, streams] = [machine.revision, machine.streams.size];
+    return { ...etcdSummary({ file, bytes, sha256: toHex(last), revision }, machine), streams };
+  });
+}

@@ -1,0 +1,183 @@
+/**
+ * Reads a snapshot file of etcd (etcd-file.ts) into a machine. It checks the hash first. Memory:
+ * one page of the file, and one batch of rows.
+ */
+
+import { createHash } from 'node:crypto';
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { QuorateError } from '../../../base/errors.js';
+import { leaseIdOf64 } from '../../../base/lease-id.js';
+import { commandBytesMax, keyBytesMax } from '../../../base/limits.js';
+import { oneLine } from '../../../base/text/one-line.js';
+import { WireError } from '../../../base/encoding/wire-error.js';
+import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.js';
+import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.js';
+import { decode, ProtobufError } from '../../../proto/protobuf.js';
+import { MachineImporting } from '../../../state/importing.js';
+import type { Machine } from '../../../state/machine.js';
+import { bumpedFloor, floorAt } from '../../../state/new-cluster.js';
+import { StateRowError } from '../../../state/snapshot/state-rows.js';
+import type { BoltEntry } from '../../../api/etcd/files/bolt-format.js';
+import { BoltReader, isBoltFile } from '../../../api/etcd/files/bolt-reader.js';
+import {
+  compactionNames,
+  type EtcdSummary,
+  etcdSummary,
+  positionBytes,
+  revisionOf,
+  subRevisionOf,
+} from '../../../api/etcd/files/etcd-file.js';
+import { authBucketNames, authRowsOf } from '../../../api/etcd/files/etcd-users.js';
+import type { Reported } from '../../backup/backup.js';
+import { ImportRows } from '../import-rows.js';
+import { withTemporaryStore } from '../../temporary-store.js';
+
+const hashBytes = 32;
+
+/** Changes between two turns of the event loop, in which Ctrl-C is handled. */
+const changesPerTurn = 10_000;
+
+/** Most bytes of a key that an error shows. */
+const shownBytesMax = 200;
+
+/** A snapshot file of etcd that was read. */
+export interface Imported {
+  readonly summary: EtcdSummary;
+  readonly machine: Machine;
+}
+
+/** Whether a file begins like a snapshot of etcd. False if it cannot be read. */
+export function isEtcdSnapshot(file: string): boolean {
+  let opened: number | null = null;
+  try {
+    opened = fs.openSync(file, 'r');
+    return isBoltFile(opened);
+  } catch {
+    return false;
+  } finally {
+    if (opened !== null) fs.closeSync(opened);
+  }
+}
+
+/** Reads a file, only to check it. @throws QuorateError as `importEtcd` does. */
+export function verifyEtcd(file: string, reported: Reported): Promise<EtcdSummary> {
+  return withTemporaryStore(file, tmpdir(), async (store) => {
+    return (await importEtcd(file, reported, new ImportRows(store))).summary;
+  });
+}
+
+/** @param bump the least amount by which the revision rises
+ * @throws QuorateError when the file is damaged, or its contents are beyond the limits. */
+export async function importEtcd(
+  file: string,
+  reported: Reported,
+  rows = new ImportRows(),
+  bump = 0,
+): Promise<Imported> {
+  const opened = fs.openSync(file, 'r');
+  try {
+    const bytes = fs.fstatSync(opened).size;
+    const sha256 = await checkedHash(file, opened, bytes - hashBytes, reported);
+    const names = ['key', 'lease', 'meta', ...authBucketNames];
+    const reader = new BoltReader(opened, bytes - hashBytes, names);
+    if (!reader.has('key')) throw new WireError('it has no bucket of keys');
+    const { machine, revision } = await stateOf(reader, rows, bump, () => {
+      reported(reader.readBytes, bytes);
+    });
+    return { summary: etcdSummary({ file, bytes, sha256, revision }, machine), machine };
+  } catch (error) {
+    if (![WireError, ProtobufError, StateRowError].some((kind) => error instanceof kind))
+      throw error;
+    const message = `${file} is not a valid snapshot of etcd: ${(error as Error).message}`;
+    throw new QuorateError('DAMAGED', `${message}; take a new one with etcdctl snapshot save`);
+  } finally {
+    fs.closeSync(opened);
+  }
+}
+
+async function checkedHash(
+  file: string,
+  opened: number,
+  length: number,
+  reported: Reported,
+): Promise<string> {
+  // Pages are multiples of 512 bytes.
+  if (length <= 0 || length % 512 !== 0) {
+    throw new WireError('it has no SHA-256 at its end, so it is cut off or from a data directory');
+  }
+  const stored = Buffer.alloc(hashBytes);
+  fs.readSync(opened, stored, 0, hashBytes, length);
+  const hash = createHash('sha256');
+  const stream = fs.createReadStream(file, { end: length - 1, highWaterMark: 1024 * 1024 });
+  for await (const chunk of stream) {
+    hash.update(chunk);
+    reported(stream.bytesRead, length);
+  }
+  if (!hash.digest().equals(stored)) throw new WireError('its SHA-256 is wrong');
+  return stored.toString('hex');
+}
+
+async function stateOf(
+  reader: BoltReader,
+  rows: ImportRows,
+  bump: number,
+  progressed: () => void,
+): Promise<{ readonly machine: Machine; readonly revision: number }> {
+  const importing = new MachineImporting(rows);
+  importing.auth(authRowsOf(reader));
+  let compacted = 0;
+  for (const { key, value } of reader.entries('meta')) {
+    if (compactionNames.includes(nameOf(key))) compacted = Math.max(compacted, revisionOf(value));
+  }
+  for (const { value } of reader.entries('lease')) {
+    const { ID, TTL } = decode(StoredLease, value);
+    importing.lease(leaseIdOf64(ID), Number(TTL) * 1000);
+  }
+  let revision = Math.max(1, compacted);
+  let changes = 0;
+  for (const entry of reader.entries('key')) {
+    const pair = pairOf(entry);
+    revision = Math.max(revision, pair.modRevision);
+    // An entry without a key only raises the revision. A key that is too long is gone by now.
+    if (pair.key.length > 0 && pair.key.length <= keyBytesMax) importing.change(pair);
+    await rows.drain();
+    if (++changes % changesPerTurn > 0) continue;
+    progressed();
+    await nextTurn();
+  }
+  const nowMillis = Date.now();
+  const floor = bumpedFloor(floorAt(nowMillis), revision, bump);
+  return { machine: importing.finish(revision, compacted, nowMillis, floor), revision };
+}
+
+function pairOf(entry: BoltEntry): Parameters<MachineImporting['change']>[0] {
+  const modRevision = revisionOf(entry.key);
+  const position = { modRevision, subRevision: subRevisionOf(entry.key) };
+  const { key, value, version, ...stored } = decode(KeyValue, entry.value);
+  const lease = leaseIdOf64(stored.lease);
+  if (entry.key.length > positionBytes || key.length === 0) {
+    return { key, value: new Uint8Array(0), createRevision: 0, ...position, version: 0, lease: 0 };
+  }
+  if (stored.mod_revision !== modRevision || version < 1) {
+    throw new WireError(`a key with wrong numbers at revision ${modRevision}`);
+  }
+  if (key.length > keyBytesMax) throw tooLong('key', key, key.length, keyBytesMax);
+  if (value.length > commandBytesMax) {
+    throw tooLong('the value of key', key, value.length, commandBytesMax);
+  }
+  return { key, value, createRevision: stored.create_revision, ...position, version, lease };
+}
+
+function nameOf(key: Uint8Array): string {
+  return oneLine(Buffer.from(key.subarray(0, shownBytesMax)).toString(), shownBytesMax);
+}
+
+function tooLong(what: string, key: Uint8Array, bytes: number, bytesMax: number): QuorateError {
+  const shown = `"${nameOf(key)}${key.length > shownBytesMax ? '…' : ''}"`;
+  const message =
+    `${what} ${shown} has ${bytes} bytes, and Quorate allows ${bytesMax}: delete the key in ` +
+    'etcd, run etcdctl compact, and take a new snapshot';
+  return new QuorateError('BAD_REQUEST', message);
+}

@@ -1,0 +1,224 @@
+/**
+ * The cluster into which `quorate mirror` writes. Its leases are renewed while the mirror runs,
+ * because their holders still renew them in etcd.
+ *
+ * Invariant: the mirror is the only writer. It overwrites no key that somebody else has written
+ * since it began, and it fails as soon as it sees a revision that is not its own.
+ */
+
+import { setTimeout as pause } from 'node:timers/promises';
+import type { SourceKey } from './etcd-source.js';
+import { CommandError, hasCode } from '../../../base/errors.js';
+import type { LeaseId } from '../../../base/lease-id.js';
+import { commandBytesMax, keyBytesMax, leasesPerCommandMax } from '../../../base/limits.js';
+import { printable } from '../../../base/text/one-line.js';
+import type { Client } from '../../../client/client.js';
+import type { KeyAction } from '../../../client/types/key-shapes.js';
+
+/** Most operations that are sent together. */
+const batchOpsMax = 128;
+
+/** A key as it must be. Version 0: it must not exist. */
+export type Change = Pick<SourceKey, 'key' | 'value' | 'lease' | 'version'>;
+
+/** Returns the duration of a lease in etcd, seconds; 0: it has ended. */
+export type LeaseSeconds = (lease: LeaseId) => Promise<number>;
+
+/** Duration of a lease that has ended in etcd. Its keys are deleted by one of the next changes. */
+const endedLeaseMillis = 60_000;
+
+/** Longest time between two renewals of a lease: at most this much of it is gone at the switch. */
+const renewalMillisMax = 5000;
+
+/** Time between two looks at the leases; short compared with etcd's usual minimum of 2 s. */
+const lookMillis = 200;
+
+/** The mirror waits this long for a cluster that is not available: a day. */
+const waitLimitMillis = 86_400_000;
+
+/** Writes etcd's keys and leases into a cluster, as its only writer. */
+export class MirrorTarget {
+  readonly #client: Client;
+  readonly #limits: { readonly timeoutMillis: number; readonly signal: AbortSignal };
+  /** The leases, and when each is due for renewal (monotonic milliseconds). */
+  readonly #leases = new Map<LeaseId, number>();
+  #revision = 0;
+
+  constructor(client: Client, signal: AbortSignal) {
+    this.#client = client;
+    this.#limits = { timeoutMillis: waitLimitMillis, signal };
+  }
+
+  get leases(): Iterable<LeaseId> {
+    return this.#leases.keys();
+  }
+
+  /** Takes the cluster over. @returns its revision, which is now far above `etcdRevision`. */
+  async begin(etcdRevision: number, mayOverwrite: boolean): Promise<number> {
+    const client = this.#client;
+    for (let after: LeaseId | undefined = 0; after !== undefined; ) {
+      const { leases } = await client.leases({ after, ...this.#limits });
+      for (const lease of leases) this.#leases.set(lease, 0);
+      after = leases.at(-1);
+    }
+    const { count } = await client.range({ prefix: '' }, { countOnly: true, ...this.#limits });
+    if (count + this.#leases.size > 0 && !mayOverwrite) {
+      throw new CommandError(
+        `the cluster already has keys (${count}) or leases (${this.#leases.size}): use an empty ` +
+          'one, or add --overwrite to replace them by those of etcd',
+      );
+    }
+    await this.#renew();
+    this.#revision = (await client.skipRevisions(etcdRevision, this.#limits)).revision;
+    return this.#revision;
+  }
+
+  /** Renews the leases until the signal is aborted. */
+  async keepAlive(): Promise<never> {
+    for (;;) {
+      await pause(lookMillis, undefined, { signal: this.#limits.signal });
+      await this.#renew();
+    }
+  }
+
+  /** @throws CommandError if somebody else has changed a key. */
+  async check(): Promise<void> {
+    const { revision } = await this.#client.txn({}, this.#limits);
+    if (revision !== this.#revision) throw otherWriter();
+  }
+
+  /** Makes a range of keys equal to `pairs`. @param to undefined: up to the last key */
+  async replace(
+    range: { readonly from: Uint8Array; readonly to?: Uint8Array },
+    pairs: readonly SourceKey[],
+    seconds: LeaseSeconds,
+  ): Promise<void> {
+    const wanted = new Map(pairs.map((pair) => [textOf(pair.key), pair]));
+    const changes = new Map<string, Change>(wanted);
+    if (range.to !== undefined) checkKey(range.to);
+    for await (const { key, value, lease, modRevision } of this.#client.rangeAll(
+      range,
+      this.#limits,
+    )) {
+      const text = textOf(key);
+      const pair = wanted.get(text);
+      if (pair === undefined) changes.set(text, { key, value: noValue, lease: 0, version: 0 });
+      else if (lease === pair.lease && modRevision > pair.mod_revision) {
+        if (Buffer.compare(value, pair.value) === 0) changes.delete(text);
+      }
+    }
+    await this.apply([...changes.values()], seconds);
+  }
+
+  /** Applies changes. Of several changes of a key, it applies only the last. */
+  async apply(changes: readonly Change[], seconds: LeaseSeconds): Promise<void> {
+    let batch: Change[] = [];
+    let bytes = 0;
+    for (const change of new Map(changes.map((each) => [textOf(each.key), each])).values()) {
+      checkKey(change.key);
+      const more = 2 * change.key.length + change.value.length;
+      if (batch.length === batchOpsMax || bytes + more > commandBytesMax / 2) {
+        await this.#write(batch, seconds);
+        batch = [];
+        bytes = 0;
+      }
+      batch.push(change);
+      bytes += more;
+    }
+    await this.#write(batch, seconds);
+  }
+
+  /** Grants the leases that are missing. */
+  async grant(leases: readonly LeaseId[], seconds: LeaseSeconds): Promise<void> {
+    const missing = [...new Set(leases)].filter((id) => id !== 0 && !this.#leases.has(id));
+    for (let at = 0; at < missing.length; at += batchOpsMax) {
+      const some = missing.slice(at, at + batchOpsMax);
+      // etcd first: its errors must not leave a grant under way.
+      const durations = await Promise.all(some.map(seconds));
+      const grants = some.map(async (lease, i) => {
+        const ttlMillis = (durations[i] as number) * 1000 || endedLeaseMillis;
+        await this.#client.copyLease(lease, ttlMillis, this.#limits);
+        this.#leases.set(lease, dueAt(ttlMillis));
+      });
+      await Promise.all(grants);
+    }
+  }
+
+  /** Revokes leases that have no keys any more. */
+  async revoke(leases: Iterable<LeaseId>): Promise<void> {
+    const revocations = [...leases].map(async (lease) => {
+      this.#leases.delete(lease);
+      await this.#client.revokeLease(lease, this.#limits).catch((error: unknown) => {
+        if (!hasCode(error, 'LEASE_NOT_FOUND')) throw error;
+      });
+    });
+    await Promise.all(revocations);
+  }
+
+  async #write(batch: readonly Change[], seconds: LeaseSeconds): Promise<void> {
+    if (batch.length === 0) return;
+    const leases = batch.map(({ lease }) => lease);
+    await this.grant(leases, seconds);
+    const modRevision = { below: this.#revision + 1 };
+    const transaction = {
+      if: batch.map(({ key }) => ({ keys: key, modRevision })),
+      do: batch.map(({ key, value, lease, version }): KeyAction => {
+        return version === 0 ? { delete: key } : { put: key, value, lease };
+      }),
+    };
+    const done = await this.#client.txn(transaction, this.#limits).catch((error: unknown) => {
+      throw hasCode(error, 'TOO_LARGE') ? tooLarge(batch) : error;
+    });
+    const hasChanged = done.results.some((each) => each.kind !== 'deleted' || each.count > 0);
+    if (hasChanged) this.#revision += 1;
+    if (done.revision !== this.#revision) throw otherWriter();
+  }
+
+  async #renew(): Promise<void> {
+    const now = performance.now();
+    const due: LeaseId[] = [];
+    for (const [lease, time] of this.#leases) if (time <= now) due.push(lease);
+    while (due.length > 0) {
+      const some = due.splice(0, leasesPerCommandMax);
+      const ttls = await this.#client.renewLeases(some, this.#limits);
+      for (const [i, lease] of some.entries()) {
+        // If it has expired with keys, the revision shows that.
+        if (ttls[i] === 0) this.#leases.delete(lease);
+        else if (this.#leases.has(lease)) this.#leases.set(lease, dueAt(ttls[i] as number));
+      }
+    }
+  }
+}
+
+const noValue = new Uint8Array(0);
+
+function dueAt(ttlMillis: number): number {
+  return performance.now() + Math.min(ttlMillis / 3, renewalMillisMax);
+}
+
+function textOf(key: Uint8Array): string {
+  return Buffer.from(key).toString('latin1');
+}
+
+function checkKey(key: Uint8Array): void {
+  if (key.length <= keyBytesMax) return;
+  throw new CommandError(
+    `key ${printable(`${Buffer.from(key.subarray(0, 200))}`)}… has ${key.length} bytes, and Quorate allows ` +
+      `${keyBytesMax}: delete it in etcd, then repeat the command with --overwrite`,
+  );
+}
+
+function tooLarge(batch: readonly Change[]): CommandError {
+  const { key, value } = batch.reduce((a, b) => (b.value.length > a.value.length ? b : a));
+  return new CommandError(
+    `the value of key ${printable(`${Buffer.from(key)}`)} has ${value.length} bytes: increase record-bytes-max on ` +
+      'the servers or delete the key in etcd, then repeat the command with --overwrite',
+  );
+}
+
+function otherWriter(): CommandError {
+  return new CommandError(
+    'another client has changed keys in Quorate, or a lease has expired there, so the mirror has ' +
+      'stopped: to copy etcd again and lose these changes, repeat the command with --overwrite',
+  );
+}

@@ -1,0 +1,34 @@
+/**
+ * The rows of an import. They go to a temporary store in batches, so that the data need not fit
+ * into memory.
+ */
+
+import type { Store } from '../../base/store.js';
+import { mebibyte } from '../../base/text/units.js';
+import { Rows } from '../../state/store/rows.js';
+import { promised } from '../../storage/disk/disk-errors.js';
+
+const makeSpace = 'set TMPDIR to a directory with space for the data';
+
+/** Rows that their owner writes to the store by calling `drain` after each step. */
+export class ImportRows extends Rows {
+  readonly #store: Store | undefined;
+  readonly #batchBytes: number;
+
+  /** @param store an empty one. @default the rows stay in memory
+   * @param batchBytes the memory that they may take before they are written */
+  constructor(store?: Store, batchBytes = 8 * mebibyte) {
+    super(store);
+    this.#store = store;
+    this.#batchBytes = batchBytes;
+  }
+
+  /** Writes the changed rows if they fill a batch. @throws QuorateError when the disk fails */
+  async drain(): Promise<void> {
+    const store = this.#store;
+    if (store === undefined || this.overlayBytes < this.#batchBytes) return;
+    const { changes, written } = this.takeBatch();
+    await promised((done) => store.write(changes, done), { ENOSPC: makeSpace, EDQUOT: makeSpace });
+    written();
+  }
+}

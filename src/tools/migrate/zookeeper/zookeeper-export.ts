@@ -1,0 +1,162 @@
+/**
+ * Writes the znodes and sessions of a cluster as a data directory of ZooKeeper: one snapshot
+ * (zookeeper-files.ts). It takes a backup first, and converts it.
+ *
+ * Invariant: the snapshot gets its name only when it is complete and on disk.
+ */
+
+import { createHash } from 'node:crypto';
+import * as fs from 'node:fs';
+import { join } from 'node:path';
+import { QuorateError } from '../../../base/errors.js';
+import { JuteWriter } from '../../../api/zookeeper/jute.js';
+import type { Machine } from '../../../state/machine.js';
+import { floorAt, numbersBehind } from '../../../state/new-cluster.js';
+import type { Acl, Znode } from '../../../state/zookeeper/znode.js';
+import { configPath } from '../../../state/zookeeper/znode-path.js';
+import type { ReadableTree } from '../../../state/zookeeper/znodes.js';
+import { promised } from '../../../storage/disk/disk-errors.js';
+import { NodeDisk } from '../../../storage/disk/node-disk.js';
+import { giveName } from '../../../storage/segments/segment-files.js';
+import { type Reported, withSavedState } from '../../backup/backup.js';
+import { saveFile } from '../../backup/save-file.js';
+import { temporaryPath } from '../../temporary-path.js';
+import {
+  adler32,
+  fileHeader,
+  specialOwner,
+  versionDirectory,
+  type ZooKeeperSummary,
+  zxidsPerEpoch,
+} from './zookeeper-files.js';
+
+/** The file is written in parts of about this size, bytes. */
+const partBytes = 1024 * 1024;
+
+/** Most ACLs that are remembered. They take about 10 MB. */
+const knownAclsMax = 100_000;
+
+/** A directory that was written. ZooKeeper needs a setting for nodes with a time to live. */
+export interface ExportedZnodes extends ZooKeeperSummary {
+  readonly hasTtlNodes: boolean;
+}
+
+/**
+ * Creates `version-2` in a directory.
+ * @param save writes a backup of the cluster to the given file
+ * @throws QuorateError when the directory has data or the disk fails; errors of `save`.
+ */
+export async function exportZooKeeper(
+  directory: string,
+  save: (backup: string) => Promise<unknown>,
+  reported: Reported,
+): Promise<ExportedZnodes> {
+  const below = join(directory, versionDirectory);
+  try {
+    fs.mkdirSync(directory, { recursive: true });
+    if (fs.existsSync(below) && fs.readdirSync(below).length > 0) {
+      throw new QuorateError('BAD_REQUEST', `${below} is not empty: name another directory`);
+    }
+    return await withSavedState(directory, save, reported, async (machine) => {
+      const { tree, sessions } = machine.znodes;
+      const { acls, hasTtlNodes } = surveyOf(tree);
+      using file = temporaryPath(join(directory, `export.${process.pid}`));
+      await saveFile(file.path, { parts: sealed(partsOf(machine, acls)), check: () => {} });
+      // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
+      const unused = numbersBehind(machine.znodes.zxid, floorAt(Date.now()));
+      const zxid = Math.ceil(unused / zxidsPerEpoch) * zxidsPerEpoch;
+      fs.mkdirSync(below, { recursive: true });
+      const name = { directory: below, name: `snapshot.${zxid.toString(16)}` };
+      await promised((done) => giveName(new NodeDisk(), file.path, name, done));
+      const { count: znodes, ephemerals } = tree.totals;
+      return { directory, zxid, znodes, ephemerals, sessions: sessions.size, hasTtlNodes };
+    });
+  } catch (error) {
+    if (!(error instanceof Error && 'syscall' in error)) throw error;
+    const message = `cannot write ${directory}: ${error.message}; choose another directory`;
+    throw new QuorateError('DISK_FAILED', message);
+  }
+}
+
+/** All nodes, parents first, each with the number of its ACL. The numbers count from 1. Equal ACLs
+ * have the same one, unless there are so many others that the first was forgotten. */
+function* nodesOf(tree: ReadableTree): Generator<readonly [Znode, number]> {
+  const numbers = new Map<string, number>();
+  let last = 0;
+  for (const node of tree.all()) {
+    const digest = createHash('sha256').update(node.acl.load()).digest('base64');
+    if (!numbers.has(digest)) numbers.set(digest, ++last);
+    yield [node, numbers.get(digest) as number];
+    if (numbers.size === knownAclsMax) numbers.clear();
+  }
+}
+
+/** The number of ACLs, and whether any node has a time to live. */
+function surveyOf(tree: ReadableTree): { readonly acls: number; readonly hasTtlNodes: boolean } {
+  const survey = { acls: 0, hasTtlNodes: false };
+  for (const [{ ttlMillis }, acl] of nodesOf(tree)) {
+    survey.acls = Math.max(survey.acls, acl);
+    survey.hasTtlNodes ||= ttlMillis > 0;
+  }
+  return survey;
+}
+
+function* partsOf({ znodes, leases }: Machine, acls: number): Generator<Uint8Array> {
+  const out = new JuteWriter(Number.POSITIVE_INFINITY);
+  const noDatabaseId = -1;
+  out.int(fileHeader.snapshot);
+  out.int(fileHeader.version);
+  out.long(noDatabaseId);
+  out.int(znodes.sessions.size);
+  for (const id of znodes.sessions.keys()) {
+    out.long(id);
+    out.int(leases.state(id)?.ttlMillis ?? 0);
+  }
+  out.int(acls);
+  let written = 0;
+  for (const [{ acl }, number] of nodesOf(znodes.tree)) {
+    if (number > written) writeAcl(out, acl, ++written);
+    if (out.length >= partBytes) yield out.take();
+  }
+  for (const [node, acl] of nodesOf(znodes.tree)) {
+    writeNode(out, node, znodes.tree.dataOf(node), acl);
+    if (out.length >= partBytes) yield out.take();
+  }
+  out.string('/');
+  yield out.take();
+}
+
+function writeAcl(out: JuteWriter, { entries }: Acl, number: number): void {
+  out.long(number);
+  out.int(entries.length);
+  for (const { permissions, scheme, id } of entries) {
+    out.int(permissions);
+    out.string(scheme);
+    out.string(id);
+  }
+}
+
+function writeNode(out: JuteWriter, node: Znode, data: Uint8Array | null, acl: number): void {
+  const { path, ttlMillis } = node;
+  out.string(path === '/' ? '' : path);
+  // It lists the members of Quorate.
+  out.buffer(path === configPath ? new Uint8Array(0) : data);
+  for (const long of [acl, node.czxid, node.mzxid, node.ctime, node.mtime]) out.long(long);
+  for (const int of [node.version, node.creates, node.aversion]) out.int(int);
+  if (node.isContainer) out.long(specialOwner.container);
+  else out.long(ttlMillis > 0 ? specialOwner.ttl + BigInt(ttlMillis) : node.owner);
+  out.long(node.pzxid);
+}
+
+/** Adds the checksum. */
+function* sealed(parts: Iterable<Uint8Array>): Generator<Uint8Array> {
+  let sum = 1;
+  for (const part of parts) {
+    sum = adler32(part, sum);
+    yield part;
+  }
+  const out = new JuteWriter(partBytes);
+  out.long(sum);
+  out.string('/');
+  yield out.take();
+}

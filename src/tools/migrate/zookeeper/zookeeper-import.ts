@@ -1,0 +1,230 @@
+/**
+ * Reads the data directory of a ZooKeeper server into a machine: its newest complete snapshot, and
+ * the log after it. Nodes keep their numbers and ACLs, and sessions keep their ids and passwords.
+ * Source: docs/adr/0026.
+ *
+ * Invariant: a directory that visibly lacks a transaction is rejected.
+ */
+
+import { existsSync } from 'node:fs';
+import { hasCode, QuorateError } from '../../../base/errors.js';
+import type { LeaseId } from '../../../base/lease-id.js';
+import { commandBytesMax } from '../../../base/limits.js';
+import { oneLine } from '../../../base/text/one-line.js';
+import { WireError } from '../../../base/encoding/wire-error.js';
+import { MachineImporting } from '../../../state/importing.js';
+import type { Machine } from '../../../state/machine.js';
+import { floorAt, numbersBehind } from '../../../state/new-cluster.js';
+import { StateRowError } from '../../../state/snapshot/state-rows.js';
+import { permission } from '../../../state/zookeeper/acl.js';
+import type { ImportedZnode } from '../../../state/zookeeper/znode-importing.js';
+import { ttlMillisMax } from '../../../state/zookeeper/znode-ops.js';
+import { configPath } from '../../../state/zookeeper/znode-path.js';
+import { passwordBytes } from '../../../state/zookeeper/znodes.js';
+import { ImportRows } from '../import-rows.js';
+import {
+  filesOf,
+  type NumberedFile,
+  readLog,
+  readSnapshot,
+  type StoredState,
+  specialOwner,
+  type ZooKeeperSummary,
+  zxidsPerEpoch,
+} from './zookeeper-files.js';
+import { type StoredNode, StoredNodes } from './zookeeper-nodes.js';
+import { Replay, readHeader } from './zookeeper-replay.js';
+
+/** Where the files are. */
+export interface ZooKeeperDirectories {
+  /** ZooKeeper's `dataDir`. */
+  readonly directory: string;
+  /** Its `dataLogDir`. @default the same */
+  readonly logDir?: string;
+  /** Accepts a snapshot without any log. */
+  readonly withoutLog?: boolean;
+}
+
+const otherServer = 'use the directory of another server';
+
+/** @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
+export async function importZooKeeper(
+  { directory, logDir = directory, withoutLog = false }: ZooKeeperDirectories,
+  rows = new ImportRows(),
+): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
+  if (!existsSync(directory))
+    throw rejection(`${directory} does not exist: name ZooKeeper's dataDir`);
+  if (!existsSync(logDir)) throw rejection(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
+  const snapshots = await reading(directory, () => filesOf(directory, 'snapshot'));
+  if (snapshots.length === 0)
+    throw rejection(`${directory} has no snapshot: name ZooKeeper's dataDir`);
+  const logs = await reading(logDir, () => filesOf(logDir, 'log'));
+  if (logs.length === 0 && !withoutLog) {
+    const advice = "name ZooKeeper's dataLogDir with --log-dir, or accept that with --without-log";
+    throw rejection(`${logDir} has no log, so the last writes may be missing: ${advice}`);
+  }
+  const start = await newestOf(snapshots, rows);
+  const zxid = await replay(start, logs, rows);
+  const machine = await reading(directory, () => machineOf(start.state, zxid, rows));
+  const { tree, sessions } = machine.znodes;
+  const { count: znodes, ephemerals } = tree.totals;
+  const counts = { znodes, ephemerals, sessions: sessions.size };
+  return { summary: { directory, zxid, ...counts }, machine };
+}
+
+/** The newest snapshot that can be read, and the newer ones with their errors. */
+interface Start {
+  readonly state: StoredState;
+  readonly zxid: number;
+  readonly skipped: readonly { readonly zxid: number; readonly error: unknown }[];
+}
+
+/** A server that stops while it writes a snapshot leaves it incomplete. Then an older one
+ * counts. */
+async function newestOf(snapshots: readonly NumberedFile[], rows: ImportRows): Promise<Start> {
+  const skipped: Start['skipped'][number][] = [];
+  for (const { file, zxid } of snapshots.toReversed()) {
+    const nodes = new StoredNodes(rows, skipped.length);
+    const take = (path: string, node: StoredNode): Promise<void> => {
+      nodes.set(path, node);
+      return rows.drain();
+    };
+    try {
+      const sessions = await reading(file, () => readSnapshot(file, take));
+      return { state: { sessions, nodes }, zxid, skipped };
+    } catch (error) {
+      if (hasCode(error, 'DISK_FAILED')) throw error;
+      skipped.push({ zxid, error });
+    }
+  }
+  throw skipped[0]?.error;
+}
+
+/** Applies all transactions after a snapshot. @returns the last zxid */
+async function replay(
+  { state, zxid: from, skipped }: Start,
+  logs: readonly NumberedFile[],
+  rows: ImportRows,
+): Promise<number> {
+  const replaying = new Replay(state);
+  let last = from;
+  let needed = skipped.filter(({ zxid }) => zxid > from);
+  const first = logs.findLastIndex(({ zxid }) => zxid <= from + 1);
+  for (const { file } of logs.slice(Math.max(first, 0))) {
+    await reading(file, async () => {
+      for await (const reader of readLog(file)) {
+        const header = readHeader(reader);
+        const { zxid } = header;
+        if (zxid <= last) continue;
+        const beginsEpoch = zxid % zxidsPerEpoch <= 1;
+        if (zxid !== last + 1 && !beginsEpoch) throw new WireError(lacking(last));
+        replaying.apply(header, reader);
+        last = zxid;
+        needed = needed.filter((snapshot) => snapshot.zxid !== zxid);
+        await rows.drain();
+      }
+    });
+  }
+  // A snapshot that came from the leader has transactions that are in no log here.
+  if (needed[0] !== undefined) throw needed[0].error;
+  // As ZooKeeper does when it starts.
+  const orphans = new Set<LeaseId>();
+  for (const [, { owner }] of state.nodes.entries()) {
+    if (kindOf(owner, state).owner !== 0 && !state.sessions.has(owner)) orphans.add(owner);
+  }
+  for (const owner of orphans) replaying.close(owner, last);
+  return last;
+}
+
+async function machineOf(state: StoredState, last: number, rows: ImportRows): Promise<Machine> {
+  const nowMillis = Date.now();
+  const floor = floorAt(nowMillis);
+  // Clients may have seen later zxids: an election raises the zxid without a transaction.
+  const zxid = numbersBehind(last, floor);
+  if (zxid > Number.MAX_SAFE_INTEGER / 2) throw new WireError('its zxid is above 2^52');
+  // `resetConfig` adds its node if that is missing.
+  let nodes = Number(state.nodes.get(configPath) === undefined);
+  for (const [, { mzxid, pzxid }] of state.nodes.entries()) {
+    if (Math.max(mzxid, pzxid) > last) throw new WireError(lacking(last));
+    nodes += 1;
+  }
+  resetConfig(state, zxid);
+  const importing = new MachineImporting(rows);
+  for (const [id, timeoutMillis] of state.sessions) importing.lease(id, timeoutMillis);
+  const passwords = new Map([...state.sessions.keys()].map((id) => [id, passwordOf(id)]));
+  const tree = importing.znodes({ zxid, nodes }, passwords);
+  for (const node of nodesOf(state)) {
+    tree.add(node);
+    await rows.drain();
+  }
+  tree.finish();
+  return importing.finish(1, 0, nowMillis, floor);
+}
+
+/** Curator would connect to the old servers in this node. ZooKeeper 3.4 does not have it. */
+function resetConfig({ nodes }: StoredState, zxid: number): void {
+  const acl = [{ permissions: permission.read, scheme: 'world', id: 'anyone' }];
+  const zeros = { czxid: 0, pzxid: 0, ctime: 0, mtime: 0, version: 0, creates: 0, owner: 0 };
+  const old = nodes.get(configPath) ?? { ...zeros, acl, aversion: -1, mzxid: 0, data: null };
+  const mzxid = old.data?.length ? zxid : old.mzxid;
+  nodes.set(configPath, { ...old, data: new Uint8Array(0), mzxid });
+}
+
+function* nodesOf(state: StoredState): Generator<ImportedZnode> {
+  for (const [path, { acl, data, ...stored }] of state.nodes.entries()) {
+    if (acl === undefined) throw new WireError(`the ACL of ${shown(path)} is missing`);
+    if ((data?.length ?? 0) > commandBytesMax) {
+      throw rejection(`${shown(path)} has more than ${commandBytesMax} bytes: delete it first`);
+    }
+    yield { path, data, acl, ...stored, ...kindOf(stored.owner, state) };
+  }
+}
+
+/** What the stored owner of a node means. */
+function kindOf(owner: LeaseId, { sessions }: StoredState) {
+  const plain = { owner: 0, isContainer: false, ttlMillis: 0 };
+  if (owner === specialOwner.container) return { ...plain, isContainer: true };
+  // Version 3.5.3 added the time to the owner of containers (`emulate353TTLNodes`).
+  const base = owner < specialOwner.ttl ? specialOwner.container : specialOwner.ttl;
+  const ttlMillis = Number(BigInt(owner) - base);
+  // The sessions of the server with the id 255 look the same.
+  const hasTtl = ttlMillis > 0 && ttlMillis <= ttlMillisMax && !sessions.has(owner);
+  return hasTtl ? { ...plain, ttlMillis } : { ...plain, owner };
+}
+
+/** ZooKeeper stores no passwords. It takes them from java.util.Random, with the id as the seed. */
+function passwordOf(session: LeaseId): Uint8Array {
+  const [zooKeepersMask, multiplier] = [0xb341_5c00n, 0x5_deec_e66dn];
+  let seed = BigInt(session) ^ zooKeepersMask ^ multiplier;
+  const password = Buffer.alloc(passwordBytes);
+  for (let at = 0; at < passwordBytes; at += 4) {
+    seed = BigInt.asUintN(48, seed * multiplier + 11n);
+    password.writeUInt32LE(Number(seed >> 16n), at);
+  }
+  return password;
+}
+
+function lacking(last: number): string {
+  return `the log lacks the transactions after zxid 0x${last.toString(16)}`;
+}
+
+function shown(path: string): string {
+  return oneLine(path, 200);
+}
+
+function rejection(message: string): QuorateError {
+  return new QuorateError('BAD_REQUEST', message);
+}
+
+/** Runs `work`, and names the file in its errors. */
+async function reading<T>(file: string, work: () => T | Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (error instanceof WireError || error instanceof StateRowError) {
+      throw new QuorateError('DAMAGED', `cannot import ${file}: ${error.message}; ${otherServer}`);
+    }
+    if (error instanceof QuorateError || !(error instanceof Error && 'code' in error)) throw error;
+    throw rejection(`cannot read ${file}: ${error.message}`);
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * ZooKeeper's nodes while its log is applied to them. They are rows below the machine's tables,
+ * so that they need not fit into memory.
+ */
+
+import { deserialize, serialize } from 'node:v8';
+import { fromUtf8Text, utf8Text } from '../../../base/text/byte-text.js';
+import type { LeaseId } from '../../../base/lease-id.js';
+import type { AclEntry } from '../../../state/zookeeper/znode-commands.js';
+import { noValue, type Rows, rowsIn } from '../../../state/store/rows.js';
+import { numberKey, withPrefix } from '../../../state/store/tables.js';
+import type { ZnodeFields } from '../../../state/zookeeper/znode.js';
+
+/** A node as ZooKeeper stores it. Its owner may be one of `specialOwner`. */
+export interface StoredNode extends Readonly<Omit<ZnodeFields, 'isContainer' | 'ttlMillis'>> {
+  readonly data: Uint8Array | null;
+  /** Undefined: the snapshot lacks it, because it was created while the snapshot was written. */
+  readonly acl: readonly AclEntry[] | undefined;
+}
+
+/** Nodes by their paths. */
+export class StoredNodes {
+  readonly #rows: Rows;
+  /** The prefixes of the nodes, and of the paths at which each owner has had one. */
+  readonly #nodes: string;
+  readonly #owned: string;
+
+  /** @param number keeps them apart from other nodes in these rows */
+  constructor(rows: Rows, number = 0) {
+    this.#rows = rows;
+    this.#nodes = `N${numberKey(number)}`;
+    this.#owned = `O${numberKey(number)}`;
+  }
+
+  get(path: string): StoredNode | undefined {
+    const row = this.#rows.get(this.#nodes + utf8Text(path));
+    return row === null ? undefined : deserialize(row);
+  }
+
+  set(path: string, node: StoredNode): void {
+    const key = utf8Text(path);
+    this.#rows.put(this.#nodes + key, serialize(node));
+    if (node.owner !== 0) this.#rows.put(this.#owned + numberKey(node.owner) + key, noValue);
+  }
+
+  /** Changes a node, if it exists. */
+  update(path: string, change: Partial<StoredNode>): void {
+    const node = this.get(path);
+    if (node !== undefined) this.set(path, { ...node, ...change });
+  }
+
+  delete(path: string): void {
+    this.#rows.delete(this.#nodes + utf8Text(path));
+  }
+
+  /** All nodes, parents first: a parent's path is the start of its children's. */
+  *entries(): Generator<readonly [path: string, node: StoredNode]> {
+    for (const [key, row] of rowsIn(this.#rows, withPrefix(this.#nodes))) {
+      yield [fromUtf8Text(key.slice(this.#nodes.length)), deserialize(row)];
+    }
+  }
+
+  /** The paths of a session's ephemeral nodes. */
+  *pathsOf(owner: LeaseId): Generator<string> {
+    const prefix = this.#owned + numberKey(owner);
+    for (const [key] of rowsIn(this.#rows, withPrefix(prefix))) {
+      const path = fromUtf8Text(key.slice(prefix.length));
+      if (this.get(path)?.owner === owner) yield path;
+    }
+  }
+}

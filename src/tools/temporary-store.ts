@@ -1,0 +1,49 @@
+/**
+ * A store for the rows of a backup or an import while it is verified, restored or converted, so
+ * that this takes bounded memory.
+ */
+
+import * as fs from 'node:fs';
+import * as path from 'node:path';
+import { QuorateError } from '../base/errors.js';
+import type { Store } from '../base/store.js';
+import { mebibyte } from '../base/text/units.js';
+import { openStore } from '../storage/store/lmdb-store.js';
+import { temporaryPath } from './temporary-path.js';
+
+/** The rows of a backup up to this size stay in memory, so it needs no writable directory. */
+const inMemoryBytesMax = 16 * mebibyte;
+
+/**
+ * Calls `use` with an empty store for the rows of a backup, and removes that afterwards.
+ * @param parent the directory in which it is created
+ * @param use gets no store if the backup is small
+ * @throws QuorateError when the store cannot be created; errors of `use`.
+ */
+export async function withTemporaryStore<T>(
+  backup: string,
+  parent: string,
+  use: (store: Store | undefined) => Promise<T>,
+): Promise<T> {
+  const bytes = fs.statSync(backup, { throwIfNoEntry: false })?.size ?? 0;
+  return bytes <= inMemoryBytesMax ? await use(undefined) : await withStoreIn(parent, use);
+}
+
+/** Like `withTemporaryStore`, for data of any size. */
+export async function withStoreIn<T>(
+  parent: string,
+  use: (store: Store) => Promise<T>,
+): Promise<T> {
+  const fail = ({ message }: Error): never => {
+    const advice = `make ${parent} writable, with space for the data`;
+    throw new QuorateError('DISK_FAILED', `no temporary store (${message}): ${advice}`);
+  };
+  const prefix = path.join(parent, 'quorate-store-');
+  using directory = temporaryPath(await fs.promises.mkdtemp(prefix).catch(fail));
+  const store = await openStore(directory.path).catch(fail);
+  try {
+    return await use(store);
+  } finally {
+    await new Promise<void>((closed) => store.close(closed));
+  }
+}

@@ -1,0 +1,246 @@
+/**
+ * Verifies the data directory of a stopped server: reads everything that matters and reports what
+ * is wrong. Operators use it before a start, and for copies that are never started. The modules of
+ * storage/ check each file. This one checks that the files fit together: the log belongs to the
+ * identity, each snapshot belongs to the log, and a log without its beginning has a checkpoint or a
+ * snapshot that covers it.
+ *
+ * Invariant: it changes nothing except the lock, which it holds meanwhile. Taking the lock settles
+ * an interrupted `force-new-cluster`.
+ */
+
+import * as fs from 'node:fs';
+import { machineVersions } from '../../state/versions.js';
+import type { Index, Membership } from '../../raft/types.js';
+import { machineIn, truncatedLogAdvice } from '../../replica/checkpoints/open-state.js';
+import { misfit, type SnapshotContext } from '../../replica/consensus/restore.js';
+import { directoryAt, lockDataDirectory } from '../../server/data-directory/directory-access.js';
+import { storeName } from '../../server/data-directory/snapshots.js';
+import {
+  checkAddressBook,
+  loadBootstrap,
+  loadIdentity,
+} from '../../storage/directory/directory-files.js';
+import type { CheckedDirectory, CheckedDone } from '../../storage/disk/checked-file.js';
+import type { DiskError } from '../../storage/disk/disk.js';
+import { attempted, promised } from '../../storage/disk/disk-errors.js';
+import {
+  aboutFile,
+  type CheckedLog,
+  type CheckListener,
+  checkLog,
+  type Finding,
+  unreadableText,
+} from '../../storage/offline/log-check.js';
+import {
+  type ListedSnapshot,
+  listSnapshots,
+  snapshotsDirectory,
+} from '../../storage/snapshots/snapshot-files.js';
+import { countingSink } from '../../storage/snapshots/snapshot-reader.js';
+import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
+import { openStore } from '../../storage/store/lmdb-store.js';
+import { storeError } from '../../storage/store/store-error.js';
+import { type VerifyOptions, verifyStore } from '../../storage/store/verifier.js';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
+
+export type { Finding } from '../../storage/offline/log-check.js';
+
+/** The result of verifying a directory. */
+export interface VerifiedDirectory {
+  /** No finding of type `damage` was reported. */
+  readonly isWhole: boolean;
+  readonly bytes: number;
+  /** The server's membership; null: it is in no cluster, or that cannot be read. */
+  readonly membership: Membership | null;
+  /** The entries that a start reads; null: there is no log, or it cannot be opened. */
+  readonly log: { readonly first: number; readonly last: number } | null;
+  /** The number of undamaged ones. */
+  readonly snapshots: number;
+}
+
+/** Receives findings and progress. */
+export interface VerifyListener {
+  found(finding: Finding): void;
+  /** Bytes read so far, and in total. */
+  progress(bytes: number, total: number): void;
+}
+
+/** Advice for a file without which the server has no identity. */
+const identityAdvice =
+  'restore the file from a copy, or move the directory away and let this server join again ' +
+  'as a new member';
+
+/**
+ * Verifies a data directory.
+ * @throws QuorateError when it is not a data directory, or a server runs on it.
+ */
+export async function verifyDirectory(
+  path: string,
+  listener: VerifyListener,
+): Promise<VerifiedDirectory> {
+  using _lock = await lockDataDirectory(path, ['identity.json', 'log', 'bootstrap.json']);
+  return await new Verification(path, listener).run();
+}
+
+class Verification {
+  readonly #path: string;
+  readonly #listener: VerifyListener;
+  #isWhole = true;
+  #bytes = 0;
+  #total = 0;
+
+  constructor(path: string, listener: VerifyListener) {
+    this.#path = path;
+    this.#listener = listener;
+  }
+
+  async run(): Promise<VerifiedDirectory> {
+    const membership = await this.#smallFiles();
+    const directory = `${this.#path}/log`;
+    this.#total = sizeOf(directory) + sizeOf(`${this.#path}/${snapshotsDirectory}`);
+    // This includes free pages, which are not read.
+    this.#total += sizeOf(`${this.#path}/${storeName}`);
+    const log = await this.#log(directory, membership);
+    const snapshots = await this.#snapshots(log, membership);
+    if (log !== null && membership !== null) await this.#store(log, membership, snapshots > 0);
+    const entries = log && { first: log.base.index + 1, last: log.lastIndex };
+    return { isWhole: this.#isWhole, bytes: this.#bytes, membership, log: entries, snapshots };
+  }
+
+  #found(finding: Finding): void {
+    if (finding.type === 'damage') this.#isWhole = false;
+    this.#listener.found(finding);
+  }
+
+  #read(bytes: number): void {
+    this.#bytes += bytes;
+    this.#listener.progress(this.#bytes, Math.max(this.#total, this.#bytes));
+  }
+
+  /** Checks identity, bootstrap record and address book. @returns the identity's membership */
+  async #smallFiles(): Promise<Membership | null> {
+    const identity = await this.#checked('identity.json', loadIdentity, identityAdvice);
+    if (identity === null && this.#isWhole && fs.existsSync(`${this.#path}/log`)) {
+      this.#whole('damage', 'identity.json', 'it is missing, and there is a log', identityAdvice);
+    }
+    if (identity?.error !== undefined) {
+      const todo = 'start this server while its cluster has a leader: it repairs itself';
+      this.#whole('damage', 'identity.json', identity.error, todo);
+    }
+    const membership = identity?.membership ?? null;
+    const moveAway =
+      membership !== null
+        ? 'nothing: a member no longer needs it, and the next start sets it aside'
+        : 'move the directory away and start this server again';
+    await this.#checked('bootstrap.json', loadBootstrap, moveAway);
+    const remove = 'delete that file: it is created again';
+    await this.#checked('peers.json', checkAddressBook, remove, 'remark');
+    if (fs.existsSync(`${this.#path}/ran-twice.json`)) {
+      const reason = 'a copy of this directory was in use: no server starts here';
+      this.#whole('remark', 'ran-twice.json', reason, 'see "A copied data directory"');
+    }
+    return membership;
+  }
+
+  async #checked<T>(
+    name: string,
+    load: (directory: CheckedDirectory, done: CheckedDone<T>) => void,
+    todo: string,
+    type: Finding['type'] = 'damage',
+  ): Promise<T | null> {
+    const [error, value] = await attempted<T>((done) => load(directoryAt(this.#path), done));
+    if (error !== null) this.#whole(type, name, unreadableText(error), todo);
+    return value;
+  }
+
+  async #log(directory: string, membership: Membership | null): Promise<CheckedLog | null> {
+    if (!fs.existsSync(directory)) {
+      if (membership !== null) this.#whole('damage', 'log', 'it is missing', identityAdvice);
+      return null;
+    }
+    const listener: CheckListener = {
+      found: (finding) => this.#found(finding),
+      read: (_file, bytes) => this.#read(bytes.length),
+    };
+    return await checkLog({ ...directoryAt(directory), owner: membership }, listener);
+  }
+
+  /** @returns the number of undamaged snapshots */
+  async #snapshots(log: CheckedLog | null, membership: Membership | null): Promise<number> {
+    const admit = (header: SnapshotHeader, index: Index): SnapshotSink | string => {
+      if (header.base.index !== index) return `it is of entry ${header.base.index}`;
+      return (log && validateSnapshot(header, log, membership ?? header)) ?? countingSink;
+    };
+    const listed = await promised<readonly ListedSnapshot[]>((done) => {
+      listSnapshots(this.#path, directoryAt(this.#path), admit, done);
+    });
+    for (const each of listed) {
+      this.#read(fs.statSync(each.file).size);
+      if ('read' in each) continue;
+      const { file, error } = each;
+      const type = error.code === 'NOT_ADMITTED' ? 'remark' : 'damage';
+      const todo = 'delete that file: a server needs it only if it has no store';
+      this.#found(aboutFile(type, file, error.message.replace(`${file}: `, ''), todo));
+    }
+    return listed.filter((each) => 'read' in each).length;
+  }
+
+  /** A log without its beginning needs a checkpoint or a snapshot. */
+  async #store(log: CheckedLog, { clusterId }: Membership, hasSnapshot: boolean): Promise<void> {
+    const error = await validateStore(`${this.#path}/${storeName}`, log, clusterId, {
+      onProgress: (bytes) => this.#read(bytes),
+    });
+    if (error === null) return;
+    if (error.code === 'LOG_TRUNCATED') {
+      return this.#whole('damage', 'log', error.message, truncatedLogAdvice);
+    }
+    const isReplaceable = hasSnapshot || log.base.index === log.origin.index;
+    if (isReplaceable && (error.code === 'ENOENT' || error.code === 'NOT_ADMITTED')) return;
+    const todo = isReplaceable
+      ? 'delete that directory: the next start builds it again'
+      : 'let this server repair itself from the other members; without any, restore a backup';
+    this.#whole('damage', storeName, error.message, todo);
+  }
+
+  #whole(type: Finding['type'], name: string, reason: string, todo: string): void {
+    this.#found(aboutFile(type, `${this.#path}/${name}`, reason, todo));
+  }
+}
+
+/** Returns why a store is damaged or does not belong to this log; null: it is good. */
+export async function validateStore(
+  directory: string,
+  recovered: SnapshotContext['recovered'],
+  clusterId: string,
+  options: VerifyOptions,
+): Promise<DiskError | null> {
+  if (!fs.existsSync(directory)) return { code: 'ENOENT', message: 'it is missing' };
+  // In a child process, because a damaged page may crash the engine.
+  const error = await verifyStore(directory, options);
+  if (error !== null) return error;
+  const store = await openStore(directory, { readOnly: true }).catch(storeError);
+  if ('code' in store) return store;
+  const found = machineIn(store, { clusterId, recovered, newestVersion: machineVersions.newest });
+  await new Promise<void>((closed) => store.close(closed));
+  return 'code' in found ? found : null;
+}
+
+/** Returns why a snapshot does not belong to this log; null: it does. */
+function validateSnapshot(
+  header: SnapshotHeader,
+  recovered: CheckedLog,
+  { clusterId }: Pick<Membership, 'clusterId'>,
+): string | null {
+  const error = misfit(header, { clusterId, recovered, newestVersion: machineVersions.newest });
+  const { index } = recovered.base;
+  return error ?? (header.base.index === index ? null : `the log begins at entry ${index}`);
+}
+
+/** Total size of a directory's files, bytes; 0: it does not exist. */
+function sizeOf(directory: string): number {
+  if (!fs.existsSync(directory)) return 0;
+  let bytes = 0;
+  for (const name of fs.readdirSync(directory)) bytes += fs.statSync(`${directory}/${name}`).size;
+  return bytes;
+}

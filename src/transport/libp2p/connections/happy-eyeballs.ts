@@ -1,0 +1,84 @@
+/**
+ * Dials a server that may be at any of several addresses. The first address has a short head start;
+ * then the next one is tried in parallel, and so on (RFC 8305). So an address that does not answer
+ * costs a moment, not a time-out. After an address has accepted the connection, no other is tried:
+ * a server that is slow under many dials must not get two from each client.
+ */
+
+import type { Connection, Libp2p } from '@libp2p/interface';
+import type { Multiaddr } from '@multiformats/multiaddr';
+import type { Clock, Timer } from '../../../base/clock.js';
+import type { PeerId } from '../../transport.js';
+
+/** The value that RFC 8305 recommends. */
+const headStartMillis = 250;
+
+/** While a node has this many dials, addresses are tried one after the other. Forged announcements
+ * would otherwise take ten sockets each. */
+const parallelDialsMax = 256;
+
+/** libp2p's event when the other side has accepted the connection. */
+const acceptedEvent = 'upgrader:encrypt-outbound-connection';
+
+/** Dependencies of a dial. */
+export interface HappyEyeballsDeps {
+  readonly node: Pick<Libp2p, 'dial' | 'getDialQueue'>;
+  readonly clock: Clock;
+  /** An open connection is not needed: another was faster, or another peer answered. */
+  readonly unwanted: (connection: Connection) => void;
+}
+
+/**
+ * Resolves with the first connection. Rejects with libp2p's errors if all addresses have failed.
+ * @param peer the one that must answer; null: any.
+ */
+export function dialHappyEyeballs(
+  targets: readonly Multiaddr[],
+  peer: PeerId | null,
+  signal: AbortSignal,
+  deps: HappyEyeballsDeps,
+): Promise<Connection> {
+  return new Promise((resolve, reject) => {
+    const others = new AbortController();
+    const errors: unknown[] = [];
+    let begun = 0;
+    let isClosed = false;
+    let timer: Timer | null = null;
+    const begin = (): void => {
+      timer?.cancel();
+      const target = targets[begun];
+      if (target === undefined || isClosed) return;
+      begun += 1;
+      const own = deps.clock.after(headStartMillis, () => {
+        if (deps.node.getDialQueue().length < parallelDialsMax) begin();
+      });
+      timer = own;
+      const options = {
+        signal: AbortSignal.any([signal, others.signal]),
+        onProgress: ({ type }: { readonly type: string }): void => {
+          if (type === acceptedEvent) own.cancel();
+        },
+      };
+      deps.node.dial(target, options).then(opened, failed);
+    };
+    const opened = (connection: Connection): void => {
+      const isRight = peer === null || connection.remotePeer.toString() === peer;
+      if (isClosed || !isRight) deps.unwanted(connection);
+      if (!isRight) failed(new Error('another server answers there'));
+      if (isClosed || !isRight) return;
+      isClosed = true;
+      timer?.cancel();
+      resolve(connection);
+      others.abort();
+    };
+    const failed = (error: unknown): void => {
+      if (isClosed) return;
+      errors.push(error);
+      if (errors.length < targets.length) return begin();
+      isClosed = true;
+      timer?.cancel();
+      reject(errors.length === 1 ? error : new AggregateError(errors, 'no address answered'));
+    };
+    begin();
+  });
+}

@@ -1,0 +1,565 @@
+/**
+ * The network of a server, on libp2p. It connects the libp2p node, the gate for inbound
+ * connections, the links to peers, the dialler and mDNS. Its only rule of its own is which
+ * connection belongs to which peer. The owner checks handshakes; peer-connection.ts passes no frame
+ * before.
+ *
+ * Invariant: the handlers are called from the event loop, never from within a call of the owner,
+ * and never after `stop`.
+ */
+
+import '../patches/node-shim.js';
+import type { Socket } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import type { Connection, Libp2p, Stream } from '@libp2p/interface';
+import { peerIdFromString } from '@libp2p/peer-id';
+import type { Multiaddr } from '@multiformats/multiaddr';
+import type { Clock, Timer } from '../../../base/clock.js';
+import { QuorateError } from '../../../base/errors.js';
+import { lengthOf } from '../../../base/encoding/join-bytes.js';
+import type { Log } from '../../../base/log.js';
+import { Meters } from '../../../base/metrics/meters.js';
+import { Rng } from '../../../base/rng.js';
+import type { Usage, UsageSource } from '../../../base/metrics/usage.js';
+import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
+import { ClientAcceptor } from '../../port/client-acceptor.js';
+import type { HttpHandler } from '../../port/http-access.js';
+import type { ZooKeeperService } from '../../port/zookeeper-access.js';
+import { fromMultiaddr, resolveAddresses, resolveHost } from '../../network/addresses.js';
+import { dialError } from '../../network/dial-error.js';
+import { hiddenListener, listenError } from '../../network/listen-error.js';
+import { OwnAddresses, routedHosts } from '../../network/own-addresses.js';
+import { isOnThisHost, ownHostOf } from '../../network/socket-path.js';
+import type {
+  Channel,
+  GossipSent,
+  Handshake,
+  LinkPath,
+  PeerId,
+  Transport,
+  TransportHandlers,
+} from '../../transport.js';
+import { addressesForRemote } from '../../../proto/client/remote-view.js';
+import type { GossipTopic, GossipTopicInit } from '../gossip-topic.js';
+import type { LocalDiscovery } from '../mdns.js';
+import { InboundGate } from '../guards/inbound-gate.js';
+import { createServerNode, stopServerNode } from '../libp2p-node.js';
+import { corkConnection, socketOf } from '../patches/cork.js';
+import { peerIdOfKey } from '../peer-key.js';
+import {
+  type CompleteOptions,
+  channels,
+  completeOptions,
+  protocolOf,
+  rulesOf,
+  type TransportOptions,
+  tickMillis,
+} from '../transport-options.js';
+import { Dialler } from './dialler.js';
+import { dialHappyEyeballs } from './happy-eyeballs.js';
+import { PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
+import { PeerLink } from './peer-link.js';
+import { probe } from './probe.js';
+
+/** Dependencies of the transport besides the network. */
+export interface TransportDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Seed of the jitter between dials. */
+  readonly seed: number;
+  /** Random id of this process, 16 hexadecimal digits. It shows others when two processes use one
+   * key. @default not sent */
+  readonly run?: string;
+  /** Serves connections that speak HTTP, on the same port. @default they are closed */
+  readonly http?: HttpHandler;
+  /** The same for ZooKeeper's protocol. @default they are closed */
+  readonly zooKeeper?: ZooKeeperService;
+  /** @default nobody reads the counts */
+  readonly meters?: Meters;
+  /** Whether authentication is on. @default it is off */
+  readonly hasUsers?: () => boolean;
+}
+
+/**
+ * Makes the network of a server; nothing is opened before `start`.
+ * @throws QuorateError DAMAGED if the private key is invalid.
+ */
+export function createTransport(
+  options: TransportOptions,
+  deps: TransportDeps,
+): Transport & UsageSource {
+  return new LibP2pTransport(completeOptions(options), deps);
+}
+
+class LibP2pTransport implements Transport, UsageSource {
+  readonly self: PeerId;
+  readonly #options: CompleteOptions;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  readonly #meters: Meters;
+  readonly #gate: InboundGate;
+  readonly #dialler: Dialler;
+  /** A link is created on first use, and removed when it has no state left. */
+  readonly #links = new Map<PeerId, PeerLink>();
+  /** Peer connections by libp2p connection. */
+  readonly #connections = new Map<Connection, PeerConnection>();
+  /** Peer connections by their second libp2p connection. */
+  readonly #seconds = new Map<Connection, PeerConnection>();
+  readonly #acceptor: ClientAcceptor;
+  readonly #runId: string | undefined;
+  #wasLinked = false;
+  #handlers: TransportHandlers | null = null;
+  #node: Libp2p | null = null;
+  #gossip: GossipTopic | null = null;
+  #gossipSent: GossipSent = { frames: 0, bytes: 0 };
+  /** Frames that found their queue full, including those of closed connections. */
+  readonly #overflows = new Map<Channel, number>();
+  #addresses: OwnAddresses | null = null;
+  #ticker: Timer | null = null;
+  #tickedAtMillis = 0;
+  #stopping = false;
+  #isWarned = false;
+
+  constructor(options: CompleteOptions, deps: TransportDeps) {
+    this.self = peerIdOfKey(options.privateKey);
+    this.#options = options;
+    this.#clock = deps.clock;
+    this.#log = deps.log;
+    this.#meters = deps.meters ?? new Meters(deps.clock);
+    this.#dialler = new Dialler({
+      clock: deps.clock,
+      rng: new Rng(deps.seed),
+      self: this.self,
+      redialMillisMin: options.redialMillisMin,
+      redialMillisMax: options.redialMillisMax,
+      isConnected: (peer) => (this.#links.get(peer)?.connections.length ?? 0) > 0,
+      isWhole: (peer) => {
+        const connections = this.#links.get(peer)?.connections ?? [];
+        return connections.length > 0 && !connections.some((one) => one.awaitsBulk);
+      },
+      dial: (peer, addresses) => this.#dial(peer, addresses),
+      failed: (peer, reason, nextMillis) =>
+        this.#log.debug({ peer, reason, nextMillis }, 'dial failed'),
+    });
+    this.#gate = new InboundGate(options, deps.log, this.#dialler);
+    this.#runId = deps.run;
+    this.#acceptor = new ClientAcceptor({
+      clock: deps.clock,
+      secret: options.secret,
+      socketsMax: options.socketsMax,
+      firstBytesMillisMax: options.firstBytesMillisMax,
+      handshakeMillisMax: options.handshakeMillisMax,
+      keyed: (socket) => this.#reachedBy(socket),
+      unknownPeer: (remote, reason) => this.#gate.unknownPeer(remote, reason),
+      http: deps.http,
+      hasUsers: deps.hasUsers,
+      zooKeeper: deps.zooKeeper,
+      certificates: options.certificates,
+    });
+  }
+
+  async start(handlers: TransportHandlers): Promise<void> {
+    if (this.#node !== null) throw new QuorateError('BAD_REQUEST', 'the transport is started');
+    this.#handlers = handlers;
+    const { host, port } = this.#options;
+    const hosts = await resolveHost(host);
+    const numericHost = hosts.find((each) => !isLoopbackHost(each)) ?? (hosts[0] as string);
+    const { gater, unknownPeerOn: unknownPeer } = this.#gate;
+    const parts = { acceptor: this.#acceptor, gater, unknownPeer, log: this.#log };
+    const services = { gossip: this.#gossipInit(), discovery: await this.#discovery() };
+    const node = await createServerNode(this.#options, numericHost, { ...parts, ...services });
+    this.#node = node;
+    node.addEventListener('connection:open', (event) => this.#onOpen(event.detail));
+    node.addEventListener('connection:close', (event) => this.#onClose(event.detail));
+    for (const channel of channels) {
+      const accept = (stream: Stream, connection: Connection): void =>
+        this.#onPeerStream(channel, stream, connection);
+      await node.handle(protocolOf(channel), accept, { maxInboundStreams: 1 });
+    }
+    this.#gossip = node.services.gossip;
+    try {
+      await node.start();
+    } catch (error) {
+      this.#node = null;
+      throw listenError(error, host, port);
+    }
+    const listening = node.getMultiaddrs().map(fromMultiaddr)[0] ?? '';
+    const actualPort = Number(listening.slice(listening.lastIndexOf(':') + 1));
+    this.#addresses = new OwnAddresses({
+      listener: { host: numericHost, port: actualPort },
+      advertise: this.#options.advertise,
+      interfaces: networkInterfaces,
+      routed: routedHosts,
+      monotonicMillis: () => this.#clock.monotonicMillis(),
+    });
+    await this.#addresses.findRoutes();
+    for (const address of this.#options.httpListen) await this.#acceptor.listen(address);
+    if (!isLoopbackHost(host) && isLoopbackHost(numericHost)) {
+      this.#warnIfHidden(`"${host}" means ${numericHost} on this machine`);
+    }
+    this.#tickedAtMillis = this.#clock.monotonicMillis();
+    this.#armTick();
+  }
+
+  addresses(): readonly string[] {
+    return this.#addresses?.list() ?? [];
+  }
+
+  reachedAt(addresses: readonly string[]): void {
+    if (this.#addresses?.reachedAt(addresses) === true) this.repeatHandshake();
+  }
+
+  keep(peer: PeerId, addresses: readonly string[]): void {
+    if (peer === this.self || this.#stopping) return;
+    this.#linkTo(peer).setKeeps(true);
+    this.#dialler.keep(peer, addresses);
+  }
+
+  release(peer: PeerId): void {
+    this.#dialler.release(peer);
+    this.#links.get(peer)?.setKeeps(false);
+    this.#tidy(peer);
+  }
+
+  probe(address: string, signal: AbortSignal): Promise<{ peer: PeerId; handshake: Handshake }> {
+    return probe(address, signal, async (targets) =>
+      this.#adopt(await this.#dialHappyEyeballs(targets, null, signal)),
+    );
+  }
+
+  async resolve(address: string): Promise<readonly string[]> {
+    const targets = await resolveAddresses([address]).catch(() => []);
+    return targets.flatMap((target) => fromMultiaddr(target) ?? []);
+  }
+
+  isLinked(peer: PeerId): boolean {
+    return (this.#links.get(peer)?.current ?? null) !== null;
+  }
+
+  roundTripMillis(peer: PeerId): number {
+    return this.#links.get(peer)?.current?.roundTripMillis ?? 0;
+  }
+
+  send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean {
+    if (this.#links.get(peer)?.current?.send(channel, frames) !== true) return false;
+    this.#meters.peerBytesSent += lengthOf(frames);
+    if (channel === 'gossip') this.#countGossip(frames.length, lengthOf(frames));
+    return true;
+  }
+
+  publish(bytes: Uint8Array): void {
+    if (!this.#stopping) this.#gossip?.publish(bytes);
+  }
+
+  gossipSent(): GossipSent {
+    return this.#gossipSent;
+  }
+
+  #countGossip(frames: number, bytes: number): void {
+    const sent = this.#gossipSent;
+    this.#gossipSent = { frames: sent.frames + frames, bytes: sent.bytes + bytes };
+  }
+
+  /** Of the queues of each channel, the fullest is reported. */
+  usages(): readonly Usage[] {
+    const connections = [...this.#connections.values()];
+    const queues = channels.map(
+      (channel): Usage => ({
+        name: `${channel}-queue`,
+        unit: 'bytes',
+        used: Math.max(0, ...connections.map(({ writers }) => writers[channel].queuedBytes)),
+        limit: rulesOf(channel, this.#options).queuedBytesMax,
+        overflows: this.#overflows.get(channel) ?? 0,
+      }),
+    );
+    return [...queues, ...this.#acceptor.usages(), ...this.#gate.usages()];
+  }
+
+  repeatHandshake(): void {
+    for (const connection of this.#connections.values()) connection.repeatHandshake();
+  }
+
+  async stop(): Promise<void> {
+    if (this.#stopping) return;
+    this.#stopping = true;
+    this.#handlers = null;
+    this.#ticker?.cancel();
+    this.#dialler.stop();
+    const node = this.#node;
+    if (node === null) return;
+    await this.#drain();
+    this.#acceptor.close();
+    // The listener closes only after all connections that it accepted.
+    const late = this.#clock.after(this.#options.stopMillisMax, () => {
+      this.#acceptor.cut();
+    });
+    await Promise.all(
+      node.getConnections().map((connection) => {
+        // One signal each: Node prints a warning if a signal has more than ten listeners.
+        const signal = AbortSignal.timeout(this.#options.stopMillisMax);
+        return connection.close({ signal }).catch((error: Error) => connection.abort(error));
+      }),
+    );
+    await stopServerNode(node);
+    late.cancel();
+    // Connections to the further ports did not delay the listener.
+    this.#acceptor.cut();
+  }
+
+  /** Waits until every queue is empty, at most `stopMillisMax`. */
+  #drain(): Promise<void> {
+    const deadline = this.#clock.monotonicMillis() + this.#options.stopMillisMax;
+    return new Promise((resolve) => {
+      const look = (): void => {
+        const idle = [...this.#connections.values()].every((connection) => connection.isIdle);
+        if (idle || this.#clock.monotonicMillis() >= deadline) resolve();
+        else this.#clock.after(5, look);
+      };
+      // Frames of this turn are written first.
+      this.#clock.afterTurn(look);
+    });
+  }
+
+  async #dial(peer: PeerId, addresses: readonly string[]): Promise<void> {
+    try {
+      const targets = await resolveAddresses(addresses);
+      if (this.#stopping) return;
+      // After the names: a dead nameserver must not use up the time of the dial.
+      const signal = AbortSignal.timeout(this.#options.dialMillisMax);
+      const connection = await this.#dialHappyEyeballs(targets, peer, signal);
+      // The owner may have released the peer meanwhile.
+      if (this.#dialler.keeps(peer)) this.#adopt(connection);
+      else this.#dropUnused(connection);
+    } catch (error) {
+      throw error instanceof QuorateError ? error : new Error(dialError(error));
+    }
+  }
+
+  async #dialHappyEyeballs(
+    targets: readonly Multiaddr[],
+    peer: PeerId | null,
+    signal: AbortSignal,
+  ): Promise<Connection> {
+    const node = this.#node;
+    if (node === null) throw new Error('the transport is not started');
+    const unwanted = (connection: Connection): void => this.#dropUnused(connection);
+    return dialHappyEyeballs(targets, peer, signal, { node, clock: this.#clock, unwanted });
+  }
+
+  /** Closes the result of a dial, unless a simultaneous dial of that address uses it too. */
+  #dropUnused(connection: Connection): void {
+    if (!this.#connections.has(connection)) connection.abort(new Error('it is not wanted'));
+  }
+
+  /** Records that this server was reached at the socket's local address. */
+  #reachedBy(socket: Socket): void {
+    const host = ownHostOf(socket);
+    if (host !== null) this.#addresses?.used(host);
+  }
+
+  /** Finds or makes the peer connection of a libp2p connection. */
+  #adopt(connection: Connection): PeerConnection | null {
+    const known = this.#connections.get(connection) ?? this.#seconds.get(connection);
+    if (known !== undefined) return known;
+    if (this.#stopping || connection.status !== 'open') return null;
+    this.#gate.used(connection);
+    const socket = socketOf(connection);
+    this.#reachedBy(socket);
+    const remoteAddress = fromMultiaddr(connection.remoteAddr) ?? '';
+    const path = {
+      remoteAddress,
+      // `direction` decides: a dial may return a connection that the other side has just opened.
+      isDialledHere: connection.direction === 'outbound',
+      isOnThisHost: isOnThisHost(socket, hostOf(remoteAddress)),
+    };
+    const link = this.#linkTo(connection.remotePeer.toString());
+    const deps = this.#connectionDeps(connection, link, path);
+    const made = new PeerConnection(connection, path, deps);
+    this.#connections.set(connection, made);
+    link.add(made);
+    this.#log.debug(
+      { peer: link.peer, remoteAddress, dialledByUs: path.isDialledHere },
+      'connection opened',
+    );
+    return made;
+  }
+
+  /** The link to a peer, created if needed. */
+  #linkTo(peer: PeerId): PeerLink {
+    const link =
+      this.#links.get(peer) ??
+      new PeerLink(peer, {
+        self: this.self,
+        log: this.#log,
+        unkeptMillisMax: this.#options.unkeptMillisMax,
+        linkUp: () => this.#handlers?.linkUp(peer),
+        linkDown: () => this.#handlers?.linkDown(peer),
+      });
+    this.#links.set(peer, link);
+    return link;
+  }
+
+  /** Removes the link to a peer if it has no state left. */
+  #tidy(peer: PeerId): void {
+    if (this.#links.get(peer)?.isForgettable !== true) return;
+    this.#links.delete(peer);
+    this.#forget(peer);
+  }
+
+  /** libp2p would remember every peer that ever connected. */
+  #forget(peer: PeerId): void {
+    this.#node?.peerStore.delete(peerIdFromString(peer)).catch(() => undefined);
+  }
+
+  /** Opens another connection to the same address. */
+  async #dialAgain(first: Connection): Promise<Connection> {
+    const node = this.#node;
+    if (node === null || this.#stopping) throw new Error('the transport is stopping');
+    const signal = AbortSignal.timeout(this.#options.dialMillisMax);
+    const connection = await node.dial(first.remoteAddr, { signal, force: true });
+    // libp2p merges dials: this may be a connection that another caller asked for.
+    const isTaken = this.#connections.has(connection) || this.#seconds.has(connection);
+    if (isTaken) throw new Error('it belongs to another link');
+    const owner = this.#connections.get(first);
+    if (owner === undefined || !connection.remotePeer.equals(first.remotePeer)) {
+      connection.abort(new Error('it is not wanted'));
+      throw new Error('the first connection ended, or another server answered');
+    }
+    // Claim it before another caller of the same dial does.
+    this.#seconds.set(connection, owner);
+    return connection;
+  }
+
+  #connectionDeps(connection: Connection, link: PeerLink, path: LinkPath): PeerConnectionDeps {
+    const { peer } = link;
+    const adopted = () => this.#connections.get(connection) as PeerConnection;
+    return {
+      clock: this.#clock,
+      options: this.#options,
+      meters: this.#meters,
+      copies: link.copies,
+      owner: () => this.#handlers,
+      handshake: () => {
+        const handshake = (this.#handlers as TransportHandlers).handshake(peer, path);
+        const id = this.#runId;
+        if (id === undefined) return handshake;
+        return { ...handshake, run: { id, wasLinked: this.#wasLinked } };
+      },
+      dialAgain: () => this.#dialAgain(connection),
+      overflowed: (channel, frames) =>
+        this.#overflows.set(channel, frames + (this.#overflows.get(channel) ?? 0)),
+      up: () => {
+        if (!this.#wasLinked) this.#reportFirstLink();
+        if (!path.isOnThisHost) this.#warnIfHidden('it talks to servers on other machines');
+        this.#dialler.linked(peer);
+        link.up(adopted());
+        this.#gossip?.opened(connection);
+      },
+      joined: (second) => {
+        this.#seconds.set(second, adopted());
+        this.#gate.used(second);
+      },
+      changed: () => link.choose(),
+      ended: (reason) => {
+        const ended = adopted();
+        this.#connections.delete(connection);
+        this.#gossip?.ended(connection);
+        this.#log.debug({ peer, reason }, 'connection ended');
+        link.remove(ended);
+        this.#tidy(peer);
+        this.#dialler.lost(peer);
+      },
+    };
+  }
+
+  /** Warns once if only this machine can reach this server.
+   * @param why this is probably unintended */
+  #warnIfHidden(why: string): void {
+    const [address = ''] = this.addresses();
+    if (this.#isWarned || addressesForRemote(this.addresses()).length > 0) return;
+    this.#isWarned = true;
+    this.#log.warn({ address }, hiddenListener(address, why));
+  }
+
+  /** Repeats the handshake on connections that are not up yet. It now says that this process has
+   * had a link, so it may have voted or acknowledged entries. */
+  #reportFirstLink(): void {
+    this.#wasLinked = true;
+    if (this.#runId === undefined) return;
+    for (const connection of this.#connections.values()) {
+      if (!connection.isUp) connection.repeatHandshake();
+    }
+  }
+
+  #onOpen(connection: Connection): void {
+    if (connection.status !== 'open') {
+      // libp2p will not report its end (trap 21 in docs/dev/libp2p.md).
+      connection.abort(new Error('it has ended in its handshake'));
+      return this.#onClose(connection);
+    }
+    this.#gate.opened(connection);
+    if (this.#options.cork) corkConnection(connection);
+  }
+
+  #onClose(connection: Connection): void {
+    this.#gate.closed(connection);
+    this.#seconds.delete(connection);
+    const peer = connection.remotePeer.toString();
+    if (!this.#links.has(peer)) this.#forget(peer);
+  }
+
+  #onPeerStream(channel: Channel, stream: Stream, connection: Connection): void {
+    const adopted =
+      channel === 'control'
+        ? this.#adopt(connection)
+        : (this.#connections.get(connection) ?? this.#firstOf(connection));
+    if (adopted == null) stream.abort(new Error('there was no handshake on this connection'));
+    else adopted.accept(channel, stream, connection);
+  }
+
+  /** The peer connection to which a second connection may belong; it checks that itself. */
+  #firstOf(second: Connection): PeerConnection | undefined {
+    const links = this.#links.get(second.remotePeer.toString());
+    return this.#seconds.get(second) ?? links?.connections.findLast((one) => one.awaitsBulk);
+  }
+
+  #gossipInit(): GossipTopicInit {
+    return {
+      options: this.#options,
+      isUp: (connection) => this.#connections.get(connection)?.isUp ?? null,
+      published: (bytes) => this.#handlers?.published(bytes),
+      clock: this.#clock,
+      sent: (bytes) => this.#countGossip(1, bytes),
+    };
+  }
+
+  async #discovery(): Promise<LocalDiscovery | null> {
+    if (!this.#options.mdns) return null;
+    // Loaded on demand: a server without mDNS neither loads its code nor opens its socket.
+    const { localDiscovery } = await import('../mdns.js');
+    return localDiscovery({
+      options: this.#options,
+      clock: this.#clock,
+      log: this.#log,
+      self: this.self,
+      addresses: () => this.#addresses?.found() ?? [],
+      discovered: (peer, addresses) => this.#handlers?.discovered(peer, addresses),
+    });
+  }
+
+  #armTick(): void {
+    this.#ticker = this.#clock.after(tickMillis, () => {
+      const now = this.#clock.monotonicMillis();
+      // A longer gap was a pause of this process, not silence of others.
+      const elapsedMillis = Math.min(now - this.#tickedAtMillis, 2 * tickMillis);
+      this.#tickedAtMillis = now;
+      for (const link of [...this.#links.values()]) {
+        link.tick(elapsedMillis);
+        this.#tidy(link.peer);
+      }
+      this.#gate.tick(elapsedMillis);
+      this.#gossip?.tick(elapsedMillis);
+      this.#armTick();
+    });
+  }
+}

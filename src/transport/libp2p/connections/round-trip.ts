@@ -1,0 +1,54 @@
+/**
+ * Measures the round trip of a connection without a frame of its own. Both ends send keepalives
+ * regularly anyway. Each keepalive contains the time at which it was sent, and an
+ * echo of the last such time that came from the other end.
+ *
+ * The result is the median of the last few measurements: one answer that came late, because a
+ * process or the network was paused for a moment, does not change it.
+ */
+
+import type { Signal } from '../../messages/signal-codec.js';
+
+/** Number of measurements used. */
+const samplesMax = 5;
+
+/** The payload of a keepalive. */
+type Keepalive = Extract<Signal, { $case: 'keepalive' }>['value'];
+
+export class RoundTrip {
+  readonly #samples: number[] = [];
+  /** How far the other end's last time was ahead of ours when it arrived; null: none yet. */
+  #aheadMillis: number | null = null;
+  #millis = 0;
+
+  /** Milliseconds; 0 before the first measurement. */
+  get millis(): number {
+    return this.#millis;
+  }
+
+  /** Whether it has all its measurements. */
+  get isSettled(): boolean {
+    return this.#samples.length === samplesMax;
+  }
+
+  /** The payload of a keepalive that is sent now. */
+  keepalive(nowMillis: number): Keepalive {
+    const echo = this.#aheadMillis === null ? null : (nowMillis + this.#aheadMillis) >>> 0;
+    return { sentAt: nowMillis >>> 0, echo };
+  }
+
+  /** Takes the other end's keepalive. @returns whether it was its first one. */
+  received({ sentAt, echo }: Keepalive, nowMillis: number): boolean {
+    const isFirst = this.#aheadMillis === null;
+    this.#aheadMillis = sentAt - nowMillis;
+    if (typeof echo === 'number') this.#measured((nowMillis - echo) | 0);
+    return isFirst;
+  }
+
+  #measured(millis: number): void {
+    this.#samples.push(Math.max(0, millis));
+    if (this.#samples.length > samplesMax) this.#samples.shift();
+    const sorted = [...this.#samples].sort((a, b) => a - b);
+    this.#millis = sorted[sorted.length >> 1] as number;
+  }
+}

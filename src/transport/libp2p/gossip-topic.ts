@@ -1,0 +1,366 @@
+/**
+ * The broadcast of a cluster: gossipsub with one topic, only among peers that completed the
+ * handshake. Gossipsub is a service of the node, and `GossipTopic` is a second one that guards it.
+ * libp2p would hand gossipsub every peer that it identifies, and every stream. But the node
+ * identifies nobody, and the guard checks each stream first. So a peer without a handshake cannot
+ * reach gossipsub's code. It dials no peers and discovers none.
+ *
+ * This file opens all streams in parallel. Gossipsub would open them one after the other, and a
+ * slow peer would delay all. Gossipsub does not sign messages: their authors already sign what they
+ * publish, and a second signature on each hop would cost 0.2 ms.
+ *
+ * Invariant: a peer has at most one outbound stream, on a connection that is up. Its state is
+ * removed with its last connection. gossip-limits.ts limits the input. Best effort: messages may be
+ * lost, doubled or delayed.
+ */
+
+import './patches/node-shim.js';
+import { createHash, randomBytes } from 'node:crypto';
+import {
+  type GossipSub,
+  type GossipSubComponents,
+  type GossipsubOpts,
+  gossipsub,
+} from '@chainsafe/libp2p-gossipsub';
+import type { RPC } from '@chainsafe/libp2p-gossipsub/message';
+import type {
+  Connection,
+  PeerId as LibP2pPeerId,
+  Startable,
+  Stream,
+  StreamHandler,
+} from '@libp2p/interface';
+import { assert } from '../../base/assert.js';
+import type { Clock } from '../../base/clock.js';
+import type { PeerId } from '../transport.js';
+import type { CompleteOptions } from './transport-options.js';
+import {
+  filterGossip,
+  GossipBudget,
+  gossipFrameBytesMax,
+  gossipMessageBytesMax,
+  gossipNonceBytes,
+  pruneSecondsMax,
+  streamLimit,
+} from './gossip-limits.js';
+
+/** Protocol id of the broadcast. It tells gossipsub which features the other side supports. */
+const gossipProtocol = '/meshsub/1.2.0';
+
+/** A stream that failed is opened again after this, milliseconds. */
+const reopenMillis = 5000;
+
+/** Bytes that may wait for one peer inside libp2p. Above this, its stream is reset. */
+const waitingBytesMax = 1024 * 1024;
+
+/** How long duplicates of a message are recognised, milliseconds. */
+const seenMillis = 30_000;
+
+/** Most items of one kind in a gossipsub message. An honest one has one or two. */
+const listMax = 16;
+
+/** Settings of gossipsub. Its defaults are for networks of thousands of unknown peers. */
+const pubsubSettings = {
+  globalSignaturePolicy: 'StrictNoSign',
+  msgIdFn: (message) => createHash('sha256').update(message.data).digest().subarray(0, 16),
+  fallbackToFloodsub: false,
+  // Send to all peers at once, even before the mesh has formed (docs/dev/libp2p.md).
+  floodPublish: true,
+  allowPublishToZeroTopicPeers: true,
+  ignoreDuplicatePublishError: true,
+  batchPublish: true,
+  tagMeshPeers: false,
+  doPX: false,
+  // A full mesh of up to five servers. Larger ones have a few paths around a broken link.
+  D: 4,
+  Dlo: 3,
+  Dhi: 6,
+  Dscore: 0,
+  Dout: 1,
+  // No offers of messages: gossip-limits.ts.
+  Dlazy: 0,
+  gossipFactor: 0,
+  mcacheLength: 2,
+  mcacheGossip: 1,
+  seenTTL: seenMillis,
+  pruneBackoff: pruneSecondsMax * 1000,
+  graftFloodThreshold: 0,
+  // A new stream may open before the old one closes.
+  maxInboundStreams: 2,
+  maxInboundDataLength: gossipFrameBytesMax,
+  maxOutboundBufferSize: waitingBytesMax,
+  maxTopicBytesPerPeer: 4096,
+  decodeRpcLimits: {
+    maxSubscriptions: listMax,
+    maxMessages: listMax,
+    maxControlMessages: listMax,
+    maxIhaveMessageIDs: 0,
+    maxIwantMessageIDs: 0,
+    maxIdontwantMessageIDs: listMax,
+    maxPeerInfos: listMax,
+  },
+  // No scores: many servers share a host in honest clusters, and gossip-limits.ts stops a
+  // flooder before its score would.
+  scoreParams: {
+    IPColocationFactorWeight: 0,
+    behaviourPenaltyWeight: 0,
+    appSpecificWeight: 0,
+    decayInterval: 10_000,
+    retainScore: 0,
+  },
+} satisfies Partial<GossipsubOpts>;
+
+/** What the broadcast needs of the transport. */
+export interface GossipTopicInit {
+  readonly options: CompleteOptions;
+  /** Whether both handshakes were accepted on the connection; null: none was sent. */
+  isUp(connection: Connection): boolean | null;
+  published(bytes: Uint8Array): void;
+  readonly clock: Clock;
+  /** Gossipsub has sent a message. */
+  sent(bytes: number): void;
+}
+
+interface GossipPeer {
+  readonly id: LibP2pPeerId;
+  /** Those that are up, the latest last. */
+  readonly connections: Connection[];
+  readonly streams: GossipBudget;
+  readonly budget: GossipBudget;
+  /** The stream on which we send. */
+  outbound: 'none' | 'opening' | Stream;
+  /** Time until the next attempt to open it, milliseconds. */
+  reopenMillis: number;
+}
+
+/** The parts of @libp2p/gossipsub 17.1 that its types lack (docs/dev/internals.md). */
+interface Inside {
+  handleReceivedRpc(from: LibP2pPeerId, rpc: RPC): Promise<void>;
+  readonly status: { readonly heartbeatTimeout?: NodeJS.Timeout };
+}
+
+/** The topic of a cluster name. */
+function topicOf(clusterName: string): string {
+  return `quorate-${createHash('sha256').update(clusterName).digest('hex').slice(0, 16)}`;
+}
+
+/** The components of the node that the broadcast uses. */
+interface Components extends GossipSubComponents {
+  readonly pubsub: GossipSub;
+}
+
+/** The two services of the broadcast, for the options of `createLibp2p`. */
+export function gossipServices(init: GossipTopicInit) {
+  const topic = topicOf(init.options.clusterName);
+  return {
+    pubsub: gossipsub({ ...pubsubSettings, allowedTopics: [topic] }),
+    gossip: (components: Components) => new GossipTopic(components, topic, init),
+  };
+}
+
+export class GossipTopic implements Startable {
+  readonly #init: GossipTopicInit;
+  readonly #topic: string;
+  readonly #pubsub: GossipSub & Inside;
+  readonly #registrar: Components['registrar'];
+  /** Gossipsub's own handler of inbound streams; null: it has not started. */
+  #handler: StreamHandler | null = null;
+  readonly #gossipPeers = new Map<PeerId, GossipPeer>();
+  /** Inbound streams whose bytes wait inside libp2p until their connection is up. */
+  readonly #waiting = new Map<Connection, Stream>();
+  readonly #budget = new GossipBudget('all');
+  /** Prefix of each publication; it counts up. */
+  readonly #nonce = randomBytes(gossipNonceBytes);
+  #stopped = true;
+
+  constructor({ pubsub, registrar }: Components, topic: string, init: GossipTopicInit) {
+    this.#init = init;
+    this.#topic = topic;
+    this.#registrar = registrar;
+    this.#pubsub = pubsub as GossipSub & Inside;
+    this.#pubsub.protocols = [gossipProtocol];
+    this.#pubsub.addEventListener('message', (event) => {
+      if (!this.#stopped) init.published(event.detail.data.subarray(gossipNonceBytes));
+    });
+    const take = this.#pubsub.handleReceivedRpc.bind(this.#pubsub);
+    this.#pubsub.handleReceivedRpc = async (from, rpc) => {
+      const gossipPeer = this.#gossipPeers.get(from.toString());
+      if (gossipPeer === undefined || this.#stopped) return;
+      filterGossip(rpc, this.#topic, [gossipPeer.budget, this.#budget]);
+      await take(from, rpc);
+    };
+  }
+
+  start(): void {
+    this.#stopped = false;
+  }
+
+  /** Puts the guard in front of gossipsub's handler, before the node accepts its first connection.
+   * libp2p's middleware cannot do this (docs/dev/libp2p.md). */
+  async afterStart(): Promise<void> {
+    const { handler, options } = this.#registrar.getHandler(gossipProtocol);
+    this.#handler = handler;
+    assert(this.#pubsub.status.heartbeatTimeout !== undefined, 'gossipsub hides its timer');
+    this.#pubsub.subscribe(this.#topic);
+    const accept: StreamHandler = (stream, connection) => this.#accept(stream, connection);
+    await this.#registrar.handle(gossipProtocol, accept, { ...options, force: true });
+  }
+
+  /** Gossipsub forgets this timer when it stops. It would keep the process alive for a second. */
+  beforeStop(): void {
+    clearTimeout(this.#pubsub.status.heartbeatTimeout);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  /** Broadcasts to all reachable servers. */
+  publish(bytes: Uint8Array): void {
+    assert(bytes.length <= gossipMessageBytesMax, 'a publication over its limit');
+    if (this.#stopped || bytes.length === 0) return;
+    this.#nonce.writeUInt32BE((this.#nonce.readUInt32BE() + 1) >>> 0);
+    // It may fail if a stream closes: best effort.
+    this.#pubsub.publish(this.#topic, Buffer.concat([this.#nonce, bytes])).catch(() => undefined);
+  }
+
+  /** The other side opened its stream. */
+  #accept(stream: Stream, connection: Connection): void {
+    const isUp = this.#init.isUp(connection);
+    if (isUp === null) {
+      stream.abort(new Error('there was no handshake on this connection'));
+      return;
+    }
+    if (!isUp) {
+      this.#waiting.get(connection)?.abort(new Error('another stream came'));
+      this.#waiting.set(connection, stream);
+      return;
+    }
+    const gossipPeer = this.#gossipPeers.get(connection.remotePeer.toString());
+    if (gossipPeer === undefined || !gossipPeer.streams.has() || this.#stopped) {
+      stream.abort(new Error('not now'));
+      return;
+    }
+    const check = streamLimit(gossipPeer.streams);
+    stream.addEventListener('message', (event) => {
+      const error = check(event.data);
+      if (error === null) return;
+      // Gossipsub listens too, and must not get this chunk.
+      event.stopImmediatePropagation();
+      stream.abort(new Error(error));
+    });
+    this.#handler?.(stream, facade(connection, null));
+  }
+
+  /** A connection is up. */
+  opened(connection: Connection): void {
+    const peer = connection.remotePeer.toString();
+    const gossipPeer = this.#gossipPeers.get(peer) ?? newGossipPeer(connection.remotePeer);
+    this.#gossipPeers.set(peer, gossipPeer);
+    gossipPeer.connections.push(connection);
+    this.#open(gossipPeer);
+    const waiting = this.#waiting.get(connection);
+    this.#waiting.delete(connection);
+    if (waiting !== undefined) this.#accept(waiting, connection);
+  }
+
+  /** A connection has ended. */
+  ended(connection: Connection): void {
+    this.#waiting.delete(connection);
+    const peer = connection.remotePeer.toString();
+    const gossipPeer = this.#gossipPeers.get(peer);
+    const at = gossipPeer?.connections.indexOf(connection) ?? -1;
+    if (gossipPeer === undefined || at < 0) return;
+    gossipPeer.connections.splice(at, 1);
+    if (gossipPeer.connections.length > 0) {
+      gossipPeer.reopenMillis = 0;
+      return;
+    }
+    this.#gossipPeers.delete(peer);
+    for (const topology of this.#registrar.getTopologies(gossipProtocol)) {
+      topology.onDisconnect?.(gossipPeer.id);
+    }
+  }
+
+  /** Called at each tick of the transport. */
+  tick(elapsedMillis: number): void {
+    this.#budget.elapsed(elapsedMillis);
+    for (const gossipPeer of this.#gossipPeers.values()) {
+      gossipPeer.streams.elapsed(elapsedMillis);
+      gossipPeer.budget.elapsed(elapsedMillis);
+      if (gossipPeer.outbound !== 'none') continue;
+      gossipPeer.reopenMillis -= elapsedMillis;
+      if (gossipPeer.reopenMillis <= 0) this.#open(gossipPeer);
+    }
+  }
+
+  /** Opens the stream in the next turn, as in peer-connection.ts: a microtask of Yamux throws, and
+   * ends the process, if the connection closes in the turn in which a stream opens. */
+  #open(gossipPeer: GossipPeer): void {
+    if (gossipPeer.outbound !== 'none') return;
+    gossipPeer.outbound = 'opening';
+    gossipPeer.reopenMillis = reopenMillis;
+    this.#init.clock.afterTurn(() => this.#openNow(gossipPeer));
+  }
+
+  #openNow(gossipPeer: GossipPeer): void {
+    const connection = gossipPeer.connections.at(-1);
+    if (connection === undefined || connection.status !== 'open' || this.#stopped) {
+      gossipPeer.outbound = 'none';
+      return;
+    }
+    const signal = AbortSignal.timeout(this.#init.options.handshakeMillisMax);
+    connection.newStream(gossipProtocol, { signal }).then(
+      (stream) => this.#outbound(gossipPeer, connection, stream),
+      () => {
+        gossipPeer.outbound = 'none';
+      },
+    );
+  }
+
+  #outbound(gossipPeer: GossipPeer, connection: Connection, stream: Stream): void {
+    gossipPeer.outbound = stream;
+    stream.addEventListener('close', () => {
+      gossipPeer.outbound = 'none';
+    });
+    if (stream.status !== 'open') gossipPeer.outbound = 'none';
+    else if (this.#stopped || !this.#gossipPeers.has(gossipPeer.id.toString())) {
+      stream.abort(new Error('the connection ended'));
+    } else {
+      const counted = countingStream(stream, this.#init.sent);
+      for (const topology of this.#registrar.getTopologies(gossipProtocol)) {
+        topology.onConnect?.(gossipPeer.id, facade(connection, counted));
+      }
+    }
+  }
+}
+
+function newGossipPeer(id: LibP2pPeerId): GossipPeer {
+  return {
+    id,
+    connections: [],
+    streams: new GossipBudget('streams'),
+    budget: new GossipBudget('peer'),
+    outbound: 'none',
+    reopenMillis: 0,
+  };
+}
+
+/** Makes a stream count what gossipsub sends on it. */
+function countingStream(stream: Stream, sent: (bytes: number) => void): Stream {
+  const send = stream.send.bind(stream);
+  stream.send = (data) => {
+    sent(data.byteLength);
+    return send(data);
+  };
+  return stream;
+}
+
+/** The view of a connection that gossipsub gets: its one outbound stream is already open, or
+ * gossipsub may not open any. */
+function facade(connection: Connection, stream: Stream | null): Connection {
+  const newStream = (): Promise<Stream> =>
+    stream === null ? Promise.reject(new Error('it is opened elsewhere')) : Promise.resolve(stream);
+  const { status, direction, remoteAddr, remotePeer } = connection;
+  return { status, direction, remoteAddr, remotePeer, newStream } as unknown as Connection;
+}

@@ -1,0 +1,203 @@
+/**
+ * Limits what unknown peers may hold open: connections that have not proved a key (in total, for
+ * each host, and per second), connections in total, and connections that proved a key but are not
+ * used. It also logs peers that lack the secret of a closed cluster. libp2p's own limits are off
+ * (libp2p-node.ts), because they count all hosts together and reject known peers too.
+ *
+ * Peers that the owner keeps get in even when all places are taken. While one of them is missing, a
+ * full gate rejects unknown peers only after their handshake, when the key has shown who they are.
+ * Otherwise it rejects them before. Outbound connections are never rejected.
+ */
+
+import type {
+  Connection,
+  ConnectionGater,
+  MessageStream,
+  MultiaddrConnection,
+} from '@libp2p/interface';
+import type { Log } from '../../../base/log.js';
+import { KeyedTokenBucket, type Rate } from '../../../base/token-bucket.js';
+import type { Usage } from '../../../base/metrics/usage.js';
+import { fromMultiaddr } from '../../network/addresses.js';
+import type { PeerId } from '../../transport.js';
+import type { CompleteOptions } from '../transport-options.js';
+
+/** Log messages are at least this far apart, milliseconds. */
+const logEveryMillis = 10_000;
+
+/** A host may open the connections of this many seconds at once. */
+const burstSeconds = 5;
+
+/** Peers that always get a place. */
+interface KeptPeers {
+  keeps(peer: PeerId): boolean;
+  /** One of them has no connection. */
+  readonly isMissingOne: boolean;
+  /** One of them has no connection and may be at this host. */
+  misses(host: string): boolean;
+}
+
+export class InboundGate {
+  readonly #options: CompleteOptions;
+  readonly #log: Log;
+  readonly #kept: KeptPeers;
+  /** Sockets in their handshake, for each host. */
+  readonly #handshakes = new Map<string, number>();
+  /** Functions that stop counting a connection as a handshake. */
+  readonly #releases = new WeakMap<MultiaddrConnection, () => void>();
+  #handshakeCount = 0;
+  readonly #connections = new Set<Connection>();
+  /** Unused inbound connections, and for how long. */
+  readonly #idle = new Map<Connection, number>();
+  /** The new connections of each host. A burst is allowed, as after a failover. */
+  readonly #rate: Rate;
+  readonly #buckets = new KeyedTokenBucket(() => this.#nowMillis);
+  /** The sum of all ticks, milliseconds. */
+  #nowMillis = 0;
+  #rejected = 0;
+  /** Those that were already logged. */
+  #rejectedReported = 0;
+  #unknownPeers = 0;
+  /** The last one without the secret. */
+  #unknownPeer: { readonly remote: string; readonly reason: string } | null = null;
+  #sinceLogMillis = logEveryMillis;
+
+  constructor(options: CompleteOptions, log: Log, kept: KeptPeers) {
+    this.#options = options;
+    this.#log = log;
+    this.#kept = kept;
+    const perSecond = options.handshakesPerHostPerSecondMax;
+    this.#rate = { burst: burstSeconds * perSecond, perSecond };
+  }
+
+  /** libp2p calls these functions for each inbound connection. */
+  readonly gater: ConnectionGater = {
+    denyInboundConnection: (connection) => !this.#admit(connection),
+    // The key is proved and the handshake has ended.
+    denyInboundEncryptedConnection: (peer, connection) => {
+      this.#releases.get(connection)?.();
+      if (!this.#isFull || this.#kept.keeps(peer.toString())) return false;
+      this.#rejected += 1;
+      return true;
+    },
+  };
+
+  /** A libp2p connection was refused because its dialler does not have the secret. */
+  readonly unknownPeerOn = (connection: MessageStream, reason: string): void => {
+    const { remoteAddr } = connection as MultiaddrConnection;
+    this.unknownPeer(fromMultiaddr(remoteAddr) ?? 'unknown', reason);
+  };
+
+  /** A server or a client was rejected because it does not have the secret. */
+  unknownPeer(remote: string, reason: string): void {
+    this.#unknownPeers += 1;
+    this.#unknownPeer = { remote, reason };
+  }
+
+  /** A connection has proved its key. */
+  opened(connection: Connection): void {
+    this.#connections.add(connection);
+    if (connection.direction === 'inbound') this.#idle.set(connection, 0);
+  }
+
+  closed(connection: Connection): void {
+    this.#connections.delete(connection);
+    this.#idle.delete(connection);
+  }
+
+  /** The connection is in use, so it may stay open. */
+  used(connection: Connection): void {
+    this.#idle.delete(connection);
+  }
+
+  /** Called at each tick of the transport. */
+  tick(elapsedMillis: number): void {
+    for (const [connection, millis] of this.#idle) {
+      this.#idle.set(connection, millis + elapsedMillis);
+      if (millis + elapsedMillis < this.#options.handshakeMillisMax) continue;
+      this.#idle.delete(connection);
+      connection.abort(new Error('nothing was asked on this connection'));
+    }
+    this.#nowMillis += elapsedMillis;
+    this.#sinceLogMillis += elapsedMillis;
+    if (this.#sinceLogMillis >= logEveryMillis) this.#report();
+  }
+
+  #report(): void {
+    const rejected = this.#rejected - this.#rejectedReported;
+    if (rejected > 0) {
+      this.#log.warn({ connections: rejected }, 'connections rejected: too many are open');
+      this.#sinceLogMillis = 0;
+    }
+    if (this.#unknownPeer !== null) {
+      const { remote, reason } = this.#unknownPeer;
+      const reported = { connections: this.#unknownPeers, last: remote, reason };
+      this.#log.warn(
+        reported,
+        'connections rejected: they have no valid secret, certificate or login',
+      );
+      this.#sinceLogMillis = 0;
+    }
+    this.#rejectedReported = this.#rejected;
+    this.#unknownPeers = 0;
+    this.#unknownPeer = null;
+  }
+
+  /** Connections and handshakes. Rejections of both kinds are counted with the connections. */
+  usages(): readonly Usage[] {
+    const { connectionsMax, handshakesMax } = this.#options;
+    const [connections, handshakes] = [this.#connections.size, this.#handshakeCount];
+    const unit = 'items';
+    const overflows = this.#rejected;
+    return [
+      { name: 'connections', unit, used: connections, limit: connectionsMax, overflows },
+      { name: 'handshakes', unit, used: handshakes, limit: handshakesMax, overflows: null },
+    ];
+  }
+
+  get #isFull(): boolean {
+    return this.#connections.size >= this.#options.connectionsMax;
+  }
+
+  #admit(connection: MultiaddrConnection): boolean {
+    const remote = fromMultiaddr(connection.remoteAddr) ?? 'unknown';
+    const host = remote.slice(0, remote.lastIndexOf(':'));
+    const ofHost = this.#handshakes.get(host) ?? 0;
+    const { handshakesMax, handshakesPerHostMax } = this.#options;
+    // No number of other hosts can keep out a member that this server misses.
+    const isMissed = this.#kept.misses(host);
+    const isCrowded =
+      this.#handshakeCount >= handshakesMax || (this.#isFull && !this.#kept.isMissingOne);
+    if (
+      ofHost >= handshakesPerHostMax ||
+      (isCrowded && !isMissed) ||
+      !(this.#buckets.take(host, this.#rate) === 0 || isMissed)
+    ) {
+      this.#rejected += 1;
+      return false;
+    }
+    this.#handshakeCount += 1;
+    this.#handshakes.set(host, ofHost + 1);
+    this.#watch(connection, host, remote);
+    return true;
+  }
+
+  /** Counts the handshake until it succeeds or fails. */
+  #watch(connection: MultiaddrConnection, host: string, remote: string): void {
+    let over = false;
+    const release = (): void => {
+      if (over) return;
+      over = true;
+      this.#handshakeCount -= 1;
+      const left = (this.#handshakes.get(host) ?? 1) - 1;
+      if (left === 0) this.#handshakes.delete(host);
+      else this.#handshakes.set(host, left);
+    };
+    this.#releases.set(connection, release);
+    connection.addEventListener('close', (event) => {
+      const reason = event.error?.message ?? 'it closed';
+      if (!over) this.#log.debug({ remote, reason }, 'a connection ended in its handshake');
+      release();
+    });
+  }
+}

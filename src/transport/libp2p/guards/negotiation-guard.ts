@@ -1,0 +1,256 @@
+/**
+ * Checks the first bytes of every connection and stream until both ends have agreed on a protocol.
+ * It closes those with invalid bytes before libp2p reads them. libp2p searches for the end of a
+ * length prefix byte by byte, without a limit, and each byte costs an exception and a promise. In a
+ * test, 70 KB of 0xff from an unauthenticated peer made a leader lose its leadership.
+ *
+ * Protocols are negotiated in three places: on the raw connection (encryption), on the encrypted
+ * one (multiplexing, unless the handshake already chose it) and on each stream. Both ends of each
+ * can be hostile. A guard replaces `append` of the buffer in which a stream stores received data.
+ * It adds no listener, because libp2p counts them, and no property to the stream, which would cost
+ * each later message 0.5 us even if deleted. It is removed after the agreement.
+ *
+ * Invariant: a guard is removed only where libp2p's own negotiation ends too: after a text that is
+ * exactly an accepted protocol and a line end. Source: multistream-select 1.0.0.
+ */
+
+import type {
+  ConnectionEncrypter,
+  ConnectionProtector,
+  MessageStream,
+  SecuredConnection,
+  Stream,
+  StreamMuxer,
+  StreamMuxerFactory,
+  Upgrader,
+} from '@libp2p/interface';
+import type { Uint8ArrayList } from 'uint8arraylist';
+import { assert } from '../../../base/assert.js';
+import { secretErrors } from '../../network/dial-error.js';
+import type { NetworkSecret } from '../../network/network-secret.js';
+import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
+import { holdWindowUpdates } from '../patches/window-updates.js';
+import { NegotiationReader, opensAgreement } from './negotiation-reader.js';
+import { admit, enter, nonceBytes, prologueOf, UnknownPeerError } from './private-network.js';
+
+/** Called for an error after the key was proved. The gate and the dial report earlier ones. */
+type Reported = (peer: string, reason: string) => void;
+
+/** The components of libp2p that the guard uses. */
+interface UpgraderComponent {
+  readonly upgrader: Upgrader;
+}
+
+interface RegistrarComponent {
+  readonly registrar: { getProtocols(): string[] };
+}
+
+/** Options of a guard. */
+interface GuardInit {
+  readonly reported: Reported;
+  /** Called for a dialler that lacks the secret. */
+  readonly unknownPeer: (connection: MessageStream, reason: string) => void;
+  /** Null: the cluster is open. */
+  readonly secret: NetworkSecret | null;
+}
+
+/** Guards one node; its methods are for the options of `createLibp2p`. */
+export class NegotiationGuard {
+  readonly #reported: Reported;
+  readonly #unknownPeer: GuardInit['unknownPeer'];
+  readonly #secret: NetworkSecret | null;
+  readonly #peers = new WeakMap<MessageStream, string>();
+  /** The key of the secret that each raw connection uses. */
+  readonly #keys = new WeakMap<MessageStream, Uint8Array>();
+
+  constructor({ reported, unknownPeer, secret }: GuardInit) {
+    this.#reported = reported;
+    this.#unknownPeer = unknownPeer;
+    this.#secret = secret;
+  }
+
+  /** Gets every raw connection first, in both directions. Protects it with the secret, if any. */
+  readonly protector = (components: UpgraderComponent): ConnectionProtector => ({
+    protect: async (connection, options) => {
+      await this.#close(connection, options?.signal);
+      const mayLackSecret = this.#secret === null && connection.direction === 'outbound';
+      const accepted = [...components.upgrader.getConnectionEncrypters().keys()];
+      const violated = (error: Error): void => connection.abort(error);
+      const early = guard(connection, accepted, violated, mayLackSecret);
+      // On a busy machine the nonce may already have arrived.
+      if (early === secretErrors.wanted) throw new Error(early);
+      return connection;
+    },
+  });
+
+  /** Requires the secret, if there is one. */
+  async #close(connection: MessageStream, signal: AbortSignal | undefined): Promise<void> {
+    if (this.#secret === null) return;
+    try {
+      const key =
+        connection.direction === 'outbound'
+          ? enter(connection, this.#secret)
+          : await admit(connection, this.#secret, signal);
+      this.#keys.set(connection, key);
+    } catch (error) {
+      if (error instanceof UnknownPeerError) this.#unknownPeer(connection, error.message);
+      throw error;
+    }
+  }
+
+  /** Binds each handshake to the secret, and guards encrypted connections that still have to
+   * negotiate a multiplexer. */
+  encrypter<C extends UpgraderComponent, E>(
+    make: (init?: { prologueBytes: Uint8Array }) => (components: C) => ConnectionEncrypter<E>,
+  ): (components: C) => ConnectionEncrypter<E> {
+    return (components) => {
+      const encrypterOf = (connection: MessageStream): ConnectionEncrypter<E> => {
+        const key = this.#keys.get(connection);
+        assert(
+          key !== undefined || this.#secret === null,
+          'a closed cluster has no open handshake',
+        );
+        return make(key && { prologueBytes: prologueOf(key) })(components);
+      };
+      const watch = (secured: SecuredConnection<E>): SecuredConnection<E> => {
+        this.#peers.set(secured.connection, secured.remotePeer.toString());
+        if (secured.streamMuxer === undefined) {
+          const accepted = [...components.upgrader.getStreamMuxers().keys()];
+          const { connection } = secured;
+          guard(connection, accepted, (error) => {
+            connection.abort(error);
+            this.#report(connection, error);
+          });
+        }
+        return secured;
+      };
+      const encrypter = make()(components);
+      encrypter.secureInbound = async (connection, options) =>
+        watch(await encrypterOf(connection).secureInbound(connection, options));
+      encrypter.secureOutbound = async (connection, options) =>
+        watch(await encrypterOf(connection).secureOutbound(connection, options));
+      return encrypter;
+    };
+  }
+
+  /** Guards every stream. */
+  muxer<C>(
+    make: (components: C) => StreamMuxerFactory,
+  ): (components: C & RegistrarComponent) => StreamMuxerFactory {
+    return (components) => {
+      const factory = make(components);
+      const createStreamMuxer = factory.createStreamMuxer.bind(factory);
+      factory.createStreamMuxer = (connection) => {
+        const muxer = createStreamMuxer(connection);
+        const violated = (error: Error): void => this.#end(connection, muxer, error);
+        guardInbound(muxer, () => components.registrar.getProtocols(), violated);
+        guardOutbound(muxer, violated);
+        boundMuxer(muxer, connection, violated);
+        return muxer;
+      };
+      return factory;
+    };
+  }
+
+  /** Closes the whole connection: a peer that breaks the rules on one stream will do so again. */
+  #end(connection: MessageStream, muxer: StreamMuxer, error: Error): void {
+    // Closing the streams may exceed another limit, and lead here again.
+    // A muxer that is closed still reads.
+    if (muxer.status === 'closing' || connection.status !== 'open') return;
+    // The muxer first, so that callers that wait for a stream get the reason.
+    muxer.abort(error);
+    connection.abort(error);
+    this.#report(connection, error);
+  }
+
+  #report(connection: MessageStream, error: Error): void {
+    this.#reported(this.#peers.get(connection) ?? 'unknown', error.message);
+  }
+}
+
+/** Guards streams that the other side opens, before libp2p's own listener gets them. */
+function guardInbound(
+  muxer: StreamMuxer,
+  accepted: () => readonly string[],
+  violated: (error: Error) => void,
+): void {
+  const count = streamCounter(violated);
+  const dispatch = muxer.dispatchEvent;
+  muxer.dispatchEvent = (event) => {
+    if (event.type === 'stream') {
+      const stream = (event as CustomEvent<Stream>).detail;
+      count(stream);
+      guard(stream, accepted(), violated);
+      holdWindowUpdates(stream);
+    }
+    return dispatch.call(muxer, event);
+  };
+}
+
+/** Guards our streams. Nothing arrives on them in the turn in which they are created. */
+function guardOutbound(muxer: StreamMuxer, violated: (error: Error) => void): void {
+  const createStream = muxer.createStream;
+  muxer.createStream = async (options) => {
+    const stream = await createStream.call(muxer, options);
+    // The transport asks for one protocol at a time, which libp2p then puts here.
+    if (options?.protocol !== undefined) guard(stream, [options.protocol], violated);
+    holdWindowUpdates(stream);
+    return stream;
+  };
+}
+
+/** The buffer of received data in every stream of @libp2p/utils 7.4. */
+interface Inside {
+  readonly readBuffer: Pick<Uint8ArrayList, 'append' | 'byteLength' | 'subarray'>;
+}
+
+/** A closed cluster answers a dial with a nonce and nothing else. */
+function isNonce(bytes: Uint8Array): boolean {
+  return bytes.length === nonceBytes && !opensAgreement(bytes) && !isText(bytes);
+}
+
+/** Many other services greet with a line of text. */
+function isText(bytes: Uint8Array): boolean {
+  return bytes.every((byte) => (byte >= 0x20 && byte < 0x7f) || (byte >= 9 && byte <= 13));
+}
+
+/**
+ * @param mayLackSecret if the first bytes look like a nonce, the error is the missing secret
+ * @returns the error in the bytes that have already arrived, if any
+ */
+function guard(
+  stream: MessageStream,
+  accepted: readonly string[],
+  violated: (error: Error) => void,
+  mayLackSecret = false,
+): string | null {
+  let isFirst = true;
+  let error: string | null = null;
+  const reader = new NegotiationReader(accepted);
+  const buffer = (stream as unknown as Inside).readBuffer;
+  const append = buffer.append;
+  /** False: do not store the data. */
+  const admits = (data: Uint8Array | Uint8ArrayList): boolean => {
+    // A closed stream takes no more data.
+    if (error !== null) return false;
+    const lacksSecret = mayLackSecret && isFirst && isNonce(data.subarray());
+    isFirst = false;
+    const agreed = reader.read(data);
+    error = lacksSecret ? secretErrors.wanted : reader.error;
+    if (error !== null) {
+      violated(new Error(error));
+      return false;
+    }
+    // Deleting the last added property leaves the object as fast as before.
+    if (agreed) Reflect.deleteProperty(buffer, 'append');
+    return true;
+  };
+  buffer.append = (...parts) => {
+    for (const data of parts) {
+      if (Object.hasOwn(buffer, 'append') && !admits(data)) return;
+      append.call(buffer, data);
+    }
+  };
+  if (buffer.byteLength > 0) admits(buffer.subarray());
+  return error;
+}

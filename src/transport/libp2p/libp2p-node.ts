@@ -1,0 +1,145 @@
+/**
+ * Builds the libp2p node of a server: TCP, Noise, Yamux, gossipsub, mDNS and identify, with
+ * explicit limits and time-outs (docs/dev/libp2p.md). Some features of libp2p are
+ * off, because this transport has its own: the connection monitor (peer-connection.ts),
+ * reconnecting (dialler.ts), and limits for each host (inbound-gate.ts).
+ *
+ * identify only answers, so that other libp2p tools can inspect a server. If identify
+ * asked too, libp2p would hand peers to gossipsub before their handshake.
+ */
+
+import './patches/node-shim.js';
+import { identify } from '@libp2p/identify';
+import type { Libp2p } from '@libp2p/interface';
+import { noise } from '@libp2p/noise';
+import { tcp } from '@libp2p/tcp';
+import { yamux } from '@libp2p/yamux';
+import { createLibp2p } from 'libp2p';
+import type { Log } from '../../base/log.js';
+import type { ClientAcceptor } from '../port/client-acceptor.js';
+import { toMultiaddr } from '../network/addresses.js';
+import {
+  type GossipTopic,
+  type GossipTopicInit,
+  gossipServices,
+} from './gossip-topic.js';
+import type { LocalDiscovery } from './mdns.js';
+import type { InboundGate } from './guards/inbound-gate.js';
+import { NegotiationGuard } from './guards/negotiation-guard.js';
+import { assertMuxerCanBeBounded, yamuxInit } from './patches/muxer-bounds.js';
+import { skipNeedlessWork } from './patches/needless-work.js';
+import { quietLogger } from './patches/quiet-logger.js';
+import { sharePort } from './patches/shared-port.js';
+import { decodePeerKey } from './peer-key.js';
+import { type CompleteOptions, socketBytesMax } from './transport-options.js';
+
+/** Options of Node that libp2p passes on, but that its types lack. A listener on `::` accepts IPv4
+ * too, as people expect. `sharePort` needs paused sockets. */
+const listenOpts: object = { ipv6Only: false, pauseOnConnect: true, highWaterMark: socketBytesMax };
+const dialOpts: object = { writableHighWaterMark: socketBytesMax };
+
+/** Additional sockets for kept peers when all others are taken. */
+const peersBeyond = 16;
+
+/** Means no limit in libp2p. */
+const unlimited = Number.MAX_SAFE_INTEGER;
+
+/** Connections that may wait in the kernel to be accepted. The kernel may have a lower limit. */
+const backlog = 4096;
+
+/** Parts that the node uses. */
+export interface ServerNodeParts extends Pick<InboundGate, 'gater'> {
+  readonly acceptor: ClientAcceptor;
+  /** Called for a dialler that does not have the secret. */
+  readonly unknownPeer: InboundGate['unknownPeerOn'];
+  readonly log: Log;
+  readonly gossip: GossipTopicInit;
+  /** Null: mDNS is off. */
+  readonly discovery: LocalDiscovery | null;
+}
+
+/** Internals of libp2p 3 (docs/dev/internals.md). */
+interface Inside {
+  readonly components: {
+    readonly addressManager: { readonly _updatePeerStoreAddresses: { stop(): void } };
+  };
+}
+
+/**
+ * Makes a node that is not started.
+ * @param host a numeric address to listen on
+ */
+export async function createServerNode(
+  options: CompleteOptions,
+  host: string,
+  { acceptor, gater, unknownPeer, log, gossip, discovery }: ServerNodeParts,
+): Promise<Libp2p<{ gossip: GossipTopic }>> {
+  const { handshakeMillisMax, stopMillisMax } = options;
+  assertMuxerCanBeBounded();
+  skipNeedlessWork();
+  const guard = new NegotiationGuard({
+    reported: (peer, reason) =>
+      log.debug({ peer, reason }, 'a connection ended in its negotiation'),
+    unknownPeer,
+    secret: options.secret,
+  });
+  return createLibp2p({
+    start: false,
+    privateKey: decodePeerKey(options.privateKey),
+    addresses: {
+      listen: [toMultiaddr(host, options.port).toString()],
+      ...(discovery !== null && { announceFilter: discovery.announceFilter }),
+    },
+    peerDiscovery: discovery === null ? [] : [discovery.service],
+    transports: [
+      sharePort(
+        tcp({
+          backlog,
+          maxConnections: options.socketsMax + peersBeyond,
+          listenOpts,
+          dialOpts,
+          inboundSocketInactivityTimeout: 0,
+          outboundSocketInactivityTimeout: 0,
+        }),
+        acceptor,
+      ),
+    ],
+    connectionProtector: guard.protector,
+    connectionEncrypters: [guard.encrypter(noise)],
+    streamMuxers: [guard.muxer(yamux(yamuxInit))],
+    services: {
+      identify: identify({ runOnConnectionOpen: false, maxInboundStreams: 1 }),
+      ...gossipServices(gossip),
+    },
+    connectionGater: gater,
+    connectionMonitor: { enabled: false },
+    connectionManager: {
+      maxConnections: unlimited,
+      // In a queue, good addresses would wait behind silent ones. The callers limit their dials,
+      // and happy-eyeballs.ts limits the sockets for each.
+      maxParallelDials: unlimited,
+      maxDialQueueLength: unlimited,
+      inboundConnectionThreshold: unlimited,
+      maxIncomingPendingConnections: unlimited,
+      inboundUpgradeTimeout: handshakeMillisMax,
+      inboundStreamProtocolNegotiationTimeout: handshakeMillisMax,
+      outboundStreamProtocolNegotiationTimeout: handshakeMillisMax,
+      dialTimeout: options.dialMillisMax,
+      addressDialTimeout: options.dialAddressMillisMax,
+      connectionCloseTimeout: stopMillisMax,
+      reconnectRetries: 0,
+      resolvers: {},
+    },
+    logger: quietLogger,
+  });
+}
+
+/**
+ * Stops a node and a timer of libp2p. The timer starts when the listeners close, to store addresses
+ * that are no longer needed, and would keep the process alive for a second.
+ */
+export async function stopServerNode(node: Libp2p): Promise<void> {
+  await node.stop();
+  const { components } = node as unknown as Inside;
+  components.addressManager._updatePeerStoreAddresses.stop();
+}

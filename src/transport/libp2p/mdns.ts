@@ -1,0 +1,220 @@
+/**
+ * Looks for servers with the same cluster name on the local network. It finds only addresses to
+ * try: keys and the log decide who is a member. The service tag contains a hash of the cluster
+ * name, so clusters on one network do not find each other.
+ *
+ * A server is dialled first at the address from which its announcement came, whatever it announces.
+ * A peer is reported when it is new or its addresses changed, and otherwise at most every
+ * `repeatMillis`. At most `peersMax` peers are remembered. So a flood of false announcements costs
+ * little. Without a route for multicast nothing is found (docs/dev/libp2p.md), so this is
+ * tested and logged.
+ */
+
+import { createHash } from 'node:crypto';
+import { createSocket } from 'node:dgram';
+import { isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import type { PeerDiscovery, PeerInfo, Startable } from '@libp2p/interface';
+import { type MulticastDNSComponents, mdns } from '@libp2p/mdns';
+import type { Multiaddr } from '@multiformats/multiaddr';
+import type { Clock, Timer } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import { addressList } from '../../base/encoding/address-list.js';
+import { formatAddress, parseAddress, portOf } from '../../base/encoding/addresses.js';
+import { fromMultiaddr, toMultiaddr } from '../network/addresses.js';
+import type { PeerId } from '../transport.js';
+import { addressesForRemote } from '../../proto/client/remote-view.js';
+import { boundDnsDecoder } from './patches/dns-bounds.js';
+import type { CompleteOptions } from './transport-options.js';
+
+/** Times of additional queries, milliseconds after the start. The package queries at the start and
+ * then every ten seconds by default, but a datagram is easily lost, and a server that finds nobody
+ * in its first second creates a cluster. RFC 6762 probes for a name at the same pace (8.1). */
+const againMillis: readonly number[] = [250, 500, 750, 1000, 3000];
+
+/** A peer with the same addresses is reported again after this, milliseconds. */
+const repeatMillis = 5000;
+
+/** Most peers remembered: limits a flood of false ones. */
+const peersMax = 1024;
+
+/** The multicast group of mDNS (RFC 6762). */
+const group = '224.0.0.251';
+
+/** What discovery needs of the transport. */
+export interface LocalDiscoveryInit {
+  readonly options: CompleteOptions;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly self: PeerId;
+  /** Addresses of this server, read for every answer. */
+  addresses(): readonly string[];
+  discovered(peer: PeerId, addresses: readonly string[]): void;
+}
+
+/** What discovery adds to the options of `createLibp2p`. */
+export interface LocalDiscovery {
+  readonly service: (components: MulticastDNSComponents) => PeerDiscovery;
+  /** Chooses the addresses that the node announces. */
+  readonly announceFilter: (listening: Multiaddr[]) => Multiaddr[];
+}
+
+/** The service tag of a cluster name. */
+export function serviceTag(clusterName: string): string {
+  const hash = createHash('sha256').update(clusterName).digest('hex').slice(0, 16);
+  return `_quorate-${hash}._udp.local`;
+}
+
+/** Sends and answers queries while the node runs. Without multicast it warns once and finds
+ * nothing. */
+export function localDiscovery(init: LocalDiscoveryInit): LocalDiscovery {
+  boundDnsDecoder();
+  return {
+    service: (components) => discoveryService(components, init),
+    announceFilter: (listening) => {
+      const own = announced(init.addresses());
+      // The transport knows its addresses only after it has read the port from this list.
+      return own.length > 0 ? own.map((one) => one.encapsulate(`/p2p/${init.self}`)) : listening;
+    },
+  };
+}
+
+function discoveryService(
+  components: MulticastDNSComponents,
+  init: LocalDiscoveryInit,
+): PeerDiscovery {
+  const { clusterName, mdnsIntervalMillis: interval, mdnsPort: port } = init.options;
+  const tag = serviceTag(clusterName);
+  const service = mdns({ serviceTag: tag, interval, port })(components);
+  const inside = service as unknown as Inside;
+  const seen = new Sightings(init);
+  let sender: string | null = null;
+  let again: Timer | null = null;
+  service.addEventListener('peer', (event) => {
+    // The node listens too, and would store every announced peer, without a limit.
+    event.stopImmediatePropagation();
+    seen.saw(event.detail, sender);
+  });
+  return Object.assign(service, {
+    beforeStart: () => warnWithoutMulticast(init.log),
+    afterStart: () => {
+      // The package reports a peer within the same event, but without the address of the sender.
+      inside.mdns.prependListener('response', (_packet, from) => {
+        sender = from.address;
+      });
+      again = askAgain(init.clock, () => {
+        inside.mdns.query({ questions: [{ name: tag, type: 'PTR' }] });
+      });
+    },
+    beforeStop: () => again?.cancel(),
+  } satisfies Partial<Startable>);
+}
+
+/** Internals of the package's service (docs/dev/internals.md). */
+interface Inside {
+  /** The socket, while it runs. */
+  readonly mdns: {
+    query(packet: { questions: readonly { readonly name: string; readonly type: 'PTR' }[] }): void;
+    prependListener(
+      event: 'response',
+      receive: (packet: unknown, from: { readonly address: string }) => void,
+    ): void;
+  };
+}
+
+/** Calls `ask` a few times soon after the start, unless cancelled. */
+export function askAgain(clock: Clock, ask: () => void): Timer {
+  const timers = againMillis.map((millis) => clock.after(millis, ask));
+  return {
+    cancel: () => {
+      for (const timer of timers) timer.cancel();
+    },
+  };
+}
+
+/** The announced peers, and when they were reported. */
+export class Sightings {
+  readonly #init: Pick<LocalDiscoveryInit, 'self' | 'addresses' | 'discovered'>;
+  readonly #reported = new Map<PeerId, { addresses: string; atMillis: number }>();
+
+  constructor(init: Pick<LocalDiscoveryInit, 'self' | 'addresses' | 'discovered'>) {
+    this.#init = init;
+  }
+
+  saw(info: PeerInfo, sender: string | null): void {
+    const peer = info.id.toString();
+    if (peer === this.#init.self) return;
+    const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
+    const isHere = own.some(({ address }) => address === sender);
+    // A server that listens only on loopback must not join an unauthenticated client on the same
+    // network.
+    if (!isHere && addressesForRemote(this.#init.addresses()).length === 0) return;
+    const reported = info.multiaddrs.flatMap((address) => fromMultiaddr(address) ?? []);
+    const addresses = sightedAddresses(reported, sender, isHere);
+    if (addresses.length === 0) return;
+    const joined = addresses.join(' ');
+    const atMillis = performance.now();
+    const before = this.#reported.get(peer);
+    if (before?.addresses === joined && atMillis - before.atMillis < repeatMillis) return;
+    this.#reported.delete(peer);
+    this.#reported.set(peer, { addresses: joined, atMillis });
+    if (this.#reported.size > peersMax) {
+      const oldest = this.#reported.keys().next();
+      if (oldest.done !== true) this.#reported.delete(oldest.value);
+    }
+    this.#init.discovered(peer, addresses);
+  }
+}
+
+/** The addresses that this server announces. Loopback addresses are included only if it has no
+ * others: then servers on its own machine can find it. */
+function announced(addresses: readonly string[]): readonly Multiaddr[] {
+  const beyond = addressesForRemote(addresses);
+  return (beyond.length > 0 ? beyond : addresses).flatMap((text) => {
+    const parsed = parseAddress(text);
+    if (!parsed.ok || isIP(parsed.address.host) === 0) return [];
+    return [toMultiaddr(parsed.address.host, parsed.address.port)];
+  });
+}
+
+/**
+ * Where an announced server can be dialled: first at the address from which its announcement came,
+ * then at the announced ones. Loopback addresses lead to it only if it is on this machine.
+ * @param sender null: unknown
+ */
+export function sightedAddresses(
+  reported: readonly string[],
+  sender: string | null,
+  isHere: boolean,
+): readonly string[] {
+  const beyond = addressesForRemote(reported);
+  if (beyond.length === 0) return isHere ? addressList(reported) : [];
+  const port = portOf(beyond[0] as string);
+  const first = sender === null ? [] : [formatAddress({ host: sender, port })];
+  return addressList([...new Set([...first, ...beyond])]);
+}
+
+/** Tests multicast with an empty datagram that stays on this machine. Warns if it fails. */
+function warnWithoutMulticast(log: Log): Promise<void> {
+  const socket = createSocket('udp4');
+  return new Promise((resolve) => {
+    const done = (error: Error | null): void => {
+      if (error !== null) {
+        const { code } = error as NodeJS.ErrnoException;
+        log.warn(
+          { code: code ?? error.message },
+          'mDNS finds nobody: this host has no route for multicast (224.0.0.0/4); add one, or ' +
+            'use PEERS',
+        );
+      }
+      socket.close();
+      resolve();
+    };
+    socket.once('error', done);
+    // Port 9 discards it; a TTL of 0 keeps it on this machine.
+    socket.bind(0, () => {
+      socket.setMulticastTTL(0);
+      socket.send(new Uint8Array(0), 9, group, done);
+    });
+  });
+}

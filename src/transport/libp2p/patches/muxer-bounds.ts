@@ -1,0 +1,113 @@
+/**
+ * Limits what a connection may cost after its key was proved, where Yamux has no limit: frames that
+ * claim to be longer than any window, which Yamux would store until memory is full; streams that
+ * are opened and dropped without a request (measured: 24 bytes cost 75 µs); and replies to pings
+ * that the other side never reads. No honest peer exceeds these limits.
+ *
+ * This is a defence, and uses internals of @libp2p/yamux (pinned). If they are missing, the
+ * transport does not start.
+ */
+
+import type { MessageStream, Stream, StreamMuxer } from '@libp2p/interface';
+import { yamux } from '@libp2p/yamux';
+import { assert } from '../../../base/assert.js';
+import { quietLogger } from './quiet-logger.js';
+
+/** Yamux streams of one connection in each direction: all channels, and a few more. */
+const streamsMax = 16;
+
+/**
+ * The settings of Yamux. Both ends of a connection must agree on how many streams it may carry.
+ */
+export const yamuxInit = {
+  maxInboundStreams: streamsMax,
+  maxOutboundStreams: streamsMax,
+  // Its ping measures the round trip, by which windows grow. It closes nothing.
+  enableKeepAlive: true,
+  streamOptions: {
+    // A stream carries one window in each round trip. Windows start small and grow while they are
+    // the limit. A frame of a whole window must fit into the read buffer of 4 MiB.
+    maxStreamWindowSize: 4 * 1024 * 1024,
+    // Our own keepalives detect dead peers.
+    inactivityTimeout: 0,
+  },
+} as const;
+
+/** Streams of one connection that end before a protocol was agreed on. */
+const droppedStreamsMax = 64;
+
+/** Bytes that wait for the socket, over all streams. Yamux stops each stream when the socket is
+ * full, so honest peers stay below a few windows. */
+const writeBytesMax = 64 * 1024 * 1024;
+
+/** Internals of @libp2p/yamux 8.0, with the frame that is not complete yet. */
+interface Inside {
+  sendFrame?: (header: unknown, data?: unknown) => boolean;
+  onData?: (chunk: unknown) => void;
+  readonly decoder?: { readonly buffer?: { readonly byteLength: number } };
+}
+
+/**
+ * Sets the limits on a muxer that carries nothing, so that a server fails at its start and not at
+ * each connection.
+ * @throws AssertionError if this version of Yamux lacks the internals.
+ */
+export function assertMuxerCanBeBounded(): void {
+  const log = quietLogger.forComponent('idle');
+  const connection = Object.assign(new EventTarget(), { log }) as unknown as MessageStream;
+  const muxer = yamux({ enableKeepAlive: false })().createStreamMuxer(connection);
+  boundMuxer(muxer, connection, () => {});
+}
+
+/** Sets the limits. `violated` is called synchronously, possibly again. */
+export function boundMuxer(
+  muxer: StreamMuxer,
+  connection: MessageStream,
+  violated: (error: Error) => void,
+): void {
+  connection.maxWriteBufferLength = writeBytesMax;
+  boundFrames(muxer as unknown as Inside, violated);
+  dropLateFrames(muxer as unknown as Inside, connection);
+}
+
+/** Yamux sends control frames from `abort` and from microtasks. On a closed connection that would
+ * throw, where nobody catches it (trap 21 in docs/dev/libp2p.md). */
+function dropLateFrames(muxer: Inside, connection: MessageStream): void {
+  const { sendFrame } = muxer;
+  assert(sendFrame !== undefined, 'install the pinned version of @libp2p/yamux with npm ci');
+  muxer.sendFrame = (header, data) => {
+    const { writeStatus } = connection as Stream;
+    const isClosed = writeStatus === 'closing' || writeStatus === 'closed';
+    return isClosed && data === undefined ? false : sendFrame.call(muxer, header, data);
+  };
+}
+
+/** Counts the streams that the other side opens and drops. Call it once for each connection. */
+export function streamCounter(violated: (error: Error) => void): (stream: Stream) => void {
+  let dropped = 0;
+  return (stream) => {
+    stream.addEventListener('close', () => {
+      if (stream.protocol !== '') return;
+      dropped += 1;
+      if (dropped > droppedStreamsMax) {
+        violated(new Error(`${dropped} streams were dropped before they asked for a protocol`));
+      }
+    });
+  };
+}
+
+function boundFrames(muxer: Inside, violated: (error: Error) => void): void {
+  const onData = muxer.onData;
+  const buffer = muxer.decoder?.buffer;
+  assert(
+    typeof onData === 'function' && typeof buffer?.byteLength === 'number',
+    'cannot limit the frames of this version of @libp2p/yamux: install the pinned one with npm ci',
+  );
+  const { maxStreamWindowSize } = yamuxInit.streamOptions;
+  // Yamux's header is 12 bytes; 64 are more than enough.
+  const bytesMax = maxStreamWindowSize + 64;
+  muxer.onData = (chunk) => {
+    onData.call(muxer, chunk);
+    if (buffer.byteLength > bytesMax) violated(new Error('a frame larger than any window'));
+  };
+}

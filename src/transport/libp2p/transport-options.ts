@@ -1,0 +1,148 @@
+/**
+ * The options of the libp2p transport, with units and defaults, and the rules of each channel.
+ */
+
+import { frameBytesMax } from '../../base/limits.js';
+import type { Address } from '../../base/encoding/addresses.js';
+import type { Certificates } from '../port/http-access.js';
+import type { NetworkSecret } from '../network/network-secret.js';
+import type { Channel } from '../transport.js';
+import type { QueueRules } from './streams/stream-writer.js';
+
+const transportDefaults = {
+  /** Addresses at which others dial this server, `host:port`; they replace the detected ones. Port
+   * 0 means the port that it listens on. */
+  advertise: [] as readonly string[],
+  /** The secret that servers and clients need to connect; null: open to all. */
+  secret: null as NetworkSecret | null,
+  /** For HTTP with TLS; null: it is not served. */
+  certificates: null as Certificates | null,
+  /** Further addresses to listen on, which serve only HTTP. */
+  httpListen: [] as readonly Address[],
+  /** Interval between mDNS queries, milliseconds. */
+  mdnsIntervalMillis: 10_000,
+  /** UDP port of mDNS. */
+  mdnsPort: 5353,
+  /** Joins the socket writes of a turn (cork.ts). */
+  cork: true,
+  /** Bytes that may wait for each peer, where they differ from `channelRules`. */
+  queuedBytesMax: {} as Partial<Record<Channel, number>>,
+  /** Inbound sockets of all kinds. The limits for connections and handshakes are lowered to fit. */
+  socketsMax: Number.MAX_SAFE_INTEGER,
+  /** libp2p connections that have not proved their key yet, over all hosts. */
+  handshakesMax: 512,
+  /** The same, for each remote host. */
+  handshakesPerHostMax: 128,
+  /** New connections per second from one remote host, on average. A handshake costs about 5 ms of
+   * CPU, so one host uses at most a tenth of a core. Hosts of kept peers that lack a connection are
+   * exempt. */
+  handshakesPerHostPerSecondMax: 20,
+  /** Open libp2p connections of all kinds. Kept peers may exceed the limit. */
+  connectionsMax: 2500,
+  /** Time limit for proving the key, and again for the handshake, milliseconds. */
+  handshakeMillisMax: 5000,
+  /** Time limit for the first bytes of a connection, milliseconds. With a short one, an attacker
+   * who connects again and again costs more than one who stays. */
+  firstBytesMillisMax: 30_000,
+  /** Time limit of a dial over all addresses of a peer, milliseconds. */
+  dialMillisMax: 10_000,
+  /** Time limit for one address of a dial, milliseconds. */
+  dialAddressMillisMax: 3000,
+  /** First pause before dialling a lost peer again, milliseconds; it doubles. */
+  redialMillisMin: 100,
+  /** Longest pause, milliseconds. */
+  redialMillisMax: 5000,
+  /** The shortest election timeout, milliseconds. A peer may pause for so long and keep its link,
+   * because the loss of the link to a leader starts an election. */
+  electionTimeoutMillis: 0,
+  /** A link that neither side keeps is closed after this, milliseconds. */
+  unkeptMillisMax: 10_000,
+  /** Longest time `stop` waits for queues to empty, milliseconds. */
+  stopMillisMax: 500,
+};
+
+/** Options of `createTransport`. */
+export interface TransportOptions extends Readonly<Partial<typeof transportDefaults>> {
+  /** Ed25519 private key, as `generatePeerKey` makes it: the server's identity. */
+  readonly privateKey: Uint8Array;
+  /** Where to listen: an IP address or a name; `0.0.0.0` and `::` mean all interfaces. */
+  readonly host: string;
+  /** TCP port; 0 takes any free one. */
+  readonly port: number;
+  /** Lets servers with the same cluster name find each other on the local network. */
+  readonly mdns: boolean;
+  readonly clusterName: string;
+}
+
+/** Options with all defaults filled in. */
+export type CompleteOptions = Required<TransportOptions>;
+
+/** Fills in the defaults, and lowers the limits to fit `socketsMax`. */
+export function completeOptions(options: TransportOptions): CompleteOptions {
+  const all = { ...transportDefaults, ...options };
+  const eighth = Math.ceil(all.socketsMax / 8);
+  const connections = all.socketsMax - eighth;
+  return Object.freeze({
+    ...all,
+    handshakesMax: Math.min(all.handshakesMax, eighth),
+    // One host with unfinished handshakes must leave space for others.
+    handshakesPerHostMax: Math.min(all.handshakesPerHostMax, Math.ceil(eighth / 2)),
+    connectionsMax: Math.min(all.connectionsMax, connections),
+  });
+}
+
+/** How many clients, and how many more operators, can keep a stream open with so many sockets. It
+ * leaves space for other servers, and for clients that have sent no request yet. */
+export function streamsFitting(socketsMax: number, operatorsWanted: number) {
+  const eighth = Math.ceil(socketsMax / 8);
+  const [connections, operators] = [socketsMax - eighth, Math.min(operatorsWanted, eighth)];
+  return { clients: connections - Math.ceil(connections / 16) - operators, operators };
+}
+
+/** Interval of the transport's ticks, milliseconds. */
+export const tickMillis = 250;
+
+/**
+ * Write buffer of a socket, bytes: enough for one write of a channel. Node's default of 16 KiB
+ * fills up in a busy turn of the event loop. Then all layers of libp2p wait for a `drain` event
+ * although the socket is already empty.
+ */
+export const socketBytesMax = 256 * 1024;
+
+const [kibibyte, mebibyte] = [1024, 1024 * 1024];
+
+/** How much a channel may carry (see `Channel`). */
+const channelRules: Readonly<Record<Channel, QueueRules>> = {
+  consensus: {
+    frameBytesMax: 64 * kibibyte,
+    queuedBytesMax: 64 * mebibyte,
+    overflow: 'dropOldest',
+  },
+  entries: {
+    // An append has a header in addition to its entries.
+    frameBytesMax: frameBytesMax + 64 * kibibyte,
+    queuedBytesMax: 64 * mebibyte,
+    overflow: 'dropOldest',
+  },
+  forward: { frameBytesMax, queuedBytesMax: 32 * mebibyte, overflow: 'reject' },
+  control: { frameBytesMax: 256 * kibibyte, queuedBytesMax: 4 * mebibyte, overflow: 'reject' },
+  gossip: { frameBytesMax: 64 * kibibyte, queuedBytesMax: mebibyte, overflow: 'dropOldest' },
+  snapshot: { frameBytesMax, queuedBytesMax: 8 * mebibyte, overflow: 'reject' },
+};
+
+/** All channels. */
+export const channels = Object.keys(channelRules) as readonly Channel[];
+
+/** Channels with large frames. They have their own connection. */
+export const bulkChannels: ReadonlySet<Channel> = new Set(['entries', 'forward', 'snapshot']);
+
+/** The rules of a channel, with the limit from the options. */
+export function rulesOf(channel: Channel, { queuedBytesMax }: CompleteOptions): QueueRules {
+  const rules = channelRules[channel];
+  return { ...rules, queuedBytesMax: queuedBytesMax[channel] ?? rules.queuedBytesMax };
+}
+
+/** The protocol id of a channel. */
+export function protocolOf(channel: Channel): string {
+  return `/quorate/${channel}/1`;
+}

@@ -1,0 +1,35 @@
+/**
+ * Encodes the channel `forward`, which every write through a follower uses: type u8 · ref u64 ·
+ * body.
+ */
+
+import { commandBytesMax, frameBytesMax } from '../../base/limits.js';
+import { type Format, record, rest, u64, union } from '../../base/encoding/format.js';
+import { error } from '../../base/encoding/rejection-format.js';
+import { withinSize } from '../../base/encoding/schemas.js';
+import { reply } from '../../state/reply-format.js';
+import { frameCodec } from './frame-codec.js';
+import type { ForwardMessage } from './peer-messages.js';
+
+const command: Format<Uint8Array> = {
+  write: (writer, value) => rest.write(writer, withinSize(value, commandBytesMax, 'a command')),
+  read: (reader) => withinSize(rest.read(reader), commandBytesMax, 'a command'),
+};
+
+const message = union<ForwardMessage, 'type'>(
+  'type',
+  {
+    execute: { code: 1, body: record({ ref: u64, command }) },
+    executed: { code: 2, body: record({ ref: u64, index: u64, term: u64, reply }) },
+    notExecuted: { code: 3, body: record({ ref: u64, error }) },
+  },
+  'a forward message',
+);
+
+const codec = frameCodec(message, 'a forward message', frameBytesMax);
+
+/** Writes a message of the channel `forward`. @throws WireError when a field is over its limit. */
+export const encodeForward: (message: ForwardMessage) => Uint8Array = codec.encode;
+
+/** Reads one; a command is a view. @throws WireError when it is not whole. */
+export const decodeForward = codec.decode;

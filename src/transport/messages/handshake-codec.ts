@@ -1,0 +1,45 @@
+/**
+ * Encodes the handshake. It comes from unknown peers, so it is small, and every field has a limit.
+ * The membership layer checks whether the handshake fits (cluster, version, incarnation).
+ */
+
+import * as v from 'valibot';
+import { addressBytesMax, withAddressList } from '../../base/encoding/address-list.js';
+import { counter, hex, line, positive, type Schema, validated } from '../../base/encoding/schemas.js';
+import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
+import type { Handshake } from './handshake.js';
+import { addresses, decodeRare, encodeRare, hexId, name, version } from '../../proto/peer/rare-messages.js';
+
+/** Largest handshake, bytes. The longest addresses take a third of it. */
+export const handshakeBytesMax = 8192;
+
+const message = { type: proto.Handshake, name: 'handshake', bytesMax: handshakeBytesMax };
+
+const schema: Schema<Handshake> = v.object({
+  clusterName: name,
+  clusterId: v.nullish(hexId, null),
+  memberId: v.nullish(positive, null),
+  incarnation: hexId,
+  name,
+  version,
+  protocol: counter,
+  addresses,
+  reachedYouAt: v.exactOptional(line(addressBytesMax)),
+  run: v.exactOptional(v.object({ id: hex(16, 16), wasLinked: v.boolean() })),
+  formerClusterId: v.exactOptional(hexId),
+  mayGiveUp: v.exactOptional(v.boolean()),
+  takesClusterName: v.exactOptional(v.boolean()),
+  restored: v.exactOptional(v.object({ clusterId: hexId, index: counter, group: v.array(name) })),
+});
+
+/** Writes a handshake. @throws WireError if the peer would reject it */
+export function encodeHandshake(handshake: Handshake): Uint8Array {
+  const bytes = encodeRare(message, withAddressList(handshake));
+  decodeHandshake(bytes);
+  return bytes;
+}
+
+/** Reads a handshake. @throws WireError if it is malformed or exceeds a limit */
+export function decodeHandshake(bytes: Uint8Array): Handshake {
+  return validated(schema, decodeRare(message, bytes), message.name);
+}

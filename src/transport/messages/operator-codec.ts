@@ -1,0 +1,47 @@
+/**
+ * Encodes an operator's request for its way to the leader, and the leader's response. Both are the
+ * messages of their method in quorate.proto.
+ */
+
+import { WireError } from '../../base/encoding/wire-error.js';
+import { decode, encode, type MessageType } from '../../proto/protobuf.js';
+import { methods } from '../../proto/client/api.js';
+import {
+  type LeaderMethod,
+  type OperatorRequest,
+  type OperatorResponse,
+  validateNames,
+} from '../../proto/client/operator-methods.js';
+
+/** Writes a request without its `type`, which the control message has as its method. */
+export function encodeRequest<Method extends LeaderMethod>(
+  request: OperatorRequest<Method>,
+): Uint8Array {
+  return encode<object>(methods[request.type as Method].requestType, request);
+}
+
+/** Reads a request. @throws WireError if it is malformed, or a name in it is not valid */
+export function decodeRequest(type: LeaderMethod, bytes: Uint8Array) {
+  const fields = decoded(methods[type].requestType, bytes);
+  const request = fields && ({ ...fields, type } as OperatorRequest<LeaderMethod>);
+  if (request !== null && validateNames(request) === null) return request;
+  throw new WireError(`the request ${type} is malformed`);
+}
+
+/** Writes a response. */
+export function encodeResponse(method: LeaderMethod, response: OperatorResponse): Uint8Array {
+  return encode<object>(methods[method].responseType, response);
+}
+
+/** Reads a response. @returns null: it is malformed */
+export function decodeResponse<Method extends LeaderMethod>(method: Method, bytes: Uint8Array) {
+  return decoded(methods[method].responseType, bytes) as OperatorResponse<Method> | null;
+}
+
+function decoded(type: MessageType<object>, bytes: Uint8Array): object | null {
+  try {
+    return decode(type, bytes);
+  } catch {
+    return null;
+  }
+}

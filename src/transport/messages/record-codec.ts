@@ -1,0 +1,137 @@
+/**
+ * Encodes signed records. The signed payload is protobuf, so that older servers can read the
+ * records of newer ones, and ignore what they do not know. Payloads are passed on unchanged: only
+ * the author writes one. `decodeRecord` checks the limits of every field. The caller has to check
+ * the signature.
+ */
+
+import * as v from 'valibot';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { diskFitnesses, problems } from '../../base/problems.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
+import { withAddressList } from '../../base/encoding/address-list.js';
+import type { Format } from '../../base/encoding/format.js';
+import {
+  counter,
+  hex,
+  line,
+  list,
+  positive,
+  type Schema,
+  validated,
+} from '../../base/encoding/schemas.js';
+import { backupErrorBytesMax, settingsBytesMax, zoneBytesMax } from '../../base/encoding/text-limits.js';
+import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
+import { copyOf, encode } from '../../proto/protobuf.js';
+import { frameCodec } from './frame-codec.js';
+import {
+  localHealthMax,
+  type MemberRecord,
+  type SignedRecord,
+  serverRoles,
+  standbysMax,
+} from './member-record.js';
+import {
+  addresses,
+  decodeRare,
+  encodeRare,
+  hexId,
+  name,
+  peerId,
+  version,
+} from '../../proto/peer/rare-messages.js';
+
+/** Largest payload, bytes. */
+export const recordBytesMax = 4096;
+
+/** Largest signature, bytes: Ed25519 has 64. */
+const signatureBytesMax = 128;
+
+/** Hexadecimal digits of a state's hash. */
+const hashDigits = 32;
+
+const loopDelayMillisMax = 3_600_000;
+
+/** Above it, there is little space to raise a sequence. No clock gets there for 280,000 years. */
+const sequenceMax = Number.MAX_SAFE_INTEGER - 2 ** 32;
+
+/** Precedes the payload when it is signed, so that no other signature of the key is valid. */
+const signedPrefix = utf8Bytes('quorate member record 1\n');
+
+const message = { type: proto.MemberRecord, name: 'record', bytesMax: recordBytesMax };
+
+const cappedAt = (max: number) => v.pipe(counter, v.toMaxValue(max));
+
+const schema: Schema<MemberRecord> = v.object({
+  peerId,
+  incarnation: hexId,
+  sequence: v.pipe(positive, v.maxValue(sequenceMax, 'is beyond all clocks')),
+  clusterName: name,
+  clusterId: v.nullish(hexId, null),
+  memberId: v.nullish(positive, null),
+  name,
+  version,
+  machineVersion: positive,
+  addresses,
+  zone: v.nullish(line(zoneBytesMax), null),
+  host: v.nullish(line(zoneBytesMax), null),
+  role: v.nullish(v.picklist(serverRoles), 'any'),
+  startedAt: counter,
+  writeMillis: counter,
+  majorityMillis: v.exactOptional(counter),
+  unlinkedVoters: counter,
+  loopDelayMillis: cappedAt(loopDelayMillisMax),
+  localHealth: cappedAt(localHealthMax),
+  disk: v.picklist(diskFitnesses),
+  diskPercent: v.exactOptional(counter),
+  standbys: v.nullish(v.object({ term: positive, ids: list(positive, standbysMax) }), null),
+  unhealthy: list(v.object({ id: positive, problem: v.picklist(problems) }), standbysMax),
+  stateHash: v.nullish(v.object({ index: counter, hash: hex(hashDigits, hashDigits) }), null),
+  backupAt: v.exactOptional(counter),
+  backupError: v.exactOptional(line(backupErrorBytesMax)),
+  settings: v.exactOptional(line(settingsBytesMax)),
+  leaving: v.boolean(),
+});
+
+/** Writes the payload, which is then signed. @throws WireError if a peer would reject it */
+export function encodeRecord(record: MemberRecord): Uint8Array {
+  let cut = withAddressList(record);
+  // Very long addresses may not all fit beside a leader's longest lists of members.
+  while (cut.addresses.length > 1 && encode(message.type, cut).length > recordBytesMax) {
+    cut = { ...cut, addresses: cut.addresses.slice(0, -1) };
+  }
+  const payload = encodeRare(message, cut);
+  decodeRecord(payload);
+  return payload;
+}
+
+/** Reads a payload. @throws WireError if it is malformed or exceeds a limit */
+export function decodeRecord(payload: Uint8Array): MemberRecord {
+  return validated(schema, decodeRare(message, payload), message.name);
+}
+
+/** The bytes that a signature of `payload` covers. */
+export function signedBytes(payload: Uint8Array): Uint8Array {
+  return joinBytes([signedPrefix, payload]);
+}
+
+/** The payload, then the signature. What is read is a copy, so it can outlive its frame. */
+export const signedRecord: Format<SignedRecord> = {
+  write: (into, { payload, signature }) => {
+    into.bytes(payload, recordBytesMax, 'a record');
+    into.bytes(signature, signatureBytesMax, 'a signature');
+  },
+  read: (reader) => {
+    const payload = copyOf(reader.bytes(recordBytesMax, 'a record'));
+    const signature = copyOf(reader.bytes(signatureBytesMax, 'a signature'));
+    return { record: decodeRecord(payload), payload, signature };
+  },
+};
+
+const codec = frameCodec(signedRecord, 'a record', 2 * recordBytesMax);
+
+/** Writes a record for publication. */
+export const encodeSignedRecord: (signed: SignedRecord) => Uint8Array = codec.encode;
+
+/** Reads a published record. @throws WireError when it is not whole. */
+export const decodeSignedRecord = codec.decode;

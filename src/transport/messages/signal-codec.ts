@@ -1,0 +1,25 @@
+/**
+ * Encodes the signals that the transports of two servers exchange. peer.proto describes them.
+ */
+
+import { WireError } from '../../base/encoding/wire-error.js';
+import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
+import { handshakeBytesMax } from './handshake-codec.js';
+import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.js';
+
+/** One signal. Its texts come from an untrusted peer, and may contain anything. */
+export type Signal = NonNullable<proto.Signal['body']>;
+
+const message = { type: proto.Signal, name: 'signal', bytesMax: 2 * handshakeBytesMax };
+
+/** Writes a signal. */
+export function encodeSignal(signal: Signal): Uint8Array {
+  return encodeRare(message, { body: signal });
+}
+
+/** Reads a signal. @throws WireError if it is malformed, too large or unknown */
+export function decodeSignal(bytes: Uint8Array): Signal {
+  const { body } = decodeRare(message, bytes);
+  if (body == null) throw new WireError('an unknown signal');
+  return body;
+}

@@ -1,0 +1,89 @@
+/**
+ * A client stream within one process: it connects a client to a server without a socket. Frames
+ * arrive in the next turn of the event loop, in order, so the queue is never full.
+ *
+ * Invariant: an end gets no events after its close event.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import { asBuffer } from '../../base/as-buffer.js';
+import type { ClientStream } from '../transport.js';
+
+/** Makes both ends of a stream, the client's first. */
+export function localStreams(
+  clock: Clock,
+  clientId: string,
+): readonly [ClientStream, ClientStream] {
+  const client = new LocalStream(clock, clientId);
+  const server = new LocalStream(clock, clientId);
+  client.other = server;
+  server.other = client;
+  client.isClient = true;
+  return [client, server];
+}
+
+class LocalStream implements ClientStream {
+  readonly clientId: string;
+  readonly silentMillis = 0;
+  /** Data never waits on this stream, so its progress does not matter. */
+  readonly receivedBytes = 0;
+  other: LocalStream | null = null;
+  isClient = false;
+  readonly #clock: Clock;
+  #onFrames: ((frames: readonly Uint8Array[]) => void) | null = null;
+  #onClose: (reason: string) => void = () => {};
+  /** Frames from before `onFrames`. */
+  #early: Uint8Array[] = [];
+  #isClosing = false;
+  #isClosed = false;
+
+  constructor(clock: Clock, clientId: string) {
+    this.#clock = clock;
+    this.clientId = clientId;
+  }
+
+  send(frames: readonly Uint8Array[]): boolean {
+    if (this.#isClosing || this.#isClosed) return false;
+    this.#clock.afterTurn(() => this.other?.take(frames));
+    return true;
+  }
+
+  onFrames(handler: (frames: readonly Uint8Array[]) => void): void {
+    this.#onFrames = handler;
+    this.#clock.afterTurn(() => {
+      const early = this.#early;
+      this.#early = [];
+      if (early.length > 0 && !this.#isClosed) handler(early);
+    });
+  }
+
+  onDrain(): void {}
+
+  onClose(handler: (reason: string) => void): void {
+    this.#onClose = handler;
+  }
+
+  close(): void {
+    if (this.#isClosing) return;
+    this.#isClosing = true;
+    // After all sent frames.
+    this.#clock.afterTurn(() => {
+      this.end('the stream was closed here');
+      this.other?.end('the other side closed the stream');
+    });
+  }
+
+  take(sent: readonly Uint8Array[]): void {
+    if (this.#isClosed) return;
+    const frames = this.isClient ? sent.map(asBuffer) : sent;
+    // After the early frames, if they still wait.
+    if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...frames);
+    else this.#onFrames(frames);
+  }
+
+  end(reason: string): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#onClose(reason);
+  }
+}

@@ -1,0 +1,370 @@
+/**
+ * Accepts clients. It sees every new connection to the port of a server, and leaves those that are
+ * not from clients to libp2p.
+ *
+ * A TLS handshake takes half a millisecond of CPU, and thousands of clients may connect at the same
+ * time. So only one handshake starts in each turn of the event loop, after everything that has
+ * arrived: heartbeats, votes, requests, and the rest of the handshakes that have started. The other
+ * clients wait in a queue. Hosts take turns, so that one host cannot keep out the others.
+ *
+ * Invariant: a client is never rejected because many others are waiting, unless the queue is full.
+ */
+
+import { createServer as createListener, type Server as Listener, type Socket } from 'node:net';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { batchProtocol } from '../../base/client-path.js';
+import type { Clock, Timer } from '../../base/clock.js';
+import type { Usage } from '../../base/metrics/usage.js';
+import type { Address } from '../../base/encoding/addresses.js';
+import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.js';
+import { listenError } from '../network/listen-error.js';
+import type { NetworkSecret } from '../network/network-secret.js';
+import { isOnThisHost, plainHost, remoteAddressOf } from '../network/socket-path.js';
+import { FairQueue } from './fair-queue.js';
+import { Floods } from './floods.js';
+import {
+  type Certificates,
+  clientPathOf,
+  createTlsServer,
+  type HttpHandler,
+  type Protection,
+  validateAccess,
+} from './http-access.js';
+import { NewConnection } from './new-connection.js';
+import { keepWritesShort } from './short-writes.js';
+import {
+  validateZooKeeperAccess,
+  type ZooKeeperService,
+  zooKeeperPathOf,
+} from './zookeeper-access.js';
+
+/** Clients in the queue. Each takes a socket and a few kilobytes. */
+const waitingMax = 4096;
+
+/** Connections that have not sent anything. Clients send at once, so the oldest is closed first. It
+ * costs less to keep one than to accept it again. */
+const silentMax = 16_384;
+
+/** Most silent connections that are closed in a second because of their age. Their clients may
+ * connect again at once, which costs more than keeping them. */
+const expiredPerSecondMax = 32;
+
+/** The shortest messages, bytes. */
+const messageBytesMin = { plain: 8, inTls: 4 };
+
+/** While clients keep arriving, this many turns may pass without a new handshake. */
+const skippedMax = 7;
+
+/** Handshakes in progress. One that takes longer than a second is not counted any more: its client
+ * is slow, or does not mean to finish it. */
+const handshakesMax = 256;
+const countedMillis = 1000;
+
+/** How long a client may send nothing after its handshake, milliseconds. Pools connect early. */
+const silentInTlsMillisMax = 30_000;
+
+/** What the acceptor needs of the transport. */
+export interface ClientAcceptorDeps {
+  readonly clock: Clock;
+  readonly secret: NetworkSecret | null;
+  /** Most open connections, of all kinds. At the limit, waiting ones are closed for new ones. */
+  readonly socketsMax: number;
+  /** Limit for the first bytes of a connection, and that for its handshake, milliseconds. */
+  readonly firstBytesMillisMax: number;
+  readonly handshakeMillisMax: number;
+  /** A client has completed a handshake with a pre-shared key. */
+  readonly keyed: (socket: TLSSocket) => void;
+  /** Serves a connection that uses HTTP. @default it is closed */
+  readonly http?: HttpHandler | undefined;
+  /** Whether authentication is on, or may be. @default it is off */
+  readonly hasUsers?: (() => boolean) | undefined;
+  /** For HTTP with TLS. @default it is not served */
+  readonly certificates?: Certificates | null;
+  /** Serves connections that use ZooKeeper's protocol. @default they are closed */
+  readonly zooKeeper?: ZooKeeperService | undefined;
+  /** A client was rejected because it does not have the secret. */
+  readonly unknownPeer: (remote: string, reason: string) => void;
+}
+
+export class ClientAcceptor {
+  readonly #deps: ClientAcceptorDeps;
+  readonly #tls: Server;
+  readonly #https: Server | null;
+  /** Further ports, which serve only HTTP and ZooKeeper's protocol, and their connections. */
+  readonly #listeners: Listener[] = [];
+  readonly #onlyHttp = new WeakSet<Socket>();
+  /** Connections that have not shown their protocol, with their deadlines; the oldest is first. */
+  readonly #silent = new Map<Socket, number>();
+  #expiry: Timer | null = null;
+  readonly #waiting = new FairQueue<NewConnection>(waitingMax);
+  /** Handshakes in progress: a function that stops counting each, by the address of the client. */
+  readonly #handshakes = new Map<string, () => void>();
+  readonly #open = new Set<Socket>();
+  readonly #floods: Floods;
+  #isClosed = false;
+  /** Handshakes in which the client has offered the secret, not the open key. */
+  readonly #withSecret = new WeakSet<TLSSocket>();
+  #isScheduled = false;
+  /** A client was added to the queue since the last turn. */
+  #hasArrival = false;
+  #skipped = 0;
+  #rejected = 0;
+
+  constructor(deps: ClientAcceptorDeps) {
+    this.#deps = deps;
+    this.#floods = new Floods(deps.clock);
+    const options = {
+      ...clientTls,
+      ALPNProtocols: [batchProtocol, clientProtocol],
+      handshakeTimeout: deps.handshakeMillisMax,
+      pskCallback: (socket: TLSSocket, identity: string) => this.#keyOf(socket, identity),
+    };
+    this.#tls = createServer(options, (socket) => {
+      this.#handshakes.get(remoteAddressOf(socket))?.();
+      deps.keyed(socket);
+      this.#acceptKeyed(socket);
+    });
+    this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
+    const { certificates, handshakeMillisMax: handshakeTimeout } = deps;
+    // A proxy offers both versions of HTTP, and passes gRPC on by the one that we choose.
+    const forHttp = { handshakeTimeout, ALPNProtocols: [batchProtocol, 'h2', 'http/1.1'] };
+    this.#https = certificates
+      ? createTlsServer(certificates, (tls) => createServer({ ...tls, ...forHttp }))
+      : null;
+    for (const server of [this.#tls, this.#https]) {
+      server?.on('secureConnection', (socket) => this.#floods.watch(socket, messageBytesMin.inTls));
+      server?.prependListener('secureConnection', keepWritesShort);
+    }
+    this.#https?.on('tlsClientError', (_error, socket) => socket.destroy());
+    this.#https?.on('secureConnection', (socket) => {
+      this.#handshakes.get(remoteAddressOf(socket))?.();
+      if (socket.alpnProtocol) this.#acceptHttp(socket);
+      else this.#recogniseInTls(socket);
+    });
+  }
+
+  /** Opens a further port, for other clients. @throws QuorateError if it is not available */
+  listen({ host, port }: Address): Promise<void> {
+    const listener = createListener({ pauseOnConnect: true, noDelay: true }, (socket) => {
+      this.#onlyHttp.add(socket);
+      this.connected(socket, () => socket.destroy());
+    });
+    this.#listeners.push(listener);
+    return new Promise((resolve, reject) => {
+      listener.on('error', (error) => reject(listenError(error, host, port)));
+      listener.listen({ host, port }, resolve);
+    });
+  }
+
+  /** The queue, and floods. */
+  usages(): readonly Usage[] {
+    const { size: used } = this.#waiting;
+    const overflows = this.#rejected;
+    const limit = waitingMax;
+    return [
+      { name: 'clients-waiting', unit: 'items', used, limit, overflows },
+      this.#floods.usage(),
+    ];
+  }
+
+  /** Takes a new connection, which is paused. @param leave takes it if it is not from a client */
+  connected(socket: Socket, leave: (socket: Socket) => void): void {
+    if (this.#isClosed) {
+      socket.destroy();
+      return;
+    }
+    const { clock, firstBytesMillisMax } = this.#deps;
+    const delayMillis = this.#floods.delayOf(socket);
+    const isRead = delayMillis > 0 && delayMillis < firstBytesMillisMax;
+    const delay = isRead ? clock.after(delayMillis, () => socket.resume()) : null;
+    const finish = (): void => {
+      delay?.cancel();
+      this.#silent.delete(socket);
+    };
+    this.#makeSpace();
+    this.#open.add(socket);
+    socket.once('close', () => {
+      this.#open.delete(socket);
+      finish();
+    });
+    const connection = new NewConnection(socket, this.#https !== null, (protocol) => {
+      finish();
+      if (protocol === 'tls') this.#enqueue(connection);
+      else if (protocol === 'http') this.#acceptHttp(connection.release());
+      else if (protocol === 'zookeeper') this.#acceptZooKeeper(connection.release());
+      else {
+        stopWatching();
+        leave(connection.release());
+      }
+    });
+    const stopWatching = this.#floods.watch(socket, messageBytesMin.plain);
+    if (delayMillis === 0) socket.resume();
+    this.#silent.set(socket, clock.monotonicMillis() + firstBytesMillisMax);
+    this.#expiry ??= clock.after(firstBytesMillisMax, () => this.#expire());
+  }
+
+  /** Closes all connections that still wait, and accepts no more. */
+  close(): void {
+    this.#isClosed = true;
+    for (const listener of this.#listeners) listener.close();
+    this.#expiry?.cancel();
+    for (const socket of this.#silent.keys()) socket.destroy();
+    for (let next = this.#waiting.next(); next !== null; next = this.#waiting.next()) {
+      next.socket.destroy();
+    }
+  }
+
+  /** Closes all connections at once, also those whose clients do not read. */
+  cut(): void {
+    for (const socket of this.#open) socket.destroy();
+  }
+
+  /** Closes the connections that have been silent for too long. */
+  #expire(): void {
+    const { clock } = this.#deps;
+    let left = expiredPerSecondMax;
+    this.#expiry = null;
+    for (const [socket, deadline] of this.#silent) {
+      const waitMillis = deadline - clock.monotonicMillis();
+      if (waitMillis > 0 || left === 0) {
+        const pauseMillis = (1000 * (expiredPerSecondMax - left)) / expiredPerSecondMax;
+        this.#expiry = clock.after(Math.max(waitMillis, pauseMillis), () => this.#expire());
+        return;
+      }
+      left -= 1;
+      this.#silent.delete(socket);
+      socket.destroy();
+    }
+  }
+
+  /** Closes a waiting connection at the limits, so that other servers can connect. */
+  #makeSpace(): void {
+    const isFull = this.#open.size >= this.#deps.socketsMax;
+    if (this.#silent.size >= silentMax || (isFull && this.#silent.size > this.#waiting.size)) {
+      const [oldest] = this.#silent.keys();
+      oldest?.destroy();
+    } else if (isFull) this.#reject(this.#waiting.drop());
+  }
+
+  #reject(connection: NewConnection | null): void {
+    if (connection === null) return;
+    this.#rejected += 1;
+    connection.socket.destroy();
+  }
+
+  #enqueue(connection: NewConnection): void {
+    this.#hasArrival = true;
+    this.#reject(this.#waiting.add(connection.socket.remoteAddress ?? '', connection));
+    this.#schedule();
+  }
+
+  get #protection(): Protection {
+    const { secret, certificates = null } = this.#deps;
+    return { certificates, hasSecret: secret !== null, hasUsers: this.#deps.hasUsers?.() === true };
+  }
+
+  /** A client that has used a pre-shared key. */
+  #acceptKeyed(socket: TLSSocket): void {
+    const { http, secret } = this.#deps;
+    if (http === undefined) return void socket.destroy();
+    const host = plainHost(socket.remoteAddress ?? '');
+    const isRoot = this.#withSecret.has(socket);
+    const needsLogin = secret !== null && !isRoot;
+    const path = { host, isOnThisHost: isOnThisHost(socket, host), usesTls: true };
+    http(socket, { ...path, isRoot, needsLogin, seesStatus: !needsLogin });
+  }
+
+  #acceptHttp(socket: Socket): void {
+    const { http, unknownPeer } = this.#deps;
+    const client = clientPathOf(socket, this.#protection);
+    if (client.rejection !== undefined) unknownPeer(remoteAddressOf(socket), client.rejection);
+    if (http !== undefined) http(socket, client);
+    else socket.destroy();
+  }
+
+  #acceptZooKeeper(socket: Socket): void {
+    const { zooKeeper, unknownPeer } = this.#deps;
+    const { certificates, hasSecret, hasUsers } = this.#protection;
+    const path = clientPathOf(socket, this.#protection);
+    // Otherwise an unauthenticated client could fill the memory of a cluster that has users.
+    const isClosed = hasSecret || hasUsers;
+    const error = zooKeeper?.isOpen ? null : validateZooKeeperAccess(path, certificates, isClosed);
+    // A password may replace what it lacks, if it does not cross the network as plain text.
+    const needsLogin = error !== null && hasUsers && path.usesTls && path.rejection === undefined;
+    const isServed = error === null || needsLogin;
+    const cause = hasUsers ? '. Authentication is on, or this server has not caught up yet' : '';
+    if (!isServed) unknownPeer(remoteAddressOf(socket), error + cause);
+    if (isServed && zooKeeper !== undefined) {
+      zooKeeper.accept(socket, zooKeeperPathOf(socket, { ...path, needsLogin }));
+    } else socket.destroy();
+  }
+
+  /** ZooKeeper's clients do not name their protocol in the handshake, nor do all of HTTP. */
+  #recogniseInTls(socket: Socket): void {
+    const timeout = this.#deps.clock.after(silentInTlsMillisMax, () => socket.destroy());
+    socket.once('close', () => timeout.cancel());
+    const connection = new NewConnection(socket, false, (protocol) => {
+      timeout.cancel();
+      if (protocol === 'zookeeper') this.#acceptZooKeeper(connection.release());
+      else this.#acceptHttp(connection.release());
+    });
+  }
+
+  #schedule(): void {
+    const isFull = this.#handshakes.size >= handshakesMax;
+    if (this.#isScheduled || isFull || this.#waiting.size === 0) return;
+    this.#isScheduled = true;
+    this.#deps.clock.afterTurn(() => {
+      this.#isScheduled = false;
+      // Node accepts one connection in each turn, and the kernel keeps the others in the order in
+      // which they came. Hosts can take turns only in our queue, so connections move there first.
+      this.#skipped = this.#hasArrival && this.#skipped < skippedMax ? this.#skipped + 1 : 0;
+      this.#hasArrival = false;
+      if (this.#skipped === 0) this.#startNext();
+      this.#schedule();
+    });
+  }
+
+  #startNext(): void {
+    let next = this.#waiting.next();
+    // Skips clients that have given up.
+    while (next?.socket.destroyed === true) next = this.#waiting.next();
+    if (next === null) return;
+    const socket = next.release();
+    const remote = remoteAddressOf(socket);
+    const stopCounting = (): void => {
+      timer.cancel();
+      socket.off('close', stopCounting);
+      this.#handshakes.delete(remote);
+      this.#schedule();
+    };
+    const timer = this.#deps.clock.after(countedMillis, stopCounting);
+    socket.once('close', stopCounting);
+    this.#handshakes.set(remote, stopCounting);
+    const isOurs = this.#https === null || next.offers(clientProtocol);
+    const server = isOurs && !this.#onlyHttp.has(socket) ? this.#tls : this.#https;
+    if (server === null) socket.destroy();
+    else server.emit('connection', socket);
+  }
+
+  #keyOf(socket: TLSSocket, identity: string): Uint8Array | null {
+    const { hasSecret, key } = readIdentity(identity, this.#deps.secret);
+    // A client may offer several identities. The handshake uses the last one that is asked for.
+    if (hasSecret && key !== null) this.#withSecret.add(socket);
+    else this.#withSecret.delete(socket);
+    if (key !== null && (hasSecret || this.#servesOpenKey(socket))) return key;
+    const reason = hasSecret ? 'it has another secret' : 'it speaks without a secret';
+    this.#deps.unknownPeer(remoteAddressOf(socket), reason);
+    return null;
+  }
+
+  /** The open key proves nothing about the server. So a closed cluster takes it only from a client
+   * that can log in, and could send its password by HTTP without TLS. */
+  #servesOpenKey(socket: TLSSocket): boolean {
+    const protection = this.#protection;
+    if (!protection.hasSecret) return true;
+    const isHere = isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
+    const error = validateAccess({ isOnThisHost: isHere, usesTls: false }, protection);
+    return protection.hasUsers && error === null;
+  }
+}

@@ -1,0 +1,56 @@
+/**
+ * Decides who may use ZooKeeper's protocol, and what a connection proves about its client. These
+ * clients do not have the secret of the cluster, and get a session before they can log in.
+ *
+ * Invariant: unless the operator has opened the protocol, a client needs a certificate if there are
+ * trusted authorities. Otherwise a client on another machine is served only by a server without a
+ * secret and users, and only with TLS if the server has a certificate. While authentication is on,
+ * the acceptor also admits other clients with TLS, which get nothing before their login.
+ */
+
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import type { ClientPath, ZooKeeperPath } from '../../base/client-path.js';
+import { remoteAddressOf } from '../network/socket-path.js';
+import { type Certificates, certificateOf } from './http-access.js';
+
+/** How a server serves ZooKeeper's protocol. */
+export interface ZooKeeperService {
+  /** Everyone who reaches the port is served. */
+  readonly isOpen: boolean;
+  readonly accept: (socket: Socket, client: ZooKeeperPath) => void;
+}
+
+/** Adds what ZooKeeper's protocol needs to know of a client. */
+export function zooKeeperPathOf(socket: Socket, path: ClientPath): ZooKeeperPath {
+  const subject = path.isCertified && certificateOf(socket as TLSSocket)?.subject;
+  const certified = subject ? [{ scheme: 'x509', id: javaName(subject) }] : [];
+  const identities = [{ scheme: 'ip', id: path.host ?? '' }, ...certified];
+  return { ...path, remoteAddress: remoteAddressOf(socket), identities };
+}
+
+/** Returns why a client is not served by a server that is not open, or null. */
+export function validateZooKeeperAccess(
+  client: ClientPath,
+  certificates: Certificates | null,
+  isClosed: boolean,
+): string | null {
+  const error = (lack: string): string => `its ZooKeeper client has no ${lack}: see zookeeper-open`;
+  if (certificates?.ca !== undefined) return client.isCertified ? null : error('TLS certificate');
+  if (client.isOnThisHost) return null;
+  if (isClosed) return error('secret');
+  return certificates === null || client.usesTls ? null : error('TLS');
+}
+
+/** Converts Node's subject, one name a line, to the form of Java's `X500Principal.getName`: the
+ * last name first, and an email address as its number and its bytes. Source: RFC 2253. */
+export function javaName(subject: string): string {
+  const names = subject.split('\n').map((name) => {
+    const [, address] = /^emailAddress=(.{0,127})$/.exec(name) ?? [];
+    if (address === undefined) return name.replaceAll(' + ', '+');
+    const ia5String = 0x16;
+    const bytes = Buffer.from([ia5String, address.length, ...Buffer.from(address)]);
+    return `1.2.840.113549.1.9.1=#${bytes.toString('hex')}`;
+  });
+  return names.reverse().join(',');
+}

@@ -1,0 +1,165 @@
+/**
+ * The network interface for replica/ and client/: links between peers that are authenticated by
+ * their keys, and that carry frames of bytes. `libp2p-transport.ts` is the real implementation;
+ * tests and a simulator have their own. Addresses are `host:port` (IPv6 in brackets).
+ */
+
+import { QuorateError } from '../base/errors.js';
+import type { Handshake } from './messages/handshake.js';
+
+export type { Handshake } from './messages/handshake.js';
+
+/** A libp2p peer id, base58. */
+export type PeerId = string;
+
+/**
+ * The channels between two peers: one stream for each purpose. Frames of a channel stay in order.
+ * `entries`, `forward` and `snapshot` may be large, so they have their own connection and never
+ * delay the other channels.
+ *  - `consensus`  Raft messages except appends; a full queue drops the oldest frame (Raft sends
+ *                 again what is needed),
+ *  - `entries`    Raft's appends; a full queue drops the oldest frame,
+ *  - `forward`    client requests forwarded to the leader, and their replies; a full queue rejects,
+ *  - `control`    handshakes, joining, addresses; small; a full queue rejects,
+ *  - `gossip`     probes and gossip messages; small; a full queue drops the oldest frame,
+ *  - `snapshot`   snapshots for members that are too far behind for entries; a full queue rejects.
+ */
+export type Channel = 'consensus' | 'entries' | 'forward' | 'control' | 'gossip' | 'snapshot';
+
+/** Gossip that a server has sent since its transport was created, on the channel and as broadcast.
+ * A publication counts once for each link on which it is sent. */
+export interface GossipSent {
+  readonly frames: number;
+  /** Without framing and encryption, but with gossipsub's envelope. */
+  readonly bytes: number;
+}
+
+/** Reports that another live process uses a copy of this server's data directory. */
+export interface CopyNotice {
+  /** True: this server is rejected. False: only the other one is, which never had a link. */
+  readonly isRejected: boolean;
+  /** One line: whose directory it is, and where both processes run. */
+  readonly reason: string;
+}
+
+/** The path of a link to a peer. */
+export interface LinkPath {
+  /** Numeric `host:port` of the other end: where it was dialled, or where it dialled from. */
+  readonly remoteAddress: string;
+  readonly isDialledHere: boolean;
+  /** The connection stays on this machine, so loopback addresses are valid at both ends. */
+  readonly isOnThisHost: boolean;
+}
+
+/** Events for the owner of the transport. They come from the event loop, never from within a call
+ * of the owner. */
+export interface TransportHandlers {
+  /** The handshake to send to a peer. */
+  handshake(peer: PeerId, path: LinkPath): Handshake;
+  /**
+   * A peer sent a handshake, the first on a link or a new one. Return null to accept it, or a
+   * one-line reason to reject it: the peer receives it as `rejected`, and the link closes.
+   */
+  handshakeDone(peer: PeerId, handshake: Handshake, path: LinkPath): string | null;
+  /** The link to `peer` is open in both directions and both sides accepted the handshake. */
+  linkUp(peer: PeerId): void;
+  linkDown(peer: PeerId): void;
+  /** The other side rejected our handshake, with its reason. */
+  rejected(peer: PeerId, address: string | null, reason: string): void;
+  /** `peer` detected another process with this server's key and incarnation. If this one is
+   * rejected, `rejected` follows. */
+  copyDetected(peer: PeerId, notice: CopyNotice): void;
+  /** Frames that arrived together, in order. The bytes belong to the receiver. */
+  frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void;
+  /** A broadcast arrived. Its sender is not authenticated: verify the bytes themselves. */
+  published(bytes: Uint8Array): void;
+  /** mDNS found a peer that announces the same cluster name. The announcement is not
+   * authenticated. */
+  discovered(peer: PeerId, addresses: readonly string[]): void;
+}
+
+/** A call of Batch between a client and a server: encoded messages both ways, in order. */
+export interface ClientStream {
+  /** A random id of the client: the same on all its streams. */
+  readonly clientId: string;
+  /** The time since anything has arrived, milliseconds. */
+  readonly silentMillis: number;
+  /** All bytes that have arrived, with those of a frame that is not complete. */
+  readonly receivedBytes: number;
+  /** Queues frames. False: the queue is full and has taken nothing; wait for `onDrain`. */
+  send(frames: readonly Uint8Array[]): boolean;
+  onFrames(handler: (frames: readonly Uint8Array[]) => void): void;
+  onDrain(handler: () => void): void;
+  /** Called once. `reason` is one line. */
+  onClose(handler: (reason: string) => void): void;
+  /** Sends what is queued, then closes. */
+  close(): void;
+}
+
+/** The error of a probe that reached a server, but one of the two rejected the other's handshake.
+ * That server has proved its key and the secret, so what its handshake says can be used. */
+export class HandshakeRejectedError extends QuorateError {
+  readonly server: { readonly peer: PeerId; readonly handshake: Handshake };
+
+  constructor(message: string, peer: PeerId, handshake: Handshake) {
+    super('WRONG_CLUSTER', message);
+    this.server = { peer, handshake };
+  }
+}
+
+/** The network of a server. */
+export interface Transport {
+  readonly self: PeerId;
+  /** Opens the listener. Rejects with a one-line QuorateError, for example if the port is in
+   * use. */
+  start(handlers: TransportHandlers): Promise<void>;
+  /** Addresses of this server, after `start`: the best first, loopback addresses last. */
+  addresses(): readonly string[];
+  /** Reports addresses at which members reached this server. They become the preferred ones. */
+  reachedAt(addresses: readonly string[]): void;
+  /** Keeps a link to `peer`, dialling these addresses with back-off until `release`. May be called
+   * again with other addresses. */
+  keep(peer: PeerId, addresses: readonly string[]): void;
+  release(peer: PeerId): void;
+  /**
+   * Dials an address whose peer id is unknown (PEERS; names are resolved at every dial) and
+   * exchanges handshakes. The link stays open while either side keeps it. Resolves with the peer
+   * that answered. Rejects with one line: NOT_FOUND: the name does not resolve; DISCONNECTED: no
+   * answer; WRONG_CLUSTER: not Quorate, or one side rejected the handshake (then it is a
+   * `HandshakeRejectedError`); BAD_REQUEST: this server itself.
+   */
+  probe(
+    address: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly peer: PeerId; readonly handshake: Handshake }>;
+  /** The numeric addresses that an address stands for now; none if its name does not resolve. */
+  resolve(address: string): Promise<readonly string[]>;
+  isLinked(peer: PeerId): boolean;
+  /** The latest round-trip time to `peer`, milliseconds; 0 without a link or a measurement. */
+  roundTripMillis(peer: PeerId): number;
+  /**
+   * Queues frames for a peer. All frames of one turn of the event loop are sent in one write.
+   * False: there is no link, or the channel's full queue rejected them.
+   */
+  send(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): boolean;
+  /** Broadcasts to all servers with this cluster name, at most 32 KiB. Best effort: a message may
+   * be lost, duplicated or delayed. */
+  publish(bytes: Uint8Array): void;
+  gossipSent(): GossipSent;
+  /** Sends the handshake to all linked peers again, because it has changed. */
+  repeatHandshake(): void;
+  /** Sends queued frames for at most half a second, then closes links and listener. */
+  stop(): Promise<void>;
+}
+
+/** The network of a client. It has no listener. */
+export interface ClientDialer {
+  /**
+   * Opens a stream to the server at `address`. Rejects with one line, and soon if no server accepts
+   * the connection.
+   * @param accepted called when the server has accepted the connection; the handshake may take long
+   * while many clients connect
+   */
+  dial(address: string, signal: AbortSignal, accepted?: () => void): Promise<ClientStream>;
+  stop(): Promise<void>;
+}

@@ -1,0 +1,71 @@
+/**
+ * A front end behind real TLS, whose method `Batch` only counts the values of the puts that it
+ * gets. It sends one empty message at the start, and throws for a put with a key.
+ */
+
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { setTimeout } from 'node:timers/promises';
+import { connect as connectTls, createServer as listenTls } from 'node:tls';
+import * as assert from 'uvu/assert';
+import { ClientMemory } from '../../../src/api/admission/client-memory.js';
+import { silentLog } from '../../../src/base/log.js';
+import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.js';
+import type { Call, ClientPath, Method } from '../../../src/api/grpc/methods.js';
+import { GrpcFront } from '../../../src/api/http/grpc-front.js';
+import { clientTls, offerOf } from '../../../src/transport/network/client-encryption.js';
+import { nodeClock } from '../../../src/base/node-clock.js';
+import type { ReplicaApi } from '../../../src/replica/api.js';
+import { nodeLogins } from '../../../src/server/auth/node-logins.js';
+
+/** Waits for a state that has no event. */
+export async function until(what: string, isDone: () => boolean): Promise<void> {
+  for (const end = performance.now() + 20_000; !isDone(); await setTimeout(10)) {
+    assert.ok(performance.now() < end, what);
+  }
+}
+
+/** Connects to such a front. @param protocol for ALPN */
+export async function streamFront(protocol: string, client: Partial<ClientPath> = {}) {
+  const seen = { call: null as Call<PutRequest> | null, bytes: 0, isFlood: false, cancels: 0 };
+  const Batch: Method = {
+    request: PutRequest,
+    response: PutRequest,
+    login: { isValid: () => true, check: () => undefined },
+    open: (call) => {
+      seen.call = call as Call<PutRequest>;
+      call.send({} as never);
+      return {
+        message: ({ key, value }: PutRequest) => {
+          assert.is(key.length, 0, 'an error in our code');
+          seen.bytes += value.length;
+        },
+        ended: () => call.end(),
+        cancelled: () => {
+          seen.cancels += 1;
+        },
+      };
+    },
+  };
+  const shared = { clock: nodeClock, log: silentLog };
+  const memory = new ClientMemory(nodeClock);
+  const front = new GrpcFront({
+    ...{ ...shared, memory, hostNames: [] },
+    logins: nodeLogins({ tokenTtl: 1, bcryptCost: 4 }, shared),
+    apis: () => [{ services: { 'quorate.v1.Quorate': { Batch } }, jsonPaths: {}, isStrict: false }],
+  });
+  front.serve({ readKeys: () => undefined, leaderless: () => null } as unknown as ReplicaApi);
+  const [tls, offer] = [{ ...clientTls, ALPNProtocols: [protocol] }, offerOf(null)];
+  const listener = listenTls({ ...tls, pskCallback: () => offer.psk }, (socket) => {
+    socket.on('flood', () => Object.assign(seen, { isFlood: true }));
+    front.accept(socket, { isOnThisHost: true, usesTls: true, ...client });
+    listener.close();
+  }).listen(0, '127.0.0.1');
+  await once(listener, 'listening');
+  const { port } = listener.address() as AddressInfo;
+  const own = { pskCallback: () => offer, checkServerIdentity: () => undefined };
+  const socket = connectTls({ host: '127.0.0.1', port, ...tls, ...own });
+  await once(socket, 'secureConnect');
+  assert.is(socket.alpnProtocol, protocol);
+  return { front, memory, socket, seen };
+}

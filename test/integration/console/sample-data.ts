@@ -1,0 +1,73 @@
+/**
+ * Fills a cluster with something for each view of the console.
+ */
+
+import { hashSync } from 'bcryptjs';
+import type { Client } from '../../../src/client/client.js';
+import { type Names, rangeOfNames } from '../../../src/state/commands/permission-names.js';
+import { changeAuth } from '../../support/client/auth-changes.js';
+
+/** The versions of one key, the oldest first. */
+export const checkoutVersions = [
+  {
+    replicas: 3,
+    timeoutMs: 2000,
+    payments: { provider: 'acme', retries: 2 },
+    regions: ['eu-west'],
+  },
+  {
+    replicas: 3,
+    timeoutMs: 2500,
+    payments: { provider: 'acme', retries: 2 },
+    regions: ['eu-west'],
+  },
+  {
+    replicas: 5,
+    timeoutMs: 2500,
+    payments: { provider: 'acme', retries: 3 },
+    regions: ['eu-west'],
+  },
+].map((version) => JSON.stringify(version));
+
+/** Writes keys and records, and takes locks that last until the client is closed. */
+export async function addSampleData(client: Client): Promise<void> {
+  for (const version of checkoutVersions) await client.put('config/checkout', version);
+  const users = Array.from({ length: 450 }, (_, at) => `users/${1000 + at}`);
+  await Promise.all([
+    client.put('config/gateway', '# The public entry\nport: 8443\nhosts:\n  - "shop.example"\n'),
+    client.put('config/flags/dark-mode', 'on'),
+    client.put('config/flags/new-search', '25 %'),
+    client.put('certificates/root.der', Uint8Array.of(0x30, 0x82, 0x03, 0xff, 0x00, 0x0d)),
+    ...users.map((key, at) => client.put(key, `{"plan":"${at % 50 === 7 ? 'Premium' : 'free'}"}`)),
+    ...[4, 5, 6].map((n) => client.put(`services/api/10.0.0.${n}`, 'up', { ttlMillis: 3_600_000 })),
+    ...Array.from({ length: 120 }, (_, at) => {
+      const order = JSON.stringify({ order: 5001 + at, items: 1 + (at % 4), status: 'paid' });
+      return client.append(order, { stream: 'orders' });
+    }),
+    client.append('deployed version 41', { stream: 'audit' }),
+  ]);
+  await addUsers(client);
+  await client.elect('scheduler', 'worker-1', { ttlMillis: 60_000 });
+  client.elect('scheduler', 'worker-2', { ttlMillis: 60_000 }).catch(() => undefined);
+  await client.lock('nightly-report', { ttlMillis: 60_000 });
+}
+
+async function addUsers(client: Client): Promise<void> {
+  const grant = (role: string, access: 'read' | 'readWrite', on: Names['on'], name: string) => {
+    const range = rangeOfNames({ on, name: Buffer.from(name), isPrefix: name.endsWith('/') });
+    return { kind: 'grantPermission', role, permission: { access, ...range } } as const;
+  };
+  for (const change of [
+    { kind: 'addRole', role: 'shop' },
+    { kind: 'addRole', role: 'monitor' },
+    grant('shop', 'read', 'keys', 'config/'),
+    grant('shop', 'readWrite', 'streams', 'orders'),
+    grant('monitor', 'read', 'actions', 'metrics'),
+    { kind: 'addUser', user: 'ann', hash: hashSync('password', 4) },
+    { kind: 'addUser', user: 'checkout', hash: null },
+    { kind: 'grantRole', user: 'checkout', role: 'shop' },
+    { kind: 'grantRole', user: 'checkout', role: 'monitor' },
+  ] as const) {
+    await changeAuth(client, change, 60_000);
+  }
+}

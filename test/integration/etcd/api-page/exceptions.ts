@@ -1,0 +1,92 @@
+/**
+ * The fields for which the comparison in `api-page.test.ts` does not decide alone. Names are
+ * `Message.field`, as in `fields.ts`.
+ */
+
+/** Any two servers differ in these. Both must set them, and `calls.ts` checks what it can. */
+export const varying: readonly string[] = `
+  ResponseHeader.cluster_id ResponseHeader.member_id ResponseHeader.raft_term
+  Member.ID Member.name Member.peerURLs Member.clientURLs
+  StatusResponse.leader StatusResponse.raftIndex StatusResponse.raftTerm
+  StatusResponse.raftAppliedIndex StatusResponse.dbSize StatusResponse.dbSizeInUse
+  LeaseTimeToLiveResponse.TTL AuthenticateResponse.token HashResponse.hash
+  SnapshotResponse.blob SnapshotResponse.remaining_bytes`
+  .trim()
+  .split(/\s+/);
+
+/** The etcd of the tests may be older than 3.6. Our values for these must match a pattern. */
+export const ofVersion: Readonly<Record<string, RegExp>> = {
+  'StatusResponse.version': /^3\.7\.\d+$/,
+  'StatusResponse.storageVersion': /^3\.7\.0$/,
+  'StatusResponse.dbSizeQuota': /^\d{8,}$/,
+  'StatusResponse.downgradeInfo': /^\{\}$/,
+  'SnapshotResponse.version': /^3\.7\.0$/,
+  'HashKVResponse.hash_revision': /^[69]$/,
+};
+
+/** etcd never sets these, so Quorate must not either. */
+export const neverSet: readonly string[] = [
+  'LeaseGrantResponse.error',
+  'DefragmentResponse.header',
+  'MoveLeaderResponse.header',
+  'SnapshotResponse.header',
+];
+
+const front = 'test/integration/etcd/etcd-front.test.ts';
+const cluster = ['test/integration/process/etcd-cluster.test.ts', 'remove, add, start, promote'] as const;
+const cancel = [front, 'a watch sends each revision as a whole'] as const;
+const fragments = ['test/integration/etcd/reference.test.ts', 'revisions that need fragments'] as const;
+const merged = [front, 'the messages of RangeStream together'] as const;
+const ofStream = 'key range_end limit revision serializable keys_only count_only'.split(' ');
+
+/** These need several servers, requests in turn, or etcd 3.7. The file and the test for each. */
+export const testedElsewhere: Readonly<Record<string, readonly [string, string]>> = {
+  ...Object.fromEntries(ofStream.map((field) => [`RangeStream.${field}`, merged])),
+  'RangeStreamResponse.range_response': merged,
+  'Watch.cancel_request': cancel,
+  'WatchCancelRequest.watch_id': cancel,
+  'Watch.progress_request': [front, 'progress is reported only when'],
+  'WatchCreateRequest.progress_notify': [front, 'get regular reports'],
+  'WatchCreateRequest.fragment': fragments,
+  'WatchResponse.fragment': fragments,
+  'MemberPromoteResponse.header': cluster,
+  'MemberPromoteResponse.members': cluster,
+  'StatusResponse.isLearner': cluster,
+};
+
+const limit = 'In a transaction, or if it is not sorted by key, a range has at most 100,000 keys.';
+const previous = 'A write fails if its previous values have more than 4 MiB.';
+const memory =
+  "It is the data that counts towards the quota. `dbSize` adds the free space in the store's file.";
+
+/** These work, but not always like etcd. */
+export const different: Readonly<Record<string, string>> = {
+  'Range.sort_target': 'Without a `sort_order`, the limit applies after the sort, not before it.',
+  'RequestOp.request_range': limit,
+  'DeleteRange.prev_kv': previous,
+  'WatchResponse.header':
+    'With old events, its revision is that of the last event, not the newest.',
+  'LeaseLeasesResponse.leases': 'They are sorted by ID, not by the time that is left.',
+  'MemberAdd.peerURLs': 'The member is only announced. It has no vote until its server has joined.',
+  'MemberPromote.ID': 'Quorate decides who votes. The call succeeds once the member has caught up.',
+  'MemberUpdate.peerURLs': 'It changes only the URLs that are listed.',
+  'StatusResponse.dbSize': memory,
+  'StatusResponse.dbSizeInUse': memory,
+  'HashResponse.hash': "It covers only the keys, and differs from etcd's.",
+  'HashKVResponse.hash': "It equals etcd's, except at the very revision of a compaction.",
+  'AuthenticateResponse.token': 'It is always a JWT that the cluster signs itself.',
+};
+
+const noDowngrade = "Quorate has no older versions of etcd's storage.";
+const onlyByKey = 'As in etcd, a stream is sorted by ascending key, and has no filters.';
+const notOfStream = `sort_order sort_target min_mod_revision max_mod_revision min_create_revision
+  max_create_revision`.split(/\s+/);
+
+/** These do not work. */
+export const notSupported: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(notOfStream.map((field) => [`RangeStream.${field}`, onlyByKey])),
+  'Downgrade.action': noDowngrade,
+  'Downgrade.version': noDowngrade,
+  'DowngradeResponse.header': noDowngrade,
+  'DowngradeResponse.version': noDowngrade,
+};

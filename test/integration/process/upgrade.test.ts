@@ -1,0 +1,135 @@
+/**
+ * A cluster of an older version (older-version.ts) is upgraded to this build, server by server and
+ * under load. Each version leads while the other follows, and this build reads the older one's
+ * snapshots and logs. The load comes from the older library. Clients of etcd and ZooKeeper write
+ * too.
+ */
+
+// soak only: it builds the older version. Run it after a change of a format
+// time limit: 480 s
+
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import * as assert from 'uvu/assert';
+import type { Client } from '../../../src/client/client.js';
+import { connectEtcd } from '../../bench/peers/etcd-client.js';
+import { connectZooKeeper } from '../../bench/peers/zookeeper-client.js';
+import { testWith } from '../../requirements.js';
+import { buildOlderVersion, history, isSameBuild } from '../../support/process/older-version.js';
+import { recordsAt, type ServerProcess, Servers } from '../../support/process/servers.js';
+
+const test = testWith(history);
+
+const flags = ['--stabilisation', '300', '--state-check', '500', '--snapshot-entries', '200'];
+
+/** Appends numbered records, and counts them in a key, until it is ended. No call may fail. */
+class Load {
+  readonly #client: Client;
+  readonly #running: Promise<void>;
+  #count = 0;
+  #isClosed = false;
+  #written = (): void => {};
+
+  constructor(client: Client) {
+    this.#client = client;
+    this.#running = this.#run();
+    this.#running.catch(() => {});
+  }
+
+  /** Waits for so many writes that every server takes a snapshot. */
+  async goesOn(): Promise<void> {
+    const goal = this.#count + 200;
+    const reached = new Promise<void>((resolve) => {
+      this.#written = () => void (this.#count >= goal && resolve());
+    });
+    await Promise.race([reached, this.#running]);
+  }
+
+  /** @returns the number of records */
+  async end(): Promise<number> {
+    this.#isClosed = true;
+    await this.#running;
+    return this.#count;
+  }
+
+  async #run(): Promise<void> {
+    for (; !this.#isClosed; this.#count += 10, this.#written()) {
+      const writes = Array.from({ length: 10 }, (_, at) => [
+        this.#client.append(`${this.#count + at}`),
+        this.#client.add('count', 1),
+      ]);
+      await Promise.all(writes.flat());
+    }
+  }
+}
+
+/** Writes key and znode `key` at one server, and reads all up to it at another. */
+async function useOtherProtocols(from: ServerProcess, to: ServerProcess, key: number) {
+  for (const connect of [connectEtcd, connectZooKeeper]) {
+    const at = ({ address }: ServerProcess) =>
+      connect({ targets: [address], isTied: true, groupRecordsMax: null, closed: () => {} });
+    const [writer, reader] = [await at(from), await at(to)];
+    await writer.put(key, new Uint8Array(1000));
+    for (let each = 0; each <= key; each++) assert.ok((await reader.get(each, true)) > 1000);
+    await Promise.all([writer.close(), reader.close()]);
+  }
+}
+
+test('a cluster of the older version is upgraded under load, and loses nothing', async () => {
+  const older = buildOlderVersion();
+  const advice = 'this build is the older version: pin an earlier commit in older-version.ts';
+  assert.not(isSameBuild(older, '.'), advice);
+  const servers = new Servers(flags);
+  const old = { program: join(older, 'bin/quorate.js') };
+  const library = pathToFileURL(join(older, 'dist/program/index.js')).href;
+  const { connect } = (await import(library)) as typeof import('../../../src/index.js');
+  let client: Client | null = null;
+  try {
+    for (const name of ['a', 'b', 'c']) await servers.add(name, old);
+    await servers.untilVoters(3);
+    const [a, b, c] = servers.all as [ServerProcess, ServerProcess, ServerProcess];
+    client = await connect({ targets: [a.address, b.address, c.address], timeoutMillis: 30_000 });
+    const lock = await client.lock('held', { ttlMillis: 5000 });
+    const load = new Load(client);
+    const operator = await servers.client();
+    await useOtherProtocols(a, b, 0);
+    await load.goesOn();
+    for (const [at, server] of [a, b, c].entries()) {
+      assert.is(await server.stop(), 0);
+      // The first time, an old server leads afterwards.
+      await load.goesOn();
+      await servers.start(server);
+      const { commitIndex } = await operator.status();
+      await servers.until(`${server.name} has caught up`, ({ self, appliedIndex }) => {
+        return self.name === server.name && appliedIndex > commitIndex;
+      });
+      await operator.transferLeader(server.name);
+      await load.goesOn();
+      await useOtherProtocols(at === 2 ? a : c, server, at + 1);
+    }
+    const { commitIndex } = await operator.status();
+    // The leader rests twenty times as long as a check took, which is seconds on a busy machine.
+    const checkMillis = 120_000;
+    for (const { name } of servers.all) {
+      await servers.until(
+        `${name} has the state of the others`,
+        ({ self, machine }) => self.name === name && (machine?.alikeAt ?? 0) > commitIndex,
+        checkMillis,
+      );
+    }
+    const count = await load.end();
+    assert.is(lock.signal.aborted, false);
+    const expected = Array.from({ length: count }, (_, at) => `${at}`);
+    for (const server of servers.all) assert.equal(await recordsAt(server.address), expected);
+    assert.is(Buffer.from((await operator.get('count'))?.value ?? []).toString(), `${count}`);
+    const errors = servers.all.flatMap(({ lines }) =>
+      lines.filter((line) => Number(line['level']) >= 50),
+    );
+    assert.equal(errors, []);
+  } finally {
+    await client?.close();
+    await servers.stopAll();
+  }
+});
+
+test.run();

@@ -1,0 +1,70 @@
+/**
+ * Serves `quorate.v1` to clients on a `ClientStream`, for tests without HTTP/2.
+ */
+
+import type { Api } from '../../../src/api/common/api.js';
+import type { Authorizer } from '../../../src/api/auth/authorizer.js';
+import type { Front } from '../../../src/api/common/front.js';
+import { ServerSession } from '../../../src/api/common/server-session.js';
+import { type QuorateOptions, quorateApi } from '../../../src/api/quorate/quorate-api.js';
+import { serveStream } from '../../../src/api/quorate/stream-call.js';
+import { ClientMemory } from '../../../src/api/admission/client-memory.js';
+import type { Clock } from '../../../src/base/clock.js';
+import { silentLog } from '../../../src/base/log.js';
+import type { Usage } from '../../../src/base/metrics/usage.js';
+import type { ClientPath } from '../../../src/api/grpc/methods.js';
+import type { ClientStream } from '../../../src/transport/transport.js';
+import type { ReplicaApi } from '../../../src/replica/api.js';
+
+/** A client with the secret. */
+export const rootClient: ClientPath = { isOnThisHost: true, usesTls: true, isRoot: true };
+
+export class ApiFront implements Front {
+  readonly memory: ClientMemory;
+  readonly #options: Partial<QuorateOptions>;
+  readonly #clock: Clock;
+  readonly #authorizer: () => Authorizer | null;
+  #apis: readonly Api[] = [];
+  #stop = (): void => undefined;
+
+  constructor(options: Partial<QuorateOptions>, clock: Clock, authorizer: () => Authorizer | null) {
+    this.#options = options;
+    this.#clock = clock;
+    this.#authorizer = authorizer;
+    this.memory = new ClientMemory(clock);
+  }
+
+  get apis(): readonly Api[] {
+    return this.#apis;
+  }
+
+  get clients(): number {
+    return this.usages().find(({ name }) => name === 'client-streams')?.used ?? 0;
+  }
+
+  usages(): readonly Usage[] {
+    return this.#apis.flatMap((api) => api.usages?.() ?? []);
+  }
+
+  serve(replica: ReplicaApi): void {
+    const [clock, authorizer] = [this.#clock, this.#authorizer() as Authorizer];
+    this.memory.replica = replica;
+    const session = new ServerSession(replica, clock);
+    const backend = { replica, clock, session, authorizer, local: authorizer.local };
+    this.#apis = [quorateApi(backend, { log: silentLog, ...this.#options })];
+    this.#stop = () => session.stop();
+  }
+
+  leave(): void {
+    for (const api of this.#apis) api.leave?.();
+    this.#apis = [];
+    this.#stop();
+  }
+
+  accept(stream: ClientStream, client = rootClient): void {
+    const account = this.memory.open(() => stream.close());
+    // An exception must fail the test, and not only end the connection.
+    account.guard = (work) => work();
+    serveStream(this.#apis, stream, { client, account });
+  }
+}

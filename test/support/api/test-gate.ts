@@ -1,0 +1,21 @@
+/**
+ * The gate for a front end that a test runs without the one for gRPC, which usually owns it.
+ */
+
+import { Authorizer } from '../../../src/api/auth/authorizer.js';
+import { LocalState } from '../../../src/api/common/local-state.js';
+import type { LoginOptions } from '../../../src/api/auth/logins.js';
+import { ServerSession } from '../../../src/api/common/server-session.js';
+import type { Clock } from '../../../src/base/clock.js';
+import { silentLog as log } from '../../../src/base/log.js';
+import type { ReplicaApi } from '../../../src/replica/api.js';
+
+/** Makes a gate that sends no request by itself. It cannot check passwords. */
+export function testGate(replica: ReplicaApi, clock: Clock): () => Authorizer {
+  const session = new ServerSession(replica, clock);
+  const local = new LocalState(replica, session, clock);
+  const authorizer = new Authorizer({ replica, clock, session, local, log }, {
+    newKey: (): Uint8Array => new Uint8Array(32).fill(1),
+  } as LoginOptions);
+  return () => authorizer;
+}

@@ -1,0 +1,21 @@
+/**
+ * Lets tests write changes of users as the machine has them.
+ */
+
+import type { Client } from '../../../src/client/client.js';
+import type { AuthChange } from '../../../src/state/commands/auth-commands.js';
+
+/** A change without a key for tokens, which the server makes. */
+export type Change = Exclude<AuthChange, { readonly kind: 'enable' }> | { readonly kind: 'enable' };
+
+/** Makes a change, within the time limit of the client. */
+export function changeAuth(client: Client, change: Change, timeoutMillis?: number): Promise<void> {
+  const request = { $case: change.kind, value: bodyOf(change) };
+  return client.changeAuth(request as never, { timeoutMillis, signal: undefined });
+}
+
+function bodyOf(change: Change): unknown {
+  if (change.kind === 'deleteUser') return change.user;
+  if (change.kind === 'addRole' || change.kind === 'deleteRole') return change.role;
+  return change.kind === 'revokePermission' ? { ...change, permission: change.range } : change;
+}

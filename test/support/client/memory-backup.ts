@@ -1,0 +1,53 @@
+/**
+ * A backup of a cluster in memory: its state and its log at one moment, from which another cluster
+ * goes on as `quorate snapshot restore` makes it.
+ */
+
+import type { Machine } from '../../../src/state/machine.js';
+import { floorAt, numbersBehind, rowsForNewCluster } from '../../../src/state/new-cluster.js';
+import { MachineRestoring } from '../../../src/state/restoring.js';
+import type { FrozenState, StateRow } from '../../../src/state/snapshot/state-rows.js';
+import type { Entry } from '../../../src/raft/types.js';
+import type { ReplacedCluster, StreamRecord } from '../../../src/proto/client/client-messages.js';
+import type { MemoryCluster } from './memory-cluster.js';
+
+/** What a backup is taken of. */
+export type BackedUp = Pick<MemoryCluster, 'machine' | 'clusterId' | 'log' | 'records'>;
+
+export class MemoryBackup {
+  readonly log: ReadonlyMap<number, Entry>;
+  readonly records: readonly StreamRecord[];
+  /** What a cluster that replaces this one says of it. */
+  readonly lost: ReplacedCluster;
+  readonly #state: Omit<FrozenState, 'rows' | 'done'>;
+  readonly #rows: readonly StateRow[];
+
+  constructor({ machine, clusterId, log, records }: BackedUp) {
+    const { rows, done, ...state } = machine.freeze();
+    this.#state = state;
+    this.#rows = [...{ [Symbol.iterator]: () => rows }];
+    done();
+    this.log = new Map(log);
+    this.records = [...records];
+    this.lost = { clusterId: clusterId ?? '', sharedIndex: state.base.index };
+  }
+
+  /** The machine of a new cluster. */
+  restored(nowMillis: number): Machine {
+    const floor = floorAt(nowMillis);
+    const old = machineOf(this.#state, this.#rows.values());
+    old.beginAnew(floor);
+    const { rows, timeMillis, base, version } = old.freeze();
+    const index = numbersBehind(base.index, floor);
+    const { term, configuration } = base;
+    const beginning = { index, term, timeMillis, reason: 'restored', bootstrapMember: 1 };
+    const from = { base: { index, term, configuration, configurationIndex: index } };
+    return machineOf({ ...from, timeMillis, version }, rowsForNewCluster(rows, beginning));
+  }
+}
+
+function machineOf(state: Omit<FrozenState, 'rows' | 'done'>, rows: Iterator<StateRow>): Machine {
+  const restoring = new MachineRestoring(state);
+  for (let step = rows.next(); step.done !== true; step = rows.next()) restoring.take(step.value);
+  return restoring.finish();
+}

@@ -1,0 +1,57 @@
+/**
+ * Random commands, replies and rows of consumer groups.
+ */
+
+import * as fc from 'fast-check';
+import type { GroupCommand, GroupReply } from '../../../src/state/commands/group-commands.js';
+import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { StateRow } from '../../../src/state/snapshot/state-rows.js';
+import { counter, line, positive } from './basic-arbitraries.js';
+
+const is = <const Word>(word: Word) => fc.constant(word);
+const names = { stream: line, group: line };
+const seqs = fc.array(counter, { maxLength: 4 });
+const place = { index: counter, term: counter };
+
+/** Every command about groups. */
+export function groupCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<GroupCommand> {
+  return fc.oneof(
+    fc.record({
+      op: is('consume'),
+      tag,
+      ...names,
+      lease: counter,
+      createAt: fc.option(counter),
+      acknowledged: seqs,
+      returned: seqs,
+      retries: fc.array(fc.record({ seq: counter, delayMillis: counter }), { maxLength: 2 }),
+      trims: fc.boolean(),
+      limit: counter,
+    }),
+    fc.record({ op: fc.constantFrom('deleteGroup', 'pauseGroup', 'resumeGroup'), tag, ...names }),
+  );
+}
+
+/** Every reply about groups. */
+export const groupReply: fc.Arbitrary<GroupReply> = fc.oneof(
+  fc.record({ kind: is('delivered'), seqs, deliveries: counter, ...place }),
+  fc.record({ kind: fc.constantFrom('groupDeleted', 'groupChanged'), ...place }),
+);
+
+const openSet = fc.record({ size: counter, first: fc.option(positive) });
+
+/** Every row of groups. */
+export const groupRow: fc.Arbitrary<StateRow> = fc.oneof(
+  fc.record({
+    kind: is('group'),
+    ...names,
+    owner: counter,
+    nextSeq: counter,
+    trimmed: counter,
+    ready: openSet,
+    delayed: openSet,
+  }),
+  fc.record({ kind: is('heldRecord'), seq: counter, deliveries: counter, lease: counter }),
+  fc.record({ kind: is('lostGroup'), lease: counter, ...names }),
+  fc.record({ kind: is('pausedGroup'), ...names }),
+);

@@ -1,0 +1,28 @@
+/**
+ * Random states of streams, as they travel.
+ */
+
+import * as fc from 'fast-check';
+import type { StreamState } from '../../../src/base/data.js';
+import { streamViewsReported } from '../../../src/base/limits.js';
+import { counter, positive } from './basic-arbitraries.js';
+
+const view = fc.record({ view: counter, firstSeq: counter, endSeq: fc.option(positive) });
+
+/** The state of a stream. */
+export const streamState: fc.Arbitrary<StreamState> = fc.record({
+  id: counter,
+  firstSeq: counter,
+  nextSeq: counter,
+  bytes: counter,
+  fence: counter,
+  views: fc.oneof(
+    fc.array(view, { maxLength: 3 }),
+    fc.array(view, { minLength: streamViewsReported, maxLength: streamViewsReported }),
+  ),
+  retention: fc.record({
+    recordsMax: fc.option(positive),
+    bytesMax: fc.option(positive),
+    ageMillisMax: fc.option(positive),
+  }),
+});

@@ -1,0 +1,50 @@
+/**
+ * The hash by which servers compare their states, for tests that compare machines: the one of
+ * production, without its pauses.
+ */
+
+import type { Clock } from '../../../src/base/clock.js';
+import { Machine } from '../../../src/state/machine.js';
+import type { FrozenState, StateRow } from '../../../src/state/snapshot/state-rows.js';
+import { StateHashing } from '../../../src/replica/health/state-check.js';
+import { base } from './fixtures.js';
+
+// As it is before the simulator watches it: a comparison is no snapshot.
+const { freeze } = Machine.prototype;
+
+/** The hash of a machine's whole state. */
+export function stateHash(machine: Machine): string {
+  return frozenHash(freeze.call(machine, 'replicated'), machine);
+}
+
+/** The same of a part of a state. */
+export function rowsHash(rows: Iterable<StateRow>): string {
+  return frozenHash(
+    {
+      base,
+      timeMillis: 0,
+      version: 1,
+      rows: rows[Symbol.iterator](),
+      done: () => {},
+    },
+    new Machine(base),
+  );
+}
+
+function frozenHash(frozen: FrozenState, keysOf: Machine): string {
+  const turns: (() => void)[] = [];
+  const after = (_: number, then: () => void) => {
+    turns.push(then);
+    return { cancel: () => {} };
+  };
+  let hash = '';
+  new StateHashing(
+    { freeze: () => frozen, freezeKeys: () => keysOf.freezeKeys() },
+    { monotonicMillis: () => 0, after } as unknown as Clock,
+    (found) => {
+      hash = found as string;
+    },
+  );
+  for (let turn = turns.shift(); turn !== undefined; turn = turns.shift()) turn();
+  return hash;
+}

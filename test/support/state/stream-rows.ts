@@ -1,0 +1,22 @@
+/**
+ * What tests of the rows of streams share.
+ */
+
+import type { Machine } from '../../../src/state/machine.js';
+import { Rows } from '../../../src/state/store/rows.js';
+import type { StreamRowsAt } from '../../../src/state/streams/chunked-list.js';
+import { StreamTable } from '../../../src/state/streams/stream-table.js';
+import { storedKeys } from './fixtures.js';
+
+/** An empty table, for an index on its own. */
+export function emptyRows(): StreamRowsAt {
+  const table = new StreamTable(new Rows());
+  return { table, reader: table.rows, owner: table.newOwner() };
+}
+
+/** The letter of the section of each row that streams and groups have in the store. */
+export function storedSections(machine: Machine): string {
+  return storedKeys(machine)
+    .map((key) => (key[0] === 'x' ? key[9] : ''))
+    .join('');
+}

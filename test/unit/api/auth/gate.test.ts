@@ -1,0 +1,419 @@
+/**
+ * Permissions at a server that is behind the cluster: it must neither reject what is allowed, nor
+ * show what is not. Also how long tokens last.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Authorizer, type Credentials, Principal } from '../../../../src/api/auth/authorizer.js';
+import { serviceOf } from '../../../../src/api/auth/guarded-calls.js';
+import { LocalState } from '../../../../src/api/common/local-state.js';
+import { ServerSession } from '../../../../src/api/common/server-session.js';
+import { browsing } from '../../../../src/api/quorate/browsing.js';
+import type { Clock } from '../../../../src/base/clock.js';
+import { silentLog } from '../../../../src/base/log.js';
+import { StoreClosedError } from '../../../../src/base/store.js';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
+import { watchService } from '../../../../src/api/etcd/watch-service.js';
+import {
+  Empty,
+  WatchDefinition,
+  WatchRequest,
+  type WatchResponse,
+} from '../../../../src/proto/generated/etcdserverpb/kv.js';
+import { statusCode } from '../../../../src/proto/grpc/grpc-status.js';
+import type { Call, Method, StreamMethod, UnaryMethod } from '../../../../src/api/grpc/methods.js';
+import { decodeRequest, encode } from '../../../../src/proto/protobuf.js';
+import type { AuthChange } from '../../../../src/state/commands/auth-commands.js';
+import type { ReplicaApi } from '../../../../src/replica/api.js';
+import { nodeLogins } from '../../../../src/server/auth/node-logins.js';
+import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
+import { streamPair } from '../../../support/client/memory-stream.js';
+import { VirtualClock } from '../../../support/client/virtual-clock.js';
+import { Bench, text } from '../../../support/state/fixtures.js';
+import { ApiFront } from '../../../support/api/api-front.js';
+import { type BatchCall, BatchLine, call as batched } from '../../../support/api/batch-line.js';
+
+const ttlMillis = 10_000;
+const grant = { kind: 'grantRole', user: 'ann', role: 'root' } as const;
+const revoke = { ...grant, kind: 'revokeRole' } as const;
+const enable = { kind: 'enable', tokenKey: text('key') } as const;
+
+/** A log, and servers that apply it only at a read barrier. */
+class Cluster {
+  now = 0;
+  /** Checks of passwords that wait. */
+  readonly checks: (() => void)[] = [];
+  readonly log: AuthChange[] = [
+    { kind: 'addUser', user: 'root', hash: null },
+    { ...grant, user: 'root' },
+    { kind: 'addUser', user: 'ann', hash: 'old' },
+  ];
+
+  server(clusterId = 'one'): Authorizer {
+    const bench = new Bench();
+    const replica = {
+      clusterId,
+      auth: bench.machine.auth,
+      isAuthPending: () => false,
+      get appliedIndex() {
+        return bench.machine.appliedIndex;
+      },
+      readKeys: (_op, _consistency, answer) => {
+        for (const change of this.log.slice(bench.machine.appliedIndex - 1)) {
+          bench.apply({ op: 'changeAuth', tag: null, change });
+        }
+        answer({ ok: true, value: {} as never });
+      },
+    } as ReplicaApi;
+    const clock = { monotonicMillis: () => this.now, wallMillis: () => this.now } as Clock;
+    const session = new ServerSession(replica, clock);
+    const local = new LocalState(replica, session, clock);
+    return new Authorizer(
+      { replica, clock, session, local, log: silentLog },
+      {
+        ...nodeLogins({ tokenTtl: ttlMillis, bcryptCost: 4 }, { clock, log: silentLog }),
+        verify: ({ password }, hash, answer) => {
+          this.checks.push(() => answer({ ok: true, value: password === hash }));
+        },
+      },
+    );
+  }
+
+  /** Logs ann in. @param meanwhile runs while her password is checked */
+  token(authorizer: Authorizer, meanwhile = (): void => undefined): string {
+    let result = '';
+    authorizer.logins.logIn({ name: 'ann', password: 'old', host: '' }, (outcome) => {
+      if (outcome.ok) result = 'token' in outcome.value ? outcome.value.token : outcome.value.error;
+    });
+    meanwhile();
+    while (this.checks.length > 0) this.checks.shift()?.();
+    return result;
+  }
+}
+
+/** Who is admitted as root, or the error. */
+function admitted(
+  authorizer: Authorizer,
+  token?: string,
+  client: Credentials['client'] = {},
+): string {
+  let result = 'no answer';
+  const principal = new Principal(authorizer, 'etcd', { token, client });
+  const root = (): 'root' => 'root';
+  const decide = (error: { readonly code: string } | null): void => {
+    result = (error ?? principal.denial(root))?.code ?? `as "${principal.caller.name}"`;
+  };
+  if (principal.mayBegin(root)) decide(null);
+  else authorizer.local.catchUp(decide);
+  return result;
+}
+
+test('a server that has just started does not take authentication for off', () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable);
+  assert.is(admitted(cluster.server()), 'UNAUTHENTICATED');
+});
+
+/** Makes calls in a batch. @returns what has reached the replica, and the errors */
+async function passedOn(
+  authorizer: Authorizer,
+  client: Credentials['client'],
+  ...calls: BatchCall[]
+) {
+  const sent: string[] = [];
+  Object.assign(authorizer.replica, {
+    serverHello: () => ({}),
+    onAuthChanged: () => undefined,
+    leaderless: () => null,
+    // Session 1 is that of a client with the secret.
+    state: {
+      sessions: { callerOf: (id: number) => (id === 1 ? null : { name: 'ann', passwordIndex: 0 }) },
+    },
+    execute: (bytes: Uint8Array) => sent.push(decodeCommand(bytes).op),
+    operate: ({ type }: { type: string }) => sent.push(type),
+    onMemberRequest: () => {},
+    tail: () => sent.push('tail'),
+    status: () => ({ term: sent.push('status') }),
+  });
+  const clock = new VirtualClock();
+  const front = new ApiFront({}, clock, () => authorizer);
+  const [near, far] = streamPair(clock);
+  const line = new BatchLine(near);
+  front.serve(authorizer.replica);
+  front.accept(far, { isOnThisHost: true, usesTls: true, ...client } as never);
+  line.say(...calls);
+  await clock.pass(1);
+  return [...sent, ...line.errors().map(([, code]) => code)];
+}
+
+const makeRoot = batched(1, 'changeAuth', { change: { $case: 'grantRole', value: grant } });
+const inSession = (session: number) => ({ ...makeRoot, id: 2, session, sequence: 1 });
+const setPolicy = batched(3, 'setPolicy', { text: 'voters=1' });
+
+test('after a start, a server passes on no change of a batch unchecked, and no read', async () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable);
+  const started = (): Authorizer => {
+    const authorizer = cluster.server();
+    // Its snapshot has the session, and authentication is off there.
+    const later = cluster.log.splice(1);
+    authorizer.replica.readKeys({} as never, 'stale', () => cluster.log.push(...later));
+    return authorizer;
+  };
+  const changes: readonly (readonly [BatchCall, string])[] = [
+    [makeRoot, 'registerCaller'],
+    [inSession(2), 'changeAuth'],
+    [setPolicy, 'setPolicy'],
+    [batched(4, 'getStream', { stale: true }), 'tail'],
+  ];
+  for (const [change, sent] of changes) {
+    const ofAnn = await passedOn(started(), { certifiedName: 'ann' }, batched(9, 'status'), change);
+    assert.equal(ofAnn, ['status', 'PERMISSION_DENIED'], sent);
+    assert.equal(await passedOn(started(), { isRoot: true }, change), [sent]);
+  }
+});
+
+test('a server cut off while authentication begins passes on nothing unchecked', async () => {
+  const authorizer = new Cluster().server();
+  authorizer.local.start();
+  authorizer.replica.readKeys = () => undefined;
+  const calls = [setPolicy, inSession(1), makeRoot, batched(4, 'openSession')];
+  const sent = ['registerCaller', 'registerCaller', 'SESSION_EXPIRED'];
+  assert.equal(await passedOn(authorizer, {}, ...calls), sent);
+});
+
+test('a server that is behind accepts a new token and a new permission', () => {
+  const cluster = new Cluster();
+  const [first, second] = [cluster.server(), cluster.server()];
+  assert.is(admitted(second), 'as ""');
+  cluster.log.push(enable, grant);
+  const token = cluster.token(first);
+  assert.is(admitted(second, token), 'as "ann"');
+  cluster.log.push(revoke);
+  second.local.catchUp(() => cluster.log.push(grant));
+  assert.is(admitted(second, token), 'as "ann"');
+});
+
+/** A protected method that needs root. */
+function forRoot(
+  authorizer: Authorizer,
+  own: { handle?(request: never, call: Call<Empty>): void; open?(call: Call<Empty>): object },
+): Method {
+  const errorOf = ({ code: message }: { code: string }) => ({ code: 0, message });
+  const types = { requestType: Empty, responseType: Empty };
+  const one = { name: 'One', ...types, requestStream: false, responseStream: false };
+  const handlers = { one: { rule: 'root', ...own } } as never;
+  const services = serviceOf(
+    { authorizer, protocol: 'etcd', errorOf },
+    { fullName: 'own', methods: { one } },
+    handlers,
+  );
+  return services['own']?.['One'] as Method;
+}
+
+test('a read is not answered if its barrier brings the end of its permission', () => {
+  const cluster = new Cluster();
+  const authorizer = cluster.server();
+  const method = forRoot(authorizer, {
+    handle: (_request, call) => authorizer.local.catchUp(() => call.reply({})),
+  });
+  const answers: string[] = [];
+  const read = (client: Credentials['client']): void => {
+    const before = answers.length;
+    const call = {
+      client,
+      get isClosed() {
+        return answers.length > before;
+      },
+      onCancelled: () => undefined,
+      reply: () => answers.push('data'),
+      fail: ({ message }: { message: string }) => answers.push(message),
+    };
+    (method as UnaryMethod).handle({} as never, call as unknown as Call<never>);
+  };
+  read({});
+  cluster.log.push(enable, grant);
+  read({});
+  read({ certifiedName: 'ann' });
+  cluster.log.push(revoke);
+  read({ certifiedName: 'ann' });
+  assert.equal(answers, ['data', 'UNAUTHENTICATED', 'data', 'PERMISSION_DENIED']);
+});
+
+test('a read that times out is not denied by the permissions of a server that is behind', () => {
+  const answerTo = (code: number): string => {
+    const cluster = new Cluster();
+    const authorizer = cluster.server();
+    const method = forRoot(authorizer, {
+      handle: (_request, call) => {
+        cluster.log.push(enable);
+        authorizer.local.catchUp(() => call.fail({ code, message: 'its own error' }));
+      },
+    }) as UnaryMethod;
+    const call = {
+      client: {},
+      answer: '',
+      isClosed: false,
+      onCancelled: () => undefined,
+      fail: ({ message: answer }: { message: string }) =>
+        Object.assign(call, { answer, isClosed: true }),
+    };
+    method.handle({} as never, call as unknown as Call<never>);
+    return call.answer;
+  };
+  const codes = [statusCode.unavailable, statusCode.deadlineExceeded, statusCode.notFound];
+  assert.equal(codes.map(answerTo), ['its own error', 'its own error', 'UNAUTHENTICATED']);
+});
+
+test('a client that only a login lets in is rejected when authentication is off', () => {
+  const cluster = new Cluster();
+  const authorizer = cluster.server();
+  cluster.log.push(enable, grant);
+  const token = cluster.token(authorizer);
+  assert.is(admitted(authorizer, token, { needsLogin: true }), 'as "ann"');
+  cluster.log.push({ kind: 'disable' });
+  authorizer.local.catchUp(() => undefined);
+  assert.is(admitted(authorizer, token, { needsLogin: true }), 'PERMISSION_DENIED');
+});
+
+test('a token lasts where it is used, and only in its cluster', () => {
+  const cluster = new Cluster();
+  const [first, second] = [cluster.server(), cluster.server()];
+  cluster.log.push(enable, grant);
+  const token = cluster.token(first);
+  assert.is(admitted(cluster.server('a copy'), token), 'LOGIN_EXPIRED');
+  for (let i = 0; i < 3; i++) {
+    cluster.now += ttlMillis - 1;
+    assert.is(admitted(first, token), 'as "ann"');
+  }
+  assert.is(admitted(second, token), 'LOGIN_EXPIRED');
+  cluster.now += ttlMillis;
+  assert.is(admitted(first, token), 'LOGIN_EXPIRED');
+});
+
+test('a password that is changed during its check gives no token', () => {
+  const cluster = new Cluster();
+  const authorizer = cluster.server();
+  cluster.log.push(enable);
+  const change = (): void => {
+    cluster.log.push({ kind: 'setPassword', user: 'ann', hash: 'new' });
+    authorizer.local.catchUp(() => undefined);
+  };
+  assert.is(cluster.token(authorizer, change), 'wrong');
+});
+
+test('a method cannot resume its stream while a request waits for its check', () => {
+  const authorizer = new Cluster().server();
+  authorizer.local.catchUp = () => undefined;
+  authorizer.replica.onAuthChanged = () => () => undefined;
+  let resume = (): void => assert.unreachable();
+  const nothing = (): void => undefined;
+  const method = forRoot(authorizer, {
+    open: (call) => {
+      resume = () => call.setPaused(false);
+      return { message: nothing, ended: nothing, cancelled: nothing };
+    },
+  });
+  const pauses: boolean[] = [];
+  const call = { client: {}, setPaused: (isPaused: boolean) => pauses.push(isPaused) };
+  (method as StreamMethod).open(call as unknown as Call<never>).message({} as never);
+  resume();
+  assert.equal(pauses, [true, true]);
+});
+
+test('a change that was made is answered, although its permission has ended since', () => {
+  const cluster = new Cluster();
+  const authorizer = cluster.server();
+  const method = forRoot(authorizer, {
+    handle: (_request, call) => {
+      call.wrote?.();
+      cluster.log.push(enable);
+      authorizer.local.catchUp(() => call.reply({}));
+    },
+  }) as UnaryMethod;
+  const answers: string[] = [];
+  const [reply, fail] = ['done', 'denied'].map((word) => () => answers.push(word));
+  const call = { client: {}, isClosed: false, onCancelled: () => undefined, reply, fail };
+  method.handle({} as never, call as unknown as Call<never>);
+  assert.equal(answers, ['done']);
+});
+
+test('an open call outlasts its token, but not the key of the token', () => {
+  const cluster = new Cluster();
+  cluster.log.push(grant, enable);
+  const server = cluster.server();
+  const principal = new Principal(server, 'etcd', { token: cluster.token(server), client: {} });
+  assert.ok(principal.isLoggedIn);
+  cluster.now += 2 * ttlMillis;
+  for (const key of ['key', 'new key']) {
+    cluster.log.push({ kind: 'disable' }, { ...enable, tokenKey: text(key) });
+    server.local.catchUp(() => {});
+    assert.is(principal.isLoggedIn, key === 'key', key);
+  }
+});
+
+test('a permission that needs a closed store gives an error that clients repeat', () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable);
+  const server = cluster.server();
+  const token = cluster.token(server);
+  assert.ok(server.replica.auth);
+  server.replica.auth.denial = () => {
+    throw new StoreClosedError();
+  };
+  assert.is(admitted(server, token), 'STOPPING');
+});
+
+test('a server that is behind does not reject a watch that has just been permitted', () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable);
+  const authorizer = cluster.server();
+  const token = cluster.token(authorizer);
+  cluster.log.push(grant);
+  const nothing = () => null;
+  const replica = Object.assign(authorizer.replica, {
+    watches: () => ({ watch: nothing }),
+    onAuthChanged: () => nothing,
+  });
+  const context = { authorizer, replica, local: authorizer.local, header: nothing };
+  const guard = { authorizer, protocol: 'etcd', errorOf: nothing as never } as const;
+  const service = serviceOf(
+    guard,
+    WatchDefinition,
+    watchService(context as unknown as EtcdContext),
+  );
+  const sent: unknown[] = [];
+  const send = ({ cancel_reason }: WatchResponse) => sent.push(cancel_reason ?? 'created');
+  const call = { token, client: {}, send, queuedBytes: 0, onDrained: nothing, setPaused: nothing };
+  const method = service[WatchDefinition.fullName]?.['Watch'] as StreamMethod;
+  const request = encode(WatchRequest, { create_request: { key: text('k') } });
+  method
+    .open(call as unknown as Call<never>)
+    .message(decodeRequest(WatchRequest, request) as never);
+  assert.equal(sent, ['created']);
+});
+
+test('a server that is joining catches up before a stale list', () => {
+  for (const isBehindJoin of [false, true]) {
+    const authorizer = new Cluster().server();
+    const events: string[] = [];
+    Object.assign(authorizer.replica, { isBehindJoin, readState: () => events.push('waits') });
+    const deps = { authorizer, clock: new VirtualClock(), log: silentLog };
+    const guard = { authorizer, protocol: 'quorate.v1', errorOf: (() => null) as never } as const;
+    const list = { name: 'List', requestType: Empty, responseType: Empty };
+    const definition = { fullName: 'Keys', methods: { list } };
+    const handlers = { list: browsing(deps, 'root', () => ({})) };
+    const service = serviceOf(guard, definition as never, handlers as never);
+    const call = {
+      client: { isRoot: true },
+      reply: () => events.push('answers'),
+      onCancelled() {},
+    };
+    const method = service['Keys']?.['List'] as UnaryMethod;
+    method.handle({ stale: true } as never, call as unknown as Call<never>);
+    assert.equal(events, [isBehindJoin ? 'waits' : 'answers']);
+  }
+});
+
+test.run();

@@ -1,0 +1,87 @@
+/**
+ * A transaction that writes and reads more than one answer holds, at a server that gets the reply
+ * of the leader before it has applied the entry.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { replyOf } from '../../../../src/api/common/api.js';
+import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
+import type { ErrorInfo } from '../../../../src/base/errors.js';
+import { mebibyte } from '../../../../src/base/text/units.js';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
+import { WholeRanges, withWholeRanges } from '../../../../src/api/etcd/whole-ranges.js';
+import type { Member } from '../../../../src/cluster/member/member.js';
+import { localReads } from '../../../../src/replica/reads/local-reads.js';
+import { Bench, text } from '../../../support/state/fixtures.js';
+import { put, range, remove, txn } from '../../../support/state/key-ops.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
+
+const op = txn([], [put('x', 'new'), remove('a'), range('a', { end: text('z') })]);
+
+/** The keys of the range, or the error. @param barrier how the server's wait for the entry ends */
+function answered(barrier: ErrorInfo | null): string {
+  const [leader, follower, clock] = [new Bench(), new Bench(), new HandClock()];
+  for (const bench of [leader, follower]) {
+    for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
+  }
+  const within = (_age: number, open: (error: ErrorInfo | null) => void): void => {
+    if (barrier === null) follower.apply({ ...op, tag: null });
+    open(barrier);
+  };
+  const value = {
+    machine: follower.machine,
+    reads: { within },
+    stopped: null,
+  } as unknown as Member;
+  const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
+  const context = { replica, clock, options: { responseBytesMax: 1e8 } } as unknown as EtcdContext;
+  const result = replyOf(leader.apply({ ...op, tag: null }), 'txn');
+  let answer = 'none';
+  withWholeRanges(context, { op, result, revision: result.revision }, (outcome) => {
+    const results = outcome.ok ? outcome.value.results : [];
+    const keys = results.flatMap((one) => (one.kind === 'range' ? one.keys : []));
+    answer = outcome.ok ? Buffer.concat(keys.map(({ key }) => key)).toString() : outcome.error.code;
+  });
+  clock.settle();
+  return answer;
+}
+
+test('a range shows the writes of its transaction', () => {
+  assert.is(answered(null), 'bcdefgx');
+});
+
+test('if the range cannot be read, the outcome of the write is reported as unknown', () => {
+  assert.is(answered({ code: 'NO_LEADER', message: 'no leader' }), 'TIMEOUT');
+});
+
+test('writes that wait for their turn count for their client, until they leave', () => {
+  const [bench, clock] = [new Bench(), new HandClock()];
+  for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
+  const value = { machine: bench.machine, stopped: null } as unknown as Member;
+  const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
+  const ranges = new WholeRanges({ replica, clock, options: { responseBytesMax: 1e8 } } as never);
+  const account = new ClientMemory(clock, 48 * mebibyte).open(() => assert.unreachable());
+  account.authenticate();
+  const [ends, cancels] = [[] as string[], [] as (() => void)[]];
+  for (let n = 0; n < 5; n++) {
+    const result = replyOf(bench.apply({ ...op, tag: null }), 'txn');
+    const call = {
+      account,
+      fail: () => ends.push(`${n} failed`),
+      onCancelled: (then: never) => cancels.push(then),
+    };
+    ranges.complete(
+      { op, result, revision: result.revision },
+      call as never,
+      ({ results: [, , read] }) =>
+        ends.push(`${n}: ${read?.kind === 'range' && read.keys.length} keys`),
+    );
+  }
+  cancels[0]?.();
+  clock.settle();
+  assert.equal(ends, ['4 failed', '0: 7 keys', '1: 7 keys', '3: 7 keys']);
+  assert.is(account.keptBytes, 0);
+});
+
+test.run();

@@ -1,0 +1,31 @@
+/**
+ * Pipelined requests of HTTP/1 arrive in one turn of the event loop.
+ */
+
+import { IncomingMessage, ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
+import type { ClientPath } from '../../../../src/api/grpc/methods.js';
+import { admit } from '../../../../src/api/http/http-exchange.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
+
+test('costly requests pause for the event loop, and those of lost clients are dropped', () => {
+  const clock = new HandClock();
+  const served: number[] = [];
+  clock.monotonicMillis = () => served.length * 4;
+  const account = new ClientMemory(clock).open(() => assert.unreachable());
+  const sockets = Array.from({ length: 6 }, () => new Socket());
+  for (const [n, socket] of sockets.entries()) {
+    const request = new IncomingMessage(socket);
+    const response = new ServerResponse(request);
+    admit({ request, response, account, client: {} as ClientPath }, 0, () => served.push(n));
+  }
+  assert.equal(served, [0, 1, 2]);
+  sockets[4]?.emit('close');
+  clock.settle();
+  assert.equal(served, [0, 1, 2, 3, 5]);
+});
+
+test.run();

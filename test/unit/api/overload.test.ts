@@ -1,0 +1,90 @@
+/**
+ * The one queue of an overloaded server, for all three protocols: which calls wait in it, which
+ * overtake it, and which are not begun any more (docs/adr/0039).
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { ClientMemory } from '../../../src/api/admission/client-memory.js';
+import { GrpcCalls, type GrpcOptions } from '../../../src/api/grpc/grpc-calls.js';
+import type { Headers, Http2Stream } from '../../../src/proto/grpc/http2-stream.js';
+import { prefixOf } from '../../../src/proto/grpc/message-splitter.js';
+import { FrontStage } from './front-stage.js';
+import { rootClient } from '../../support/api/api-front.js';
+import { type BatchCall, call } from '../../support/api/batch-line.js';
+import { Talker } from '../../support/api/talker.js';
+
+const key = Buffer.from('k');
+
+/** Lets other clients fill the queue with 20 turns of work, of 50 ms each. */
+function fillQueue(memory: ClientMemory, clock: { block(millis: number): void }): void {
+  const account = memory.open(() => undefined);
+  for (let turn = 0; turn < 20; turn++) account.pace(() => clock.block(50));
+}
+
+test('in a batch, a renewal and a call of an operator overtake the queue', async () => {
+  const talker = new Talker();
+  fillQueue(talker.front.memory, talker.clock);
+  talker.say(call(1, 'get', { key }), call(2, 'renewLeases', { leases: ['7'] }), call(3, 'status'));
+  await talker.clock.pass(2000);
+  const ids = talker.results.map(({ id }) => id);
+  assert.equal(ids, [3, 2, 1]);
+});
+
+test('a write that has waited too long is not begun, nor are those that follow it', async () => {
+  const talker = new Talker();
+  const late = { ...talker.append(1, 'late'), timeoutMillis: 1000 };
+  const next = talker.append(2, 'next');
+  const { length } = talker.cluster.applied;
+  fillQueue(talker.front.memory, talker.clock);
+  talker.say(late, next, call(3, 'get', { key }, { timeoutMillis: 2000 }));
+  await talker.clock.pass(2000);
+  const codes = talker.results.splice(0).map(({ error }) => error?.code);
+  assert.equal(codes, ['OVERLOADED', 'OVERLOADED', undefined]);
+  assert.is(talker.cluster.applied.length, length);
+  await talker.exchange(late, next);
+  assert.equal(talker.cluster.texts(), ['late', 'next']);
+});
+
+test('calls of gRPC wait in the queue, except renewals, and only while it is of use', async () => {
+  const { clock, front } = new Talker();
+  const service = front.apis[0]?.services['quorate.v1.Quorate'];
+  const options = { clock, methodAt: (name: string) => service?.[name], messageBytesMax: 1000 };
+  const account = front.memory.open(() => undefined);
+  const calls = new GrpcCalls(options as unknown as GrpcOptions, rootClient, account);
+  const ends: string[] = [];
+  const begin = ({ method, request = new Uint8Array() }: BatchCall, timeout: string): void => {
+    const end = ({ 'grpc-status': status }: Headers) => status && ends.push(`${method} ${status}`);
+    const headers = { ':path': method, 'grpc-timeout': timeout };
+    const stream = { headers, respond: end, end, send: () => undefined, widen: () => undefined };
+    const listener = calls.open(stream as unknown as Http2Stream);
+    listener.data(Buffer.concat([prefixOf(request.length), request]));
+    listener.ended();
+  };
+  fillQueue(front.memory, clock);
+  begin(call(1, 'put', { key }), '1100m');
+  begin(call(2, 'get', { key }), '5S');
+  begin(call(3, 'renewLeases', { leases: ['7'] }), '5S');
+  await clock.pass(2000);
+  assert.equal(ends, ['RenewLeases 0', 'Put 8', 'Get 0']);
+});
+
+test('requests of ZooKeeper wait in the queue, except pings', () => {
+  const { one, clock } = new FrontStage();
+  const [reader, pinger] = [one.connect(), one.connect()];
+  const answered: string[] = [];
+  fillQueue(one.memory, clock);
+  reader.send({ op: 'getData', path: '/', watch: false }, () => answered.push('read'));
+  pinger.send({ op: 'ping' }, () => answered.push('ping'));
+  clock.settle();
+  assert.equal(answered, ['ping', 'read']);
+});
+
+test('a client that reads nothing holds little, however large the budget is', () => {
+  const account = new ClientMemory(new FrontStage().clock, 2 ** 31).open(() => undefined);
+  account.authenticate();
+  while (account.hasRoom(1e6)) account.reserve(1e6);
+  assert.ok(account.transitBytes < 64e6, `${account.transitBytes} bytes`);
+});
+
+test.run();

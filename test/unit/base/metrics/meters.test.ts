@@ -1,0 +1,32 @@
+/**
+ * The counters behind the metrics: their buckets, and what they count of a request.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { bucketBoundsMillis, Histogram, Meters } from '../../../../src/base/metrics/meters.js';
+
+test('a duration is in the first bucket whose bound it does not exceed', () => {
+  const near = bucketBoundsMillis.flatMap((bound) => [bound * 0.999, bound, bound * 1.001]);
+  for (const millis of [0, ...near, 1e12]) {
+    const histogram = new Histogram();
+    histogram.add(millis);
+    const expected = [...bucketBoundsMillis, Number.POSITIVE_INFINITY].findIndex(
+      (b) => millis <= b,
+    );
+    assert.is(histogram.counts.indexOf(1), expected, String(millis));
+  }
+});
+
+test('every request is counted and timed, also under load', () => {
+  let now = 1;
+  const meter = new Meters({ monotonicMillis: () => now }).protocol('batch')('write');
+  for (let i = 0; i < 65_000; i++) {
+    const begun = meter.begin();
+    now += i === 40_001 ? 100 : 1 / 128;
+    meter.end(begun, null);
+  }
+  assert.equal([meter.succeeded, meter.durations.sumMillis], [65_000, 100 + 64_999 / 128]);
+});
+
+test.run();

@@ -1,0 +1,143 @@
+/**
+ * The search for a server, in virtual time: which target is dialled when, who is waited for, and
+ * who is given up.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { QuorateError } from '../../../../src/base/errors.js';
+import { Rng } from '../../../../src/base/rng.js';
+import { Search, Targets } from '../../../../src/client/connection/search.js';
+import { VirtualClock } from '../../../support/client/virtual-clock.js';
+import { three } from '../../../support/client/world.js';
+
+/** What becomes of a dial: it is rejected; a server of another cluster answers; nobody accepts it;
+ * it is accepted, and answered so many milliseconds later. */
+type Fate = 'rejected' | 'foreign' | 'rejects' | 'ignored' | number;
+
+/** A search among three servers that writes down what it does. */
+function searching(fates: Readonly<Record<string, Fate>>) {
+  const clock = new VirtualClock();
+  const reported: string[] = [];
+  const report = (what: string): void => void reported.push(`${clock.monotonicMillis()} ${what}`);
+  const found = { address: null as string | null };
+  const settings = { dialTimeoutMillis: 1500, timeoutMillis: 5000 };
+  const search = new Search(settings, {
+    clock,
+    targets: new Targets(three, true, new Rng(1)),
+    reach: async (address, signal, accepted) => {
+      report(`dial ${address}`);
+      signal.addEventListener('abort', () => report(`give up ${address}`));
+      const fate = fates[address];
+      if (fate === 'rejected') throw new Error('rejected');
+      if (fate === 'foreign') throw new QuorateError('WRONG_CLUSTER', 'another cluster');
+      if (fate === 'rejects') throw new QuorateError('UNAUTHENTICATED', 'another secret');
+      if (typeof fate !== 'number') return new Promise(() => {});
+      accepted();
+      await new Promise<void>((resolve) => clock.after(fate, resolve));
+      if (signal.aborted) throw new Error('aborted');
+      found.address = address;
+      search.end();
+    },
+    failed: () => {},
+    rejected: ({ message }) => report(message),
+    isNeeded: () => found.address === null,
+    isInUse: () => false,
+  });
+  return { clock, search, reported, found };
+}
+
+test('where nobody accepts the connection, the next server is dialled soon', async () => {
+  const { clock, search, reported, found } = searching({ 'a:1': 'ignored', 'b:1': 3 });
+  search.begin();
+  await clock.pass(5000);
+  assert.is(found.address, 'b:1');
+  assert.equal(reported, ['0 dial a:1', '500 dial b:1', '503 give up a:1', '503 give up b:1']);
+});
+
+test('a busy server is waited for while others are dialled beside it, ever later', async () => {
+  const { clock, search, reported, found } = searching({ 'a:1': 2000, 'b:1': 9000, 'c:1': 9000 });
+  search.begin();
+  await clock.pass(9000);
+  assert.is(found.address, 'a:1');
+  assert.equal(reported.slice(0, 2), ['0 dial a:1', '1500 dial b:1']);
+  assert.equal(
+    reported.filter((line) => line.includes('dial')).length,
+    2,
+    'the third server would have had its time after 4500 ms',
+  );
+});
+
+test('while all servers are busy, none is dialled twice', async () => {
+  const { clock, search, reported, found } = searching({
+    'a:1': 60_000,
+    'b:1': 60_000,
+    'c:1': 60_000,
+  });
+  search.begin();
+  await clock.pass(59_000);
+  assert.equal(reported, ['0 dial a:1', '1500 dial b:1', '4500 dial c:1']);
+  await clock.pass(2000);
+  assert.is(found.address, 'a:1');
+});
+
+test('a server that rejects costs no time, and a round without success is paused for', async () => {
+  const { clock, search, reported } = searching({
+    'a:1': 'rejected',
+    'b:1': 'rejected',
+    'c:1': 'rejected',
+  });
+  search.begin();
+  await clock.pass(10);
+  assert.equal(reported, ['0 dial a:1', '0 dial b:1', '0 dial c:1']);
+  await clock.pass(10_000);
+  assert.ok(
+    reported.length >= 3 * 10 && reported.length <= 3 * 25,
+    `${reported.length} dials in 10 s`,
+  );
+});
+
+test('servers of another cluster are still known as such while they are busy', async () => {
+  const fates: Record<string, Fate> = { 'a:1': 'foreign', 'b:1': 'foreign', 'c:1': 'foreign' };
+  const { clock, search } = searching(fates);
+  search.begin();
+  await clock.pass(4000);
+  assert.is(search.lostCluster, null, 'its own cluster may only be down');
+  // The time limit of a request that began a moment before the search.
+  await clock.pass(990);
+  assert.is(search.lostCluster?.code, 'WRONG_CLUSTER');
+  for (const address of three) fates[address] = 'ignored';
+  await clock.pass(10_000);
+  assert.is(search.lostCluster?.code, 'WRONG_CLUSTER');
+});
+
+test('a search that nobody needs any more ends, and the next one begins at once', async () => {
+  const { clock, search, reported, found } = searching({ 'a:1': 'ignored', 'b:1': 3 });
+  search.begin();
+  found.address = 'elsewhere';
+  await clock.pass(60_000);
+  assert.equal(reported, ['0 dial a:1']);
+  found.address = null;
+  search.begin();
+  await clock.pass(10);
+  assert.is(found.address, 'b:1');
+});
+
+test('a rejected secret is reported once every server has failed, and not before', async () => {
+  for (const [last, isReported] of [
+    ['rejected', true],
+    [100, false],
+  ] as const) {
+    const { clock, search, reported } = searching({
+      'a:1': 'rejects',
+      'b:1': 'rejected',
+      'c:1': last,
+    });
+    search.begin();
+    await clock.pass(200);
+    search.end();
+    assert.is(reported.includes('0 another secret'), isReported);
+  }
+});
+
+test.run();

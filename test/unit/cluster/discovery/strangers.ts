@@ -1,0 +1,30 @@
+/**
+ * What servers of tests say and hear when a test does not care.
+ */
+
+import type { Handshake, TransportHandlers } from '../../../../src/transport/transport.js';
+import { peerProtocol } from '../../../../src/replica/links/peers.js';
+
+/** The handshake of server s1, which is in no cluster. */
+export const handshake: Handshake = {
+  clusterName: 'test',
+  clusterId: null,
+  memberId: null,
+  incarnation: 'aaaaaaaaaaaaaaaa',
+  name: 's1',
+  version: '1',
+  protocol: peerProtocol,
+  addresses: [],
+};
+
+/** Accepts every handshake and hears nothing else. */
+export const deaf: Omit<TransportHandlers, 'handshake'> = {
+  handshakeDone: () => null,
+  linkUp: () => {},
+  linkDown: () => {},
+  rejected: () => {},
+  copyDetected: () => {},
+  frames: () => {},
+  published: () => {},
+  discovered: () => {},
+};

@@ -1,0 +1,81 @@
+/**
+ * How well a server reaches the voters, which tells how fast it would commit as a leader.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Configuration } from '../../../../src/raft/types.js';
+import {
+  RoundTripTracker,
+  type RoundTripTrackerDeps,
+} from '../../../../src/replica/consensus/round-trip-tracker.js';
+import { configurationOf } from '../../../support/state/fixtures.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
+
+/** The round trips from p1, milliseconds. It has no link to other peers. */
+type Times = Readonly<Record<string, number>>;
+
+const five = configurationOf([1, 2, 3, 4, 5], [6]);
+const joint = { ...configurationOf([1, 2, 3, 4]), voters: [2, 3, 4], votersOutgoing: [1, 2, 3] };
+
+const rows: readonly (readonly [string, Configuration, Times, number | null, number])[] = [
+  ['a single voter is its own majority', configurationOf([1], [2]), { p2: 9 }, 0, 0],
+  ['one of two needs the other', configurationOf([1, 2]), { p2: 9 }, 9, 0],
+  ['the nearest majority counts', five, { p2: 100, p3: 9, p4: 30, p5: 200, p6: 1 }, 30, 0],
+  ['a voter without a link is not near', five, { p2: 100, p5: 200 }, 200, 2],
+  ['there is no time without a majority', five, { p2: 100, p6: 1 }, null, 3],
+  ['outgoing voters count', joint, { p2: 5, p3: 7 }, 7, 1],
+  ['a learner reports nothing', configurationOf([2, 3, 4], [1]), { p2: 5, p3: 7 }, null, 0],
+];
+
+for (const [what, configuration, times, majorityMillis, unlinkedVoters] of rows) {
+  test(`links to the voters: ${what}`, () => {
+    const transport = {
+      self: 'p1',
+      isLinked: (peer: string) => peer in times,
+      roundTripMillis: (peer: string) => times[peer] ?? 0,
+    };
+    const tracker = new RoundTripTracker(10, { transport } as RoundTripTrackerDeps);
+    tracker.configured(configuration);
+    assert.equal(tracker.links(), { majorityMillis, unlinkedVoters });
+  });
+}
+
+for (const [what, configuration, measured, waits] of [
+  ['five near voters', five, [[0, 1]], true],
+  ['three near voters', configurationOf([1, 2, 3]), [[0, 1]], false],
+  ['five distant voters', five, [[0, 5]], false],
+  [
+    'five near voters that have become busy',
+    five,
+    [
+      [0, 1],
+      [60_000, 20],
+    ],
+    true,
+  ],
+  [
+    'five voters that were near long ago',
+    five,
+    [
+      [0, 1],
+      [130_000, 20],
+    ],
+    false,
+  ],
+] as const) {
+  test(`${waits ? 'the' : 'no'} proposals wait for a commit with ${what}`, () => {
+    const [clock, driver] = [new HandClock(), { input: () => {}, isThrifty: false }];
+    const transport = { self: 'p1', isLinked: () => true, roundTripMillis: () => 0 };
+    const tracker = new RoundTripTracker(10, { transport, clock, driver });
+    tracker.configured(configuration);
+    for (const [afterMillis, millis] of measured) {
+      clock.pass(afterMillis);
+      transport.roundTripMillis = () => millis;
+      tracker.ticked();
+    }
+    assert.is(driver.isThrifty, waits);
+  });
+}
+
+test.run();

@@ -1,0 +1,58 @@
+/**
+ * A member's links under large replies: what its frames keep in memory, and a queue that is full.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Append } from '../../../../src/raft/messages.js';
+import type { Entry, Membership } from '../../../../src/raft/types.js';
+import { MemberLinks, type MemberLinksDeps } from '../../../../src/replica/links/member-links.js';
+import type { Requests } from '../../../../src/replica/consensus/requests.js';
+import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.js';
+import { encodeMessage } from '../../../../src/transport/messages/message-codec.js';
+
+function linksWith(transport: Partial<MemberLinksDeps['transport']>): MemberLinks {
+  const self = { memberId: 1, clusterId: 'c' } as Membership;
+  const peers = { maySpeakFor: () => true, isOnThisHost: () => true, peerHandshake: () => self };
+  return new MemberLinks(self, { peers, transport } as unknown as MemberLinksDeps);
+}
+
+test('an entry does not keep all that was read from the socket with it', () => {
+  const data = new Uint8Array(100).fill(7);
+  const entry: Entry = {
+    index: 1,
+    term: 1,
+    kind: 'command',
+    timeMillis: 0,
+    data,
+    configuration: null,
+    encoded: null,
+  };
+  const numbers = { from: 2, to: 1, term: 1, sequence: 1, prevIndex: 0, prevTerm: 0, commit: 0 };
+  const frame = encodeMessage({ type: 'append', ...numbers, entries: [entry] });
+  const read = new Uint8Array(65_536);
+  read.set(frame);
+  const { entries } = linksWith({}).messageIn('b', read.subarray(0, frame.length)) as Append;
+  assert.is(entries[0]?.data.join(), data.join());
+  assert.is(entries[0]?.data.buffer.byteLength, frame.length);
+});
+
+test('a follower learns at once that a reply did not fit the queue', () => {
+  const sent: string[] = [];
+  const links = linksWith({
+    send: (_peer, _channel, [frame]) => {
+      const message = decodeForward(frame as Uint8Array);
+      if (message.type !== 'notExecuted') return false;
+      sent.push(`${message.ref} ${message.error.code}`);
+      return true;
+    },
+  });
+  const entry = { index: 2, term: 1 };
+  const executeHere: Requests['executeHere'] = (_command, answer) =>
+    answer({ ok: true, value: { kind: 'session', session: 2, ...entry }, entry });
+  const frame = encodeForward({ type: 'execute', ref: 5, command: Uint8Array.of(1) });
+  links.forwarded('b', frame, { executeHere } as Requests);
+  assert.equal(sent, ['5 TIMEOUT']);
+});
+
+test.run();

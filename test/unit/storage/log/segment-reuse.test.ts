@@ -1,0 +1,159 @@
+/**
+ * A log on a full disk goes on within the files that it has: an old segment becomes the next one.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Rng } from '../../../../src/base/rng.js';
+import type { LogStore } from '../../../../src/storage/log/log-store.js';
+import { FullDiskFixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
+import type { Fate } from '../../../support/storage/memory-disk.js';
+import { base, command, commands } from '../../../support/storage/wal-fixture.js';
+
+const entryBytes = 700;
+
+/** A log with its next segment and its reserve, on a disk that has space only for a manifest. */
+class Stage extends FullDiskFixture {
+  readonly store: LogStore = this.begin('create');
+  #lastIndex = base.index;
+
+  constructor() {
+    super();
+    this.look();
+    this.disk.spaceBytes = segmentBytesMax / 2;
+  }
+
+  get acknowledgedIndex(): number {
+    return base.index + this.done.length;
+  }
+
+  write(): void {
+    const entries = [command(++this.#lastIndex, 1, entryBytes)];
+    this.append(this.store, [{ ...none, hardState: { term: 1, vote: 1 }, entries }]);
+  }
+
+  compact(): void {
+    const newBase = { ...base, index: this.acknowledgedIndex, term: 1 };
+    this.store.compact(
+      newBase,
+      () => false,
+      () => {},
+    );
+  }
+
+  /** Writes entries, and compacts whenever the log asks for it, as a member does. */
+  work(entries: number): void {
+    for (let count = 0; count < entries && !this.disk.isCrashed; count++) {
+      if (this.store.lacksSegment()) this.compact();
+      this.write();
+    }
+  }
+
+  /** The store takes the space of the reserve. */
+  growStore(): void {
+    this.store.reportShortage({ code: 'ENOSPC', message: 'the store is full' });
+    this.settle();
+    this.disk.spaceBytes -= segmentBytesMax;
+    this.store.reportShortage(null);
+    this.look();
+  }
+}
+
+test('a log goes on without a shortage, and without creating a segment', () => {
+  const stage = new Stage();
+  const before = stage.disk.trace.length;
+  stage.work(200);
+  assert.is(stage.done.length, 200);
+  assert.equal(stage.reported, []);
+  const created = stage.disk.trace.slice(before).filter((name) => /^create .*\.wal/.test(name));
+  assert.equal(created, []);
+});
+
+test('a crash at every step of reusing segments loses nothing, and shows no old byte', () => {
+  const sound = new Stage();
+  const first = sound.disk.operations + 1;
+  sound.work(30);
+  assert.ok(sound.disk.trace.filter((name) => /^rename .*\.wal$/.test(name)).length >= 3);
+  for (let crashAt = first; crashAt <= sound.disk.operations; crashAt++) {
+    const stage = new Stage();
+    stage.disk.crashAt = crashAt;
+    stage.work(30);
+    const rng = new Rng(crashAt);
+    const anyFate = (): Fate => (['old', 'new', 'zero'] as const)[rng.below(3)] as Fate;
+    const onlyNames = (what: string): Fate => (what.startsWith('name') ? 'new' : 'old');
+    for (const fate of [() => 'old' as const, () => 'new' as const, onlyNames, anyFate]) {
+      const what = `crash at ${stage.disk.trace.at(-1)} (${crashAt})`;
+      const after = new FullDiskFixture(stage.disk.afterCrash(fate));
+      const { store, recovered } = after.open();
+      const [from, to] = [recovered.base.index + 1, recovered.lastIndex];
+      assert.ok(to >= stage.acknowledgedIndex, what);
+      assert.ok(recovered.tornBytes <= 2048, `${what}: more than one write is torn`);
+      assert.equal(
+        after.read(store, from, to).map(({ data }) => [...data]),
+        commands(from, to, 1, entryBytes).map(({ data }) => [...data]),
+        what,
+      );
+    }
+  }
+});
+
+test('a read of a segment that is reused meanwhile reports no damage', () => {
+  const stage = new Stage();
+  while (!stage.store.lacksSegment()) stage.write();
+  const { disk } = stage;
+  // The read has opened the file, and reaches the disk only after the zeros.
+  const readLater = disk.readLater.bind(disk);
+  let resume = (): void => assert.unreachable('nothing was read');
+  disk.readLater = (run) => {
+    disk.readLater = readLater;
+    resume = run;
+  };
+  const results: unknown[] = [];
+  stage.store.read(4, 5, 1e9, (error, entries) => results.push(error, entries));
+  stage.settle();
+  stage.compact();
+  stage.settle();
+  assert.not.ok(stage.store.lacksSegment());
+  resume();
+  stage.settle();
+  assert.equal(results, [null, []]);
+});
+
+test('free pages of the store stand in for the reserve, as long as they last', () => {
+  const stage = new Stage();
+  stage.growStore();
+  stage.store.reportFreePages(segmentBytesMax - 1);
+  assert.equal(stage.reported, ['ENOSPC']);
+  stage.store.reportFreePages(segmentBytesMax);
+  stage.work(100);
+  assert.equal([stage.done.length, stage.reported], [100, ['ENOSPC', null]]);
+  stage.store.reportFreePages(segmentBytesMax - 1);
+  assert.equal(stage.reported, ['ENOSPC', null, 'ENOSPC']);
+});
+
+test('where overwriting needs space, only a real reserve ends the shortage', () => {
+  const stage = new Stage();
+  stage.store.reportFreePages(100 * segmentBytesMax);
+  Object.assign(stage.disk, { isCopying: true, spaceBytes: 0 });
+  stage.write();
+  stage.disk.spaceBytes = segmentBytesMax / 2;
+  stage.look();
+  assert.equal(stage.reported, ['ENOSPC']);
+  stage.disk.spaceBytes = 2 * segmentBytesMax;
+  stage.look();
+  assert.equal(stage.reported, ['ENOSPC', null]);
+  assert.is(stage.disk.peek(reserve).length, segmentBytesMax);
+});
+
+test('a segment that cannot be overwritten is deleted, and its space is used', () => {
+  const stage = new Stage();
+  while (!stage.store.lacksSegment()) stage.write();
+  stage.disk.isCopying = true;
+  stage.compact();
+  stage.settle();
+  assert.ok(stage.store.lacksSegment());
+  stage.look();
+  assert.equal([stage.store.lacksSegment(), stage.fatal], [false, []]);
+});
+
+test.run();

@@ -1,0 +1,216 @@
+/**
+ * etcd's flags as Quorate's settings: those of a static pod, of a file, and those that are
+ * rejected.
+ */
+
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { withTwoDashes } from '../../../../../src/cli/etcd/etcd.js';
+import { type EtcdStart, translateEtcdFlags } from '../../../../../src/tools/migrate/etcd/etcd-flags.js';
+import { namedFlags, rejectedFlags, usedFlags } from './etcd-flag-names.js';
+
+const directory = mkdtempSync(join(tmpdir(), 'quorate-flags-'));
+test.after(() => rmSync(directory, { recursive: true }));
+
+function translated(line: string, more: Partial<EtcdStart> = {}) {
+  const words = line.split(/\s+/).filter((word) => word !== '');
+  return JSON.parse(
+    JSON.stringify(translateEtcdFlags({ args: words, environment: {}, hasSecret: false, ...more })),
+  );
+}
+
+test('without flags, it has the ports and the directory of etcd', () => {
+  const flags = {
+    id: 'default',
+    data: 'default.etcd',
+    mdns: false,
+    historyMib: 2048,
+    hostWhitelist: '*',
+  };
+  const ports = { listen: 'localhost:2380', etcdListen: 'localhost:2379' };
+  assert.equal(translated(''), { flags: { ...flags, ...ports }, warnings: [] });
+});
+
+test('a static pod is translated, and the rest is named', () => {
+  const pod = `--advertise-client-urls=https://cp1.example:2379 --cert-file=s.crt --key-file s.key
+    --client-cert-auth=true --trusted-ca-file=ca.crt --data-dir=/nowhere --name=cp1
+    --experimental-initial-corrupt-check=true --experimental-watch-progress-notify-interval=1m5s
+    --initial-advertise-peer-urls=https://10.0.0.1:2380 --listen-peer-urls=https://10.0.0.1:2380
+    --initial-cluster=cp1=https://10.0.0.1:2380,cp2=https://10.0.0.2:2380,cp3=https://[fd00::3]:2380
+    --listen-client-urls=https://127.0.0.1:2379,https://10.0.0.1:2379 --peer-client-cert-auth
+    --listen-metrics-urls=http://127.0.0.1:2381 --snapshot-count=10000 --auto-tls=false
+    --auto-compaction-retention=1h30m --max-txn-ops=1000 --max-request-bytes=10485760`;
+  const environment = { ETCD_NAME: 'overridden', ETCD_ELECTION_TIMEOUT: '500' };
+  assert.equal(translated(pod, { hasSecret: true, environment }), {
+    flags: {
+      ...{ id: 'cp1', data: '/nowhere', mdns: false, expect: 3 },
+      ...{ certFile: 's.crt', keyFile: 's.key', trustedCaFile: 'ca.crt', certUsers: true },
+      ...{ listen: '10.0.0.1:2380', advertise: '10.0.0.1:2380', allowHost: 'cp1.example' },
+      peers: '10.0.0.2:2380,[fd00::3]:2380',
+      etcdListen: '127.0.0.1:2379,10.0.0.1:2379',
+      ...{ metricsListen: '127.0.0.1:2381', snapshotEntries: '10000' },
+      ...{ electionTimeoutMin: 500, electionTimeoutMax: 1000, hostWhitelist: '*' },
+      watchProgressNotifyInterval: 65_000,
+      advertiseClientUrls: 'https://cp1.example:2379',
+      advertisePeerUrls: 'https://10.0.0.1:2380',
+      ...{ historyMib: 2048, autoCompactionRetention: '1h30m' },
+      ...{ maxTxnOps: '1000', maxRequestBytes: 4_194_304 },
+    },
+    warnings: [
+      'max-request-bytes is lowered to 4194304',
+      'these settings have no effect: initial-corrupt-check, peer-client-cert-auth',
+    ],
+  });
+});
+
+test("discovery-srv asks etcd's names, and a new cluster has a member for each record", () => {
+  const found = (more: string, environment = {}) => {
+    const { flags } = translated(`--discovery-srv a.test ${more}`, { environment });
+    return [flags.peersSrv, flags.expect];
+  };
+  const names = '_etcd-server-ssl._tcp.a.test,_etcd-server._tcp.a.test';
+  assert.equal(found(''), [names, 'srv']);
+  assert.equal(found('--initial-cluster-state existing'), [names, undefined]);
+  assert.equal(found('', { QUORATE_EXPECT: '3' }), [names, undefined]);
+  assert.equal(found('--discovery-srv-name x'), [
+    '_etcd-server-ssl-x._tcp.a.test,_etcd-server-x._tcp.a.test',
+    'srv',
+  ]);
+});
+
+test('a URL that other machines reach opens the server, unless QUORATE_OPEN decides', () => {
+  for (const kind of ['peer', 'client', 'metrics']) {
+    const line = `--listen-${kind}-urls http://[::]:2381`;
+    assert.is(translated(line).flags.open, true, kind);
+    assert.is(translated(line.replace('::', '::1')).flags.open, undefined, kind);
+    assert.is(translated(line, { environment: { QUORATE_OPEN: 'no' } }).flags.open, undefined);
+  }
+});
+
+test('a member of an existing cluster joins, and creates none', () => {
+  const line = '--name b --initial-cluster a=http://a:1,b=http://b:1';
+  const { flags } = translated(`${line} --initial-cluster-state existing`);
+  assert.equal([flags.peers, flags.expect], ['a:1', undefined]);
+});
+
+test('the flags for users keep their meaning', () => {
+  const tls = '--cert-file c --key-file k --listen-client-urls https://10.0.0.1:2379';
+  const { flags } = translated(`${tls} --trusted-ca-file ca --auth-token-ttl 60 --bcrypt-cost 12`);
+  assert.equal([flags.certUsers, flags.tokenTtl, flags.bcryptCost], [false, 60_000, '12']);
+  const jwt = translated(`${tls} --auth-token jwt,priv-key=k,ttl=10m`, { hasSecret: true });
+  assert.is(jwt.flags.tokenTtl, 600_000);
+  assert.match(jwt.warnings.join(), /only while authentication is on.*with its own key/);
+});
+
+test('the port for metrics uses TLS if its URL says so', () => {
+  const usesTls = (url: string) => translated(`--listen-metrics-urls ${url}`).flags.metricsTls;
+  assert.equal(['https://localhost:1', 'http://localhost:1'].map(usesTls), [true, undefined]);
+});
+
+test('auto-tls counts only for https', () => {
+  const autoTls = (url: string) =>
+    translated(`--auto-tls --listen-client-urls ${url}`).flags.autoTls;
+  assert.equal(['https://10.0.0.1:1', 'http://10.0.0.1:1'].map(autoTls), [true, undefined]);
+});
+
+test('a file replaces the flags', () => {
+  const file = join(directory, 'etcd.yaml');
+  const security = 'client-transport-security: { cert-file: c, key-file: k, auto-tls: false }';
+  writeFileSync(file, `name: filed\nwal-dir:\n${security}\n`);
+  const { flags, warnings } = translated(`--name flagged --data-dir x --config-file ${file}`);
+  assert.equal([flags.id, flags.data, flags.certFile], ['filed', 'filed.etcd', 'c']);
+  assert.equal(warnings, [
+    'these settings have no effect: auto-tls',
+    'as in etcd, config-file replaces these settings: name, data-dir',
+  ]);
+});
+
+test('what would be less safe than etcd, or would hide its data, is rejected', () => {
+  mkdirSync(join(directory, 'old/member/snap'), { recursive: true });
+  writeFileSync(join(directory, 'names.yaml'), 'client-transport-security: { allowed-cn: [a] }');
+  writeFileSync(join(directory, 'discovery.yaml'), 'discovery-config: { token: a }');
+  const tls = '--cert-file c --key-file k';
+  const rows: readonly (readonly [string, RegExp])[] = [
+    [`--data-dir ${directory}/old`, /contains the data of etcd/],
+    ['--listen-peer-urls https://10.0.0.1:2380', /QUORATE_SECRET_FILE/],
+    ['--client-cert-allowed-hostname a', /client-cert-allowed-hostname is not supported/],
+    [`--config-file ${directory}/names.yaml`, /allowed-cn is not supported/],
+    ['--force-new-cluster', /quorate members force-new-cluster/],
+    [`${tls} --client-cert-auth`, /needs trusted-ca-file/],
+    [`${tls} --trusted-ca-file ca`, /write https/],
+    ['--listen-client-urls https://localhost:2379', /needs cert-file/],
+    ['--listen-client-urls localhost:2379', /is not a URL/],
+    ['--listen-client-urls unix:///run/etcd.sock', /no Unix sockets/],
+    ['--initial-cluster other=http://a:1', /has no member default/],
+    ['--initial-cluster-state existing', /list the existing members/],
+    ['--initial-cluster default=http://a:1 --discovery-srv a', /use initial-cluster or discovery/],
+    ['--initial-cluster-state old', /write new or existing/],
+    ['--auth-token other', /write simple or jwt/],
+    [`--config-file ${directory}/discovery.yaml`, /discovery-token is not supported/],
+    ['name', /is not a flag/],
+  ];
+  for (const [line, error] of rows) assert.throws(() => translated(line), error, line);
+});
+
+type Settings = Readonly<Record<string, string>>;
+
+/** The same settings from each source. */
+const sources: Readonly<Record<string, (settings: Settings) => ReturnType<typeof translated>>> = {
+  flag: (settings) => translated(each(settings, (name, value) => `--${name}=${value}`).join(' ')),
+  variable: (settings) => {
+    const variable = (name: string) => `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;
+    const environment = Object.fromEntries(
+      each(settings, (name, value) => [variable(name), value]),
+    );
+    return translated('', { environment });
+  },
+  file: (settings) => {
+    writeFileSync(join(directory, 'all.yaml'), JSON.stringify(settings));
+    return translated(`--config-file ${join(directory, 'all.yaml')}`);
+  },
+};
+
+function each<T>(settings: Settings, made: (name: string, value: string) => T): T[] {
+  return Object.entries(settings).map(([name, value]) => made(name, value));
+}
+
+for (const [source, translate] of Object.entries(sources)) {
+  test(`every ${source} of etcd is used, rejected, or named in a warning`, () => {
+    for (const [name, [value, others = {}]] of Object.entries(usedFlags)) {
+      const { flags, warnings } = translate({ ...others, [name]: value });
+      assert.not.equal(flags, translate(others).flags, name);
+      assert.not.match(warnings.join(), 'no effect', name);
+    }
+    for (const name of rejectedFlags) {
+      assert.throws(() => translate({ [name]: 'true' }), new RegExp(`^${name} is not supported`));
+    }
+    for (const name of namedFlags) {
+      // False and 0 are not the default of every flag: enable-grpc-gateway, max-learners.
+      for (const value of ['x', 'false', '0']) {
+        const { warnings } = translate({ [name]: value });
+        assert.equal(warnings, [`these settings have no effect: ${name}`], `${name}=${value}`);
+      }
+    }
+  });
+}
+
+test('a flag that is used only in part, or not with these others, is named too', () => {
+  writeFileSync(join(directory, 'peer.yaml'), 'peer-transport-security: { allowed-cn: [a] }');
+  const rows: readonly (readonly [string, RegExp])[] = [
+    ['--listen-metrics-urls http://localhost:1,http://localhost:2', /only the first URL/],
+    ['--auto-tls', /no effect: auto-tls/],
+    ['--auth-token jwt --auth-token-ttl 60', /no effect: auth-token-ttl/],
+    [`--config-file ${directory}/peer.yaml`, /no effect: peer-allowed-cn/],
+  ];
+  for (const [line, warning] of rows) assert.match(translated(line).warnings.join(), warning, line);
+});
+
+test('a flag may have one dash', () => {
+  const words = ['-trusted-ca-file=-a', '-name', 'a', '--name', '-t', '-1'];
+  assert.equal(withTwoDashes(words), ['--trusted-ca-file=-a', '--name', ...words.slice(2)]);
+});
+
+test.run();

@@ -1,0 +1,28 @@
+/**
+ * The stream between a client and the server of its own process.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { BatchRequest } from '../../../../src/proto/generated/quorate/v1/quorate.js';
+import { encode } from '../../../../src/proto/protobuf.js';
+import { localStreams } from '../../../../src/transport/network/local-stream.js';
+import { call } from '../../../support/api/batch-line.js';
+import { Talker } from '../../../support/api/talker.js';
+
+test('a client has its frames for itself: the server has others', async () => {
+  const talker = new Talker();
+  await talker.exchange(talker.append(1, 'kept'));
+  const [client, server] = localStreams(talker.clock, 'client');
+  const got: Uint8Array[] = [];
+  client.onFrames((frames) => got.push(...frames));
+  talker.front.accept(server);
+  client.send([encode(BatchRequest, { calls: [call(1, 'read')] })]);
+  await talker.settle();
+  assert.match(Buffer.concat(got).toString(), 'kept');
+  for (const { buffer } of got) new Uint8Array(buffer).fill(0);
+  const [again] = await talker.exchange(call(2, 'read'));
+  assert.is(Buffer.from(again?.response.records[0].data).toString(), 'kept');
+});
+
+test.run();
