@@ -32,7 +32,7 @@ fs.utimesSync('dist/outputs.json', begun, begun);
 function compileModules() {
   const paths = fs
     .readdirSync('src', { recursive: true })
-    .filter((path) => path.endsWith('.ts') && !/^(?:console.page|generated.json)/.test(path));
+    .filter((path) => path.endsWith('.ts') && !/^(?:console.page|proto.generated.json)/.test(path));
   const entryPoints = paths.map((path) => `src/${path}`);
   return build({ ...compiling, entryPoints, outdir: 'dist', outbase: 'src' });
 }

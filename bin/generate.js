@@ -1,5 +1,5 @@
 /**
- * Generates src/proto/generated from the schemas in src/proto/schemas: types and codecs (buf.gen.yaml), and the
+ * Generates src/proto/generated from src/proto/schemas: types and codecs (buf.gen.yaml), and the
  * descriptors that JSON and gRPC's reflection need.
  */
 

@@ -6,7 +6,6 @@
 // For programs without the types of Node.
 /// <reference lib="esnext.disposable" preserve="true" />
 
-export type { CertificateExpiry } from './base/certificate-expiry.js';
 export type {
   AddResult,
   AppendOpResult,
@@ -31,7 +30,6 @@ export {
 } from './base/errors.js';
 export type { LeaseId } from './base/lease-id.js';
 export type { Log, LogFields } from './base/log.js';
-export type { DiskFitness, Problem } from './base/problems.js';
 export type { Lease } from './client/calls/lease.js';
 export type { Leadership, Lock } from './client/calls/lock-calls.js';
 export type { Client } from './client/client.js';
@@ -42,10 +40,7 @@ export type * from './client/types/group-shapes.js';
 export type * from './client/types/key-shapes.js';
 export type * from './client/types/top-shapes.js';
 export { asJson, asText } from './client/values.js';
-export type { ServerConfig } from './server/settings/config.js';
-export { createServer, type ServerOptions } from './server/embed.js';
-export type { Server } from './server/server.js';
-export type { ServerEnd } from './server/supervisor.js';
+export type { CertificateExpiry } from './proto/client/certificate-expiry.js';
 export type {
   BackupStatus,
   ClusterStatus,
@@ -65,3 +60,8 @@ export type {
   StreamRecord,
   WhyReport,
 } from './proto/client/client-messages.js';
+export type { DiskFitness, Problem } from './proto/client/problems.js';
+export { createServer, type ServerOptions } from './server/embed.js';
+export type { Server } from './server/server.js';
+export type { ServerConfig } from './server/settings/config.js';
+export type { ServerEnd } from './server/supervisor.js';

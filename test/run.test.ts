@@ -250,7 +250,7 @@ test('a file that reports it runs alone', async () => {
 });
 
 test('a filter is a layer or a part of a path; one that matches nothing fails', async () => {
-  const files = { 'unit/raft/quorum.test.ts': good, 'unit/raft/log.test.ts': good, 'wire/x.test.ts': good };
+  const files = { 'raft/quorum.test.ts': good, 'raft/log.test.ts': good, 'wire/x.test.ts': good };
   assert.is((await run(files, 'raft')).lastLine, '2 passed, 0 failed, 0 skipped');
   assert.is((await run(files, 'raft/quo', 'wire')).lastLine, '2 passed, 0 failed, 0 skipped');
   const none = await run(files, 'raft', 'nowhere');
@@ -259,7 +259,7 @@ test('a filter is a layer or a part of a path; one that matches nothing fails', 
 });
 
 test('files can be left out by a part of their paths', async () => {
-  const files = { 'unit/raft/quorum.test.ts': good, 'unit/raft/log.test.ts': good, 'wire/x.test.ts': good };
+  const files = { 'raft/quorum.test.ts': good, 'raft/log.test.ts': good, 'wire/x.test.ts': good };
   const { output } = await run(files, '--except', 'raft/');
   assert.equal(output.match(/\w+(?=\.test\.ts)/g), ['x']);
 });

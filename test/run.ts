@@ -27,7 +27,7 @@ import { isSoak } from './soak.js';
 
 /** Their files are long, unless they have a line `// short: reason`. Elsewhere, a file is long if
  * it has a line `// long: reason`. */
-const layersLong = ['process', 'lab', 'sim', 'migration', 'fuzz', 'model', 'bench'];
+const layersLong = ['process', 'migration', 'lab', 'sim', 'fuzz', 'model', 'bench'];
 
 /** Layers that run the program as users have it. Counting for the coverage would slow it down. */
 const layersUncounted = ['process', 'lab'];
@@ -47,6 +47,7 @@ interface TestFile {
   readonly path: string;
   /** The path below the root, with slashes. */
   readonly name: string;
+  /** Its first folder, not counting `unit` and `integration`. */
   readonly layer: string;
   readonly limitSeconds: number;
   /** It measures how fast servers are, or fills the machine: at the end, one file at a time. */
@@ -114,7 +115,7 @@ function describe(path: string, options: RunOptions): TestFile {
   const name = relative(options.root, path).split(sep).join('/');
   const text = readFileSync(path, 'utf8');
   const stated = /^\s*(?:\/\/|\*)\s*time limit: (\d+) s\s*$/m.exec(text);
-  const layer = name.includes('/') ? (name.split('/')[0] ?? '') : '';
+  const layer = /^(?:unit\/|integration\/)?([^/]+)\//.exec(name)?.[1] ?? '';
   const isSoakOnly = /^\/\/ soak only\b/m.test(text);
   const length = /^\/\/ (long|short): /m.exec(text)?.[1];
   return {
@@ -133,11 +134,11 @@ function describe(path: string, options: RunOptions): TestFile {
 function findFiles(options: RunOptions): readonly TestFile[] {
   const names = readdirSync(options.root, { recursive: true, encoding: 'utf8' });
   const { filters } = options;
-  const isWanted = ({ name, layer, isLong, isSoakOnly }: TestFile): boolean => {
+  const isWanted = ({ name, isLong, isSoakOnly }: TestFile): boolean => {
     if (options.long && !isLong) return false;
     if (options.except !== null && name.includes(options.except)) return false;
     const found = filters.filter((filter) => name.includes(filter));
-    if (isSoakOnly && !isSoak) return found.some((filter) => !`${layer}/`.includes(filter));
+    if (isSoakOnly && !isSoak) return found.some((filter) => !`${dirname(name)}/`.includes(filter));
     return filters.length === 0 ? isLong === options.long : found.length > 0;
   };
   return names

@@ -10,8 +10,8 @@ import { exitCodeFor } from './common/child-command.js';
 import { taken, warn } from './common/context.js';
 import { describeError, type Ending, exitCodeOf, exitCodes } from './common/error-text.js';
 import { runCommandLine } from './common/usage.js';
-import { buildProgram } from './program.js';
 import { etcdVersionText, withTwoDashes } from './etcd/etcd.js';
+import { buildProgram } from './program.js';
 import { originalArguments } from './text/argument-bytes.js';
 
 /** Commands that handle Ctrl-C themselves. */

@@ -18,6 +18,8 @@ import {
   whole,
   wholeFrom,
 } from '../base/arguments.js';
+import { addressBytesMax } from '../base/encoding/address-list.js';
+import { nameBytesMax } from '../base/encoding/text-limits.js';
 import {
   deliveredAtOnceMax,
   deliveriesMaxDefault,
@@ -30,8 +32,6 @@ import {
   streamNameBytesMax,
   topRowsDefault,
 } from '../base/limits.js';
-import { addressBytesMax } from '../base/encoding/address-list.js';
-import { nameBytesMax } from '../base/encoding/text-limits.js';
 import type { Consistency, PrefixPosition } from '../proto/client/client-messages.js';
 import {
   actions,

@@ -3,15 +3,15 @@
  */
 
 import { QuorateError } from '../base/errors.js';
-import { Rng } from '../base/rng.js';
-import { readableMessage } from '../base/tls-errors.js';
-import { parseSecret } from '../transport/network/network-secret.js';
 import { backgroundClock } from '../base/node-clock.js';
-import type { ClientDialer } from '../transport/transport.js';
+import { Rng } from '../base/rng.js';
 import type { Login } from '../proto/client/client-messages.js';
+import { parseSecret } from '../transport/network/network-secret.js';
+import { readableMessage } from '../transport/network/tls-errors.js';
+import type { ClientDialer } from '../transport/transport.js';
 import { type Client, createClient } from './client.js';
-import { ClientCore, type ClientDeps } from './core.js';
 import { createClientDialer } from './connection/client-dialer.js';
+import { ClientCore, type ClientDeps } from './core.js';
 import {
   type ClientSettings,
   type ConnectOptions,

@@ -15,9 +15,9 @@ import {
   wholeFrom,
   wrong,
 } from '../base/arguments.js';
+import { formatAddress, parseTypedAddress } from '../base/encoding/addresses.js';
 import { QuorateError } from '../base/errors.js';
 import { loginBytesMax } from '../base/limits.js';
-import { formatAddress, parseTypedAddress } from '../base/encoding/addresses.js';
 import type { ClientDialer } from '../transport/transport.js';
 import { signal } from './arguments.js';
 import { defaultTargets } from './default-targets.js';

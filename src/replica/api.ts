@@ -9,12 +9,6 @@ import type { GroupName, GroupState, RangeResult, StreamState, TxnResult } from 
 import type { ErrorInfo } from '../base/errors.js';
 import type { LeaseId } from '../base/lease-id.js';
 import type { Usage } from '../base/metrics/usage.js';
-import type { AuthView } from '../state/commands/auth-commands.js';
-import type { Reply } from '../state/commands/commands.js';
-import type { RangeOp, TxnOp } from '../state/commands/key-commands.js';
-import type { Machine } from '../state/machine.js';
-import type { ZnodeView } from '../state/zookeeper/znodes.js';
-import type { Entry, Index, MemberId, Term } from '../raft/types.js';
 import type {
   ClusterStatus,
   Consistency,
@@ -33,6 +27,12 @@ import type {
   OperatorRequest,
   OperatorResponse,
 } from '../proto/client/operator-methods.js';
+import type { Entry, Index, MemberId, Term } from '../raft/types.js';
+import type { AuthView } from '../state/commands/auth-commands.js';
+import type { Reply } from '../state/commands/commands.js';
+import type { RangeOp, TxnOp } from '../state/commands/key-commands.js';
+import type { Machine } from '../state/machine.js';
+import type { ZnodeView } from '../state/zookeeper/znodes.js';
 import type { TransferPosition } from '../transport/messages/transfer-position.js';
 
 /** The requested value, or the error. */

@@ -7,9 +7,9 @@
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 import type { Meters } from '../base/metrics/meters.js';
+import type { ClusterStatus } from '../proto/client/client-messages.js';
 import { majority } from '../raft/configuration/quorum.js';
 import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
-import type { ClusterStatus } from '../proto/client/client-messages.js';
 
 /** How often the reason is checked, milliseconds. */
 const lookMillis = 500;

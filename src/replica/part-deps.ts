@@ -5,8 +5,8 @@
 
 import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
-import type { Reply } from '../state/commands/commands.js';
 import type { RaftCore } from '../raft/core.js';
+import type { Reply } from '../state/commands/commands.js';
 import type { Outcome } from './api.js';
 import type { Driver, Refs } from './consensus/driver.js';
 

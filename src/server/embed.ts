@@ -7,8 +7,8 @@ import * as v from 'valibot';
 import { callback, having, optionsOf, take, text } from '../base/arguments.js';
 import { QuorateError } from '../base/errors.js';
 import { type Log, silentLog } from '../base/log.js';
-import type { ServerConfig } from './settings/config.js';
 import type { Server } from './server.js';
+import type { ServerConfig } from './settings/config.js';
 
 /** Settings of an embedded server: those of docs/reference/configuration.md, in camel case. Times
  * are milliseconds, and sizes are bytes. */

@@ -2,27 +2,27 @@
  * Creates the front ends of a server from its configuration. They outlast its runs.
  */
 
+import { ClientMemory } from '../api/admission/client-memory.js';
 import { Audit } from '../api/auth/audit.js';
 import type { Front } from '../api/common/front.js';
+import type { StoreFile } from '../api/etcd/etcd-context.js';
+import { GrpcFront } from '../api/http/grpc-front.js';
+import { HttpFront } from '../api/metrics/http-front.js';
 import { batchDefaults } from '../api/quorate/multiplexers.js';
-import { ClientMemory } from '../api/admission/client-memory.js';
 import type { Log } from '../base/log.js';
 import type { Meters } from '../base/metrics/meters.js';
 import type { Usage } from '../base/metrics/usage.js';
-import type { StoreFile } from '../api/etcd/etcd-context.js';
+import { nodeClock } from '../base/node-clock.js';
 import { ConsoleFront } from '../console/backend/console-front.js';
 import type { Timeline } from '../console/backend/timeline.js';
-import { GrpcFront } from '../api/http/grpc-front.js';
-import { HttpFront } from '../api/metrics/http-front.js';
-import { nodeClock } from '../base/node-clock.js';
-import { streamsFitting } from '../transport/libp2p/transport-options.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
+import { streamsFitting } from '../transport/libp2p/transport-options.js';
 import { nodeLogins } from './auth/node-logins.js';
+import type { Security } from './auth/security.js';
 import type { ServerConfig } from './settings/config.js';
 import { pageFiles, temporaryBackup } from './settings/console-settings.js';
 import { apisOf, hostNamesOf, metricsTlsOf, usesTls } from './settings/http-settings.js';
 import { memoryBudget, memoryUsages } from './settings/memory-budget.js';
-import type { Security } from './auth/security.js';
 import { adminServerOf, createZooKeeperFront } from './settings/zookeeper-settings.js';
 
 export interface FrontsDeps {

@@ -6,12 +6,12 @@
 import { randomUUID } from 'node:crypto';
 import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
+import { backgroundClock as clock } from '../base/node-clock.js';
 import { createClientDialer } from '../client/connection/client-dialer.js';
+import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import { localStreams } from '../transport/network/local-stream.js';
 import type { NetworkSecret } from '../transport/network/network-secret.js';
-import { backgroundClock as clock } from '../base/node-clock.js';
 import type { ClientDialer } from '../transport/transport.js';
-import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import type { Supervisor } from './supervisor.js';
 
 /** The network of one such client, across all runs of the server. */

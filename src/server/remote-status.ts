@@ -2,11 +2,9 @@
  * Requests the status of another server, as a client does.
  */
 
-import { createClientDialer } from '../client/connection/client-dialer.js';
 import { type Address, formatAddress, isWildcardHost } from '../base/encoding/addresses.js';
-import { BatchRequest, StatusResponse } from '../proto/generated/quorate/v1/quorate.js';
-import { encode } from '../proto/protobuf.js';
 import { nodeClock } from '../base/node-clock.js';
+import { createClientDialer } from '../client/connection/client-dialer.js';
 import {
   batchResponseOf,
   callOf,
@@ -15,6 +13,8 @@ import {
   statusOf as statusIn,
 } from '../proto/client/api.js';
 import type { ClusterStatus } from '../proto/client/client-messages.js';
+import { BatchRequest, StatusResponse } from '../proto/generated/quorate/v1/quorate.js';
+import { encode } from '../proto/protobuf.js';
 import type { ServerConfig } from './settings/config.js';
 
 /** Time limit for the answer of one server, milliseconds. */

@@ -10,8 +10,8 @@
  */
 
 import type { UsageSource } from '../base/metrics/usage.js';
-import type { ClientStream } from '../transport/transport.js';
 import type { ClusterStatus } from '../proto/client/client-messages.js';
+import type { ClientStream } from '../transport/transport.js';
 
 /** What a run has learned for the next one. */
 export interface RunHints {

@@ -23,10 +23,10 @@ import {
 import type { Command } from './commands/commands.js';
 import { groupCommands } from './commands/group-commands.js';
 import { leaseCommands } from './commands/lease-commands.js';
-import { znodeCommands } from './zookeeper/znode-commands.js';
 import { idempotencyCommands, keyCommands } from './keys/key-format.js';
-import { type Kind, type StateRow, stateRows } from './snapshot/state-rows.js';
+import { type Kind, type StateRow, stateRows } from './snapshots/state-rows.js';
 import { streamCommands } from './streams/stream-format.js';
+import { znodeCommands } from './zookeeper/znode-commands.js';
 
 const commands = {
   policy: policyCommands,

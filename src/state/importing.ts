@@ -7,15 +7,15 @@
  * StateRowError.
  */
 
-import { byteText } from '../base/text/byte-text.js';
 import type { KeyValue } from '../base/data.js';
 import { formatLeaseId, type LeaseId } from '../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../base/limits.js';
+import { byteText } from '../base/text/byte-text.js';
 import type { LogBase } from '../raft/types.js';
 import { Machine, MachineParts } from './machine.js';
 import { numbersBehind } from './new-cluster.js';
-import { type RowsOf, StateRowError } from './snapshot/state-rows.js';
-import type { Rows } from './store/rows.js';
+import type { Rows } from './rows/rows.js';
+import { type RowsOf, StateRowError } from './snapshots/state-rows.js';
 import { ZnodeImporting } from './zookeeper/znode-importing.js';
 
 const noMembers = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], members: [] };

@@ -11,6 +11,7 @@ import { assert } from '../base/assert.js';
 import type { KeyResult, StreamState } from '../base/data.js';
 import type { ErrorInfo } from '../base/errors.js';
 import { keyAnswerBytesMax } from '../base/limits.js';
+import type { SessionTag } from '../base/session-tag.js';
 import type { Configuration, ConfigurationAt, Index, LogBase, Term } from '../raft/types.js';
 import { Auth } from './auth/auth.js';
 import { LeaseHolders } from './auth/lease-holders.js';
@@ -28,9 +29,7 @@ import type { Alarm, Listings } from './commands/cluster-commands.js';
 import type { ApplyMeta, Command, PutReply, Reply, WriteOnce } from './commands/commands.js';
 import { isReadOnly, type PutOp, type RangeOp, type TxnOp } from './commands/key-commands.js';
 import { rejectedWith } from './commands/rejected.js';
-import type { SessionTag } from '../base/session-tag.js';
 import { kindOf, kinds } from './formats.js';
-import { Groups } from './queues/groups.js';
 import { Idempotency } from './idempotency/idempotency.js';
 import { FrozenKeys } from './keys/frozen-keys.js';
 import { KeyScan } from './keys/key-scan.js';
@@ -39,8 +38,11 @@ import { validateKeyOp } from './keys/key-validation.js';
 import { type KeyStoreView, KeyValues } from './keys/key-values.js';
 import { Leases, type LeaseView } from './leases/leases.js';
 import { numbersBehind } from './new-cluster.js';
+import { Groups } from './queues/groups.js';
+import { type RowBatch, Rows } from './rows/rows.js';
+import { StoredRows } from './rows/stored-rows.js';
 import { Sessions } from './sessions/sessions.js';
-import type { FrozenState, Kind, PolicyState } from './snapshot/state-rows.js';
+import type { FrozenState, Kind, PolicyState } from './snapshots/state-rows.js';
 import {
   chained,
   type FreezeScope,
@@ -48,8 +50,6 @@ import {
   type Timed,
   type Weight,
 } from './state-part.js';
-import { type RowBatch, Rows } from './store/rows.js';
-import { StoredRows } from './store/stored-rows.js';
 import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
 import { RetainedRecords } from './streams/retained-records.js';
 import { StreamTable } from './streams/stream-table.js';

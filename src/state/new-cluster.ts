@@ -11,8 +11,8 @@
 
 import { revisionSkippedMax } from '../base/limits.js';
 import type { Configuration, Index, ReplacedCluster, Term } from '../raft/types.js';
-import type { HistoryRow, StateRow } from './snapshot/state-rows.js';
-import { table } from './store/tables.js';
+import { table } from './rows/tables.js';
+import type { HistoryRow, StateRow } from './snapshots/state-rows.js';
 
 /** A clock that shows less, a time in 2001, was never set. */
 const clockMicrosMin = 1_000_000_000_000_000;

@@ -11,9 +11,9 @@ import { clusterReplies } from './commands/cluster-commands.js';
 import type { Reply } from './commands/commands.js';
 import { groupReplies } from './commands/group-commands.js';
 import { leaseReplies } from './commands/lease-commands.js';
-import { znodeReplies } from './zookeeper/znode-commands.js';
 import { keyReplies } from './keys/key-format.js';
 import { streamReplies } from './streams/stream-format.js';
+import { znodeReplies } from './zookeeper/znode-commands.js';
 
 /** A reply of any kind. */
 export const reply = union<Reply, 'kind'>(

@@ -9,9 +9,9 @@ import { PackedRows } from '../base/encoding/packed-rows.js';
 import type { LogBase } from '../raft/types.js';
 import { kindOf, kinds, rowFormats } from './formats.js';
 import { Machine, MachineParts } from './machine.js';
-import { type FrozenState, type StateRow, StateRowError } from './snapshot/state-rows.js';
+import { Rows } from './rows/rows.js';
+import { type FrozenState, type StateRow, StateRowError } from './snapshots/state-rows.js';
 import type { StatePart } from './state-part.js';
-import { Rows } from './store/rows.js';
 
 /** The rank of each kind of row. Ranks never fall along a state; kinds of one rank may be mixed. */
 const rankOf = new Map<string, number>();

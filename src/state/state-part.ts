@@ -8,7 +8,7 @@
 
 import type { LogBase } from '../raft/types.js';
 import type { ApplyMeta, Command, Reply } from './commands/commands.js';
-import type { StateRow } from './snapshot/state-rows.js';
+import type { StateRow } from './snapshots/state-rows.js';
 
 /** The estimated size of a part of the state, bytes. */
 export interface Weight {

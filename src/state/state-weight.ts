@@ -5,7 +5,7 @@
 import type { Command } from './commands/commands.js';
 import { type KeyOp, leavesOf } from './commands/key-commands.js';
 import { shortBoundBytesMax } from './keys/key-span.js';
-import { borderCopies } from './store/sections.js';
+import { borderCopies } from './rows/sections.js';
 
 /** More than the weight of a stream or a user, and of a lease, bytes. */
 const largeBytes = 4096;

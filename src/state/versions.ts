@@ -1,8 +1,8 @@
 /**
  * Versions of the machine, which define how log entries are applied. Every server reports the
  * newest version that it supports. When all members support a new one, the leader activates it by a
- * log entry (cluster/planner/versions.ts). Only then are its commands accepted
- * (cluster/planner/version-gate.ts). So an older server never gets an entry that it does not
+ * log entry (cluster/membership/planner/versions.ts). Only then are its commands accepted
+ * (cluster/membership/version-gate.ts). So an older server never gets an entry that it does not
  * know; if it does, it stops before it applies it.
  *
  * A new command declares its version in its format (`since`). Where the behaviour of an existing

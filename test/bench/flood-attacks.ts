@@ -2,7 +2,14 @@
  * The attacks of floods.ts. None of them makes a valid request.
  */
 
-import { frame, frameFlag, frameType, headerBlock, preface, u32 } from '../support/api/http2-frames.js';
+import {
+  frame,
+  frameFlag,
+  frameType,
+  headerBlock,
+  preface,
+  u32,
+} from '../support/api/http2-frames.js';
 import { helloFrame } from '../support/zookeeper/zk-client.js';
 
 /** What each connection of an attack sends. */

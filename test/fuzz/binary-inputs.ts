@@ -7,7 +7,11 @@ import { Duplex } from 'node:stream';
 import { connect } from 'node:tls';
 import { BatchRequest } from '../../src/proto/generated/quorate/v1/quorate.js';
 import { encode } from '../../src/proto/protobuf.js';
-import { clientProtocol, clientTls, offerOf } from '../../src/transport/network/client-encryption.js';
+import {
+  clientProtocol,
+  clientTls,
+  offerOf,
+} from '../../src/transport/network/client-encryption.js';
 import { RandomRequests } from '../support/zookeeper/random-requests.js';
 import { helloFrame } from '../support/zookeeper/zk-client.js';
 import { type Request, sized, encodeRequest as zkFrame } from '../support/zookeeper/zk-codec.js';

@@ -10,7 +10,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
-import { batchProtocol } from '../../src/base/client-path.js';
+import { batchProtocol } from '../../src/proto/client/client-path.js';
 import { Authority } from '../../src/server/auth/authority.js';
 import { writeNewSecret } from '../../src/server/auth/secret-file.js';
 import { residentMiB } from '../bench/process-cost.js';

@@ -7,8 +7,8 @@
 
 import { createContext, Script } from 'node:vm';
 import { silentLog } from '../../src/base/log.js';
-import { decode, ProtobufError } from '../../src/proto/protobuf.js';
 import { nodeClock } from '../../src/base/node-clock.js';
+import { decode, ProtobufError } from '../../src/proto/protobuf.js';
 import { nodeLogins } from '../../src/server/auth/node-logins.js';
 import * as binary from './binary-inputs.js';
 import { Chance } from './chance.js';

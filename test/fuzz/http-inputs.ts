@@ -6,11 +6,11 @@
 import { gzipSync } from 'node:zlib';
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
 import type { Backend } from '../../src/api/common/api.js';
+import type { Method } from '../../src/api/grpc/methods.js';
+import { bytesOf, jsonOf as messageJson } from '../../src/api/http/json-messages.js';
 import { calls } from '../../src/console/backend/console-front.js';
 import { descriptors } from '../../src/proto/descriptors.js';
-import type { Method } from '../../src/api/grpc/methods.js';
 import type { MessageType } from '../../src/proto/protobuf.js';
-import { bytesOf, jsonOf as messageJson } from '../../src/api/http/json-messages.js';
 import type { ServerConfig } from '../../src/server/settings/config.js';
 import { apisOf } from '../../src/server/settings/http-settings.js';
 import {

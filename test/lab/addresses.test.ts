@@ -8,9 +8,9 @@
 
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
+import { ipv6, testWith, tool } from '../requirements.js';
 import { eventually } from '../support/process/eventually.js';
 import type { LogLine } from '../support/process/servers.js';
-import { ipv6, testWith, tool } from '../requirements.js';
 import { type Hosts, onHosts } from './hosts.js';
 import { labRequirements } from './lab-requirements.js';
 import { inside } from './namespaces.js';

@@ -9,9 +9,9 @@
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';
+import { testWith, tool } from '../requirements.js';
 import { eventually } from '../support/process/eventually.js';
 import { within } from '../support/process/servers.js';
-import { testWith, tool } from '../requirements.js';
 import { type Hosts, onHosts } from './hosts.js';
 import { labRequirements } from './lab-requirements.js';
 import { program } from './lab-server.js';

@@ -9,8 +9,8 @@
 
 import { fileURLToPath } from 'node:url';
 import * as assert from 'uvu/assert';
-import { Running } from '../support/process/running.js';
 import { testWith } from '../requirements.js';
+import { Running } from '../support/process/running.js';
 import { Application } from './application.js';
 import { inLab, type Lab } from './lab.js';
 import { labRequirements } from './lab-requirements.js';

@@ -9,8 +9,8 @@
 import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as assert from 'uvu/assert';
-import { ServerProcess } from '../support/process/servers.js';
 import { namespaces, testWith, tool } from '../requirements.js';
+import { ServerProcess } from '../support/process/servers.js';
 import { inLab, type Lab } from './lab.js';
 import { assertRecords } from './lab-records.js';
 import { labRequirements } from './lab-requirements.js';

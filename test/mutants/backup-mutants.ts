@@ -8,10 +8,13 @@ export const backupMutants: readonly Mutant[] = [
   // Backups
   {
     name: 'log-gone-under-a-backup',
-    file: 'src/replica/snapshots/compactor.ts',
+    file: 'src/replica/compaction/compactor.ts',
     from: 'this.#deps = deps;',
     to: 'this.#deps = { ...deps, isHeld: () => false };',
-    killer: { file: 'unit/replica/snapshots/compactor.test.ts', test: 'while someone reads the log' },
+    killer: {
+      file: 'unit/replica/compaction/compactor.test.ts',
+      test: 'while someone reads the log',
+    },
     why: 'a compaction deletes records that a running backup still needs',
   },
   {
@@ -19,7 +22,10 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/backup.ts',
     from: '  if (missing !== null) {\n',
     to: '  if (missing === undefined) {\n',
-    killer: { file: 'integration/server/backup.test.ts', test: 'a backup without some of its records' },
+    killer: {
+      file: 'integration/server/backup.test.ts',
+      test: 'a backup without some of its records',
+    },
     why: 'a backup that lacks records is saved as complete',
   },
   {
@@ -51,7 +57,10 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/shipper.ts',
     from: '    if (newest === undefined) return this.#skipToEnd();',
     to: '    if (newest === undefined || fulls.length > 0) return this.#skipToEnd();',
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'every revision is restored' },
+    killer: {
+      file: 'integration/server/point-in-time.test.ts',
+      test: 'every revision is restored',
+    },
     why: 'each change of the leader leaves a gap in the continuous backup',
   },
   {
@@ -114,7 +123,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'restored-starts-without-its-group',
-    file: 'src/cluster/bootstrap/restored-start.ts',
+    file: 'src/cluster/bootstrap/rules/restored-start.ts',
     from: '  if (missing.length > 0) return wait(',
     to: '  if (missing.length < 0) return wait(',
     killer: {
@@ -128,7 +137,10 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/server/server.ts',
     from: 'if (this.#directory.identity.restored !== undefined) {',
     to: 'if (this.#directory.identity.restored === null) {',
-    killer: { file: 'integration/server/restored-start.test.ts', test: 'a directory that has accepted writes' },
+    killer: {
+      file: 'integration/server/restored-start.test.ts',
+      test: 'a directory that has accepted writes',
+    },
     why: 'a restored server discards at its next start the writes that it has accepted',
   },
 
@@ -162,7 +174,7 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'rebuild-from-a-shorter-log',
     traps: [21],
-    file: 'src/cluster/bootstrap/quorum-loss.ts',
+    file: 'src/cluster/bootstrap/rules/quorum-loss.ts',
     from: '  if (best === undefined) return null;\n',
     to: '  return null;\n',
     killer: { file: 'unit/cluster/bootstrap/quorum-loss.test.ts', test: 'who may be rebuilt from' },
@@ -171,7 +183,7 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'rebuild-beside-a-leader',
     traps: [48],
-    file: 'src/cluster/bootstrap/quorum-loss.ts',
+    file: 'src/cluster/bootstrap/rules/quorum-loss.ts',
     from: '  if (led !== undefined) {\n',
     to: '  if (led === null) {\n',
     killer: { file: 'unit/cluster/bootstrap/quorum-loss.test.ts', test: 'who may be rebuilt from' },
@@ -200,7 +212,10 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/api/etcd/files/etcd-storage.ts',
     from: '  const buckets = yield* bucketsOf',
     to: '  keys.done();\n  const buckets = yield* bucketsOf',
-    killer: { file: 'integration/migration/etcd-storage.test.ts', test: 'do not change a snapshot' },
+    killer: {
+      file: 'integration/migration/etcd-storage.test.ts',
+      test: 'do not change a snapshot',
+    },
     why: 'a snapshot for etcd has later values under old revisions',
   },
   {

@@ -9,7 +9,7 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'founds-beside-a-cluster',
     traps: [48, 49],
-    file: 'src/cluster/bootstrap/bootstrap.ts',
+    file: 'src/cluster/bootstrap/rules/bootstrap.ts',
     from: '    if (clusterId !== null && clusterId !== this.#held?.id) this.#foreign ??= server;\n',
     to: '',
     killer: { file: 'unit/cluster/bootstrap/bootstrap.test.ts', test: 'trap 48' },
@@ -37,7 +37,7 @@ export const bootstrapMutants: readonly Mutant[] = [
   },
   {
     name: 'each-searcher-creates',
-    file: 'src/cluster/bootstrap/first-start.ts',
+    file: 'src/cluster/bootstrap/rules/first-start.ts',
     from: "other.state === 'searching' && competes",
     to: "other.state === 'waiting' && competes",
     killer: { file: 'sim/scenarios/discovery.test.ts', test: 'five servers that start together' },
@@ -45,15 +45,18 @@ export const bootstrapMutants: readonly Mutant[] = [
   },
   {
     name: 'joins-on-hearsay',
-    file: 'src/cluster/bootstrap/first-start.ts',
+    file: 'src/cluster/bootstrap/rules/first-start.ts',
     from: "having('missedHere');",
     to: "having('missedHere', 'missedElsewhere');",
-    killer: { file: 'unit/cluster/bootstrap/first-start.test.ts', test: 'missed at another address' },
+    killer: {
+      file: 'unit/cluster/bootstrap/first-start.test.ts',
+      test: 'missed at another address',
+    },
     why: 'a new server joins a foreign cluster that misses a server of the same name',
   },
   {
     name: 'first-of-several-clusters-is-joined',
-    file: 'src/cluster/bootstrap/first-start.ts',
+    file: 'src/cluster/bootstrap/rules/first-start.ts',
     from: 'cluster !== undefined && clusters.length === 1',
     to: 'cluster !== undefined',
     killer: {
@@ -64,7 +67,7 @@ export const bootstrapMutants: readonly Mutant[] = [
   },
   {
     name: 'namesakes-join-together',
-    file: 'src/cluster/bootstrap/first-start.ts',
+    file: 'src/cluster/bootstrap/rules/first-start.ts',
     from: '!mayJoin || other.name === self.name',
     to: '!mayJoin',
     killer: { file: 'sim/scenarios/discovery.test.ts', test: 'of two servers with one name' },
@@ -72,7 +75,7 @@ export const bootstrapMutants: readonly Mutant[] = [
   },
   {
     name: 'failing-source-allows-creating',
-    file: 'src/cluster/discovery/cluster-join.ts',
+    file: 'src/cluster/join/cluster-join.ts',
     from: 'foundNone(this.#seeds.problems.length === 0);',
     to: 'foundNone(true);',
     killer: { file: 'unit/cluster/discovery/seeds.test.ts', test: 'no cluster may be created' },
@@ -94,7 +97,10 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/bootstrap/bootstrap-runner.ts',
     from: 'if (!this.#isKept && sees.length + 1 >= expect) {',
     to: 'if (sees.length < 0) {',
-    killer: { file: 'unit/cluster/bootstrap/bootstrap-runner.test.ts', test: 'a crash of anyone at any write' },
+    killer: {
+      file: 'unit/cluster/bootstrap/bootstrap-runner.test.ts',
+      test: 'a crash of anyone at any write',
+    },
     why: 'a server restarts with another key during the bootstrap, which then never ends',
   },
 
@@ -128,7 +134,10 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/operator/control.ts',
     from: "if (member.machine.stage === 'givenUp') return reject(givenUpError);",
     to: '',
-    killer: { file: 'unit/cluster/operator/control.test.ts', test: 'an admission that follows giveUp' },
+    killer: {
+      file: 'unit/cluster/operator/control.test.ts',
+      test: 'an admission that follows giveUp',
+    },
     why: 'a server becomes a learner of a cluster whose only voter deletes its log',
   },
   {
@@ -149,7 +158,7 @@ export const bootstrapMutants: readonly Mutant[] = [
   },
   {
     name: 'namesake-is-admitted',
-    file: 'src/cluster/planner/member-health.ts',
+    file: 'src/cluster/membership/planner/member-health.ts',
     from: "return mayAnswer ? 'unknown' : 'free';",
     to: "return 'free';",
     killer: { file: 'sim/scenarios/giving-up.test.ts', test: 'with one name and PEERS' },
@@ -222,7 +231,10 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/transport/libp2p/connections/copy-detector.ts',
     from: '    if (second.wasLinked) this.#reject(first, reason);\n    else if (isNews)',
     to: '    if (isNews)',
-    killer: { file: 'unit/transport/libp2p/connections/copy-detector.test.ts', test: 'someone listened neither' },
+    killer: {
+      file: 'unit/transport/libp2p/connections/copy-detector.test.ts',
+      test: 'someone listened neither',
+    },
     why: 'a member keeps running although its copy may have voted differently',
   },
   {
@@ -230,7 +242,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/server/data-directory/data-directory.ts',
     from: '  rejectIfCopied(path, identity.incarnation);\n',
     to: '',
-    killer: { file: 'unit/server/copies/copy-mark.test.ts', test: 'is not opened' },
+    killer: { file: 'unit/server/data-directory/copy-mark.test.ts', test: 'is not opened' },
     why: 'a rejected copy of a data directory is started again, and passes for the member',
   },
   {

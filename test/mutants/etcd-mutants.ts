@@ -130,7 +130,10 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/watch-service.ts',
     from: 'if (this.#responses.mustDefer(id)) return false;',
     to: '',
-    killer: { file: 'unit/api/etcd/watch-limits.test.ts', test: 'get their fragments one after the other' },
+    killer: {
+      file: 'unit/api/etcd/watch-limits.test.ts',
+      test: 'get their fragments one after the other',
+    },
     why: "fragments of two watches are mixed, and Go's client drops events",
   },
   {

@@ -82,7 +82,10 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/state/keys/key-sections.ts',
     from: 'if (lower.tombstones.length + upper.tombstones.length > 0) return;',
     to: '',
-    killer: { file: 'unit/state/keys/key-space.test.ts', test: 'a section that shrinks is not merged' },
+    killer: {
+      file: 'unit/state/keys/key-space.test.ts',
+      test: 'a section that shrinks is not merged',
+    },
     why: 'the sweeper deletes live keys, or brings deleted ones back',
   },
   {
@@ -117,7 +120,10 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/client/readers/watch.ts',
     from: '    return callOf(methods.watch, { ...this.#request, fromRevision: this.#next,',
     to: '    this.first ??= this.#next;\n    return callOf(methods.watch, { ...this.#request, fromRevision: this.first,',
-    killer: { file: 'unit/client/watch.test.ts', test: 'trap 54: nothing is lost, repeated or torn' },
+    killer: {
+      file: 'unit/client/watch.test.ts',
+      test: 'trap 54: nothing is lost, repeated or torn',
+    },
     why: 'after a failover, a watch repeats all its events',
   },
   {
@@ -215,7 +221,10 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/replica/watches/watcher-group.ts',
     from: 'watch.hasKey(from) || ',
     to: '',
-    killer: { file: 'unit/replica/watches/key-watches.test.ts', test: 'a large deletion reaches each watch' },
+    killer: {
+      file: 'unit/replica/watches/key-watches.test.ts',
+      test: 'a large deletion reaches each watch',
+    },
     why: 'the watch of a prefix is not told that a part of it was deleted',
   },
   {
@@ -231,7 +240,10 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/client/calls/initial-watch.ts',
     from: 'for (const old of gone.values()) {',
     to: 'for (const old of [] as KeyValue[]) {',
-    killer: { file: 'unit/client/initial-watch.test.ts', test: 'gives the difference, with deletions' },
+    killer: {
+      file: 'unit/client/initial-watch.test.ts',
+      test: 'gives the difference, with deletions',
+    },
     why: 'a program keeps a key for ever that was deleted while its watch was behind',
   },
 ];

@@ -62,7 +62,10 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/replica/leases/time-counter.ts',
     from: 'Math.min(passedMillis, stepMillisMax)',
     to: 'passedMillis',
-    killer: { file: 'unit/replica/leases/lease-manager.test.ts', test: 'a monotonic clock that jumps' },
+    killer: {
+      file: 'unit/replica/leases/lease-manager.test.ts',
+      test: 'a monotonic clock that jumps',
+    },
     why: 'one broken clock ends all leases, and trims young records',
   },
   {
@@ -89,7 +92,10 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/state/machine.ts',
     from: '    leases.beginAnew(floor);\n',
     to: '',
-    killer: { file: 'unit/state/new-cluster.test.ts', test: 'a later restore has higher revisions' },
+    killer: {
+      file: 'unit/state/new-cluster.test.ts',
+      test: 'a later restore has higher revisions',
+    },
     why: 'the holder of a lost lease renews or revokes that of another client',
   },
 
@@ -137,7 +143,10 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/client/calls/lock-queue.ts',
     from: 'if (lease.remainingMillis > 0) return true;',
     to: 'if (lease.remainingMillis >= 0) return true;',
-    killer: { file: 'unit/client/lost-locks.test.ts', test: 'a waiter that is paused when its turn' },
+    killer: {
+      file: 'unit/client/lost-locks.test.ts',
+      test: 'a waiter that is paused when its turn',
+    },
     why: 'a client is given a lock whose lease has already ended',
   },
   {
@@ -156,7 +165,10 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/api/quorate/lock-methods.ts',
     from: "return { op: 'txn', compares, success, failure: [] };",
     to: "return { op: 'txn', compares: compares.slice(9), success, failure: [] };",
-    killer: { file: 'unit/client/semaphore.test.ts', test: 'another number of holders is rejected' },
+    killer: {
+      file: 'unit/client/semaphore.test.ts',
+      test: 'another number of holders is rejected',
+    },
     why: 'a client shares a lock with one that has asked for it exclusively',
   },
   {

@@ -115,7 +115,10 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/transport/libp2p/guards/negotiation-guard.ts',
     from: 'key && { prologueBytes: prologueOf(key) }',
     to: '',
-    killer: { file: 'unit/transport/libp2p/guards/private-network.test.ts', test: 'an opening alone' },
+    killer: {
+      file: 'unit/transport/libp2p/guards/private-network.test.ts',
+      test: 'an opening alone',
+    },
     why: 'someone who has recorded an opening joins a closed cluster',
   },
   {
@@ -424,7 +427,10 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/state/zookeeper/znode-ops.ts',
     from: '? node : zkError.noAuth',
     to: '? node : node',
-    killer: { file: 'unit/state/zookeeper/znodes.test.ts', test: 'identities end with their connection' },
+    killer: {
+      file: 'unit/state/zookeeper/znodes.test.ts',
+      test: 'identities end with their connection',
+    },
     why: 'anyone can change a znode, whatever its ACL says',
   },
   {
@@ -450,7 +456,10 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/console/backend/console-front.ts',
     from: "if (error !== null) reject('PERMISSION_DENIED', error);",
     to: '',
-    killer: { file: 'integration/console/access.test.ts', test: 'other pages and other host names' },
+    killer: {
+      file: 'integration/console/access.test.ts',
+      test: 'other pages and other host names',
+    },
     why: 'by DNS rebinding, a web page gets the console and its downloads',
   },
   {

@@ -53,7 +53,10 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/raft/replication/follower.ts',
     from: 'state.commitTo(Math.min(append.commit, prevIndex + entries.length));',
     to: 'state.commitTo(Math.min(append.commit, log.lastIndex));',
-    killer: { file: 'unit/raft/follower.test.ts', test: 'never passes what this append has proved' },
+    killer: {
+      file: 'unit/raft/follower.test.ts',
+      test: 'never passes what this append has proved',
+    },
     why: 'a follower applies entries that the leader never had',
   },
   {
@@ -158,16 +161,19 @@ export const replicationMutants: readonly Mutant[] = [
     file: 'src/replica/consensus/applier.ts',
     from: '    if (version <= newestVersion) return;\n',
     to: '    if (version <= newestVersion + 9) return;\n',
-    killer: { file: 'unit/replica/consensus/applier.test.ts', test: 'trap 46: a server ends before' },
+    killer: {
+      file: 'unit/replica/consensus/applier.test.ts',
+      test: 'trap 46: a server ends before',
+    },
     why: 'a downgraded server applies new entries by old rules, and its state differs',
   },
   {
     name: 'version-raised-without-all',
     traps: [46],
-    file: 'src/cluster/planner/versions.ts',
+    file: 'src/cluster/membership/planner/versions.ts',
     from: '  const common = Math.min(...known);\n',
     to: '  const common = known.toSorted((a, b) => b - a)[known.length >> 1] as number;\n',
-    killer: { file: 'unit/cluster/planner/version-gate.test.ts', test: 'trap 46' },
+    killer: { file: 'unit/cluster/membership/version-gate.test.ts', test: 'trap 46' },
     why: 'a new machine version stops the members that are not upgraded yet',
   },
   {

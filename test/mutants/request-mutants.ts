@@ -168,7 +168,10 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/proto/client/session-sender.ts',
     from: 'const writes = this.writes.drain();\n    for (const write of writes) if',
     to: 'const writes = this.writes.drain();\n    for (const write of writes) write.mayBeApplied = write.isApplied;\n    for (const write of writes) if',
-    killer: { file: 'unit/client/expired-session.test.ts', test: 'a closed session fails what may' },
+    killer: {
+      file: 'unit/client/expired-session.test.ts',
+      test: 'a closed session fails what may',
+    },
     why: 'a write is applied again after its session was closed',
   },
   {
@@ -200,7 +203,10 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/proto/client/session-sender.ts',
     from: 'isSkipped && at >= unusedFrom',
     to: 'isSkipped',
-    killer: { file: 'unit/api/common/server-session.test.ts', test: 'may have been applied fails only' },
+    killer: {
+      file: 'unit/api/common/server-session.test.ts',
+      test: 'may have been applied fails only',
+    },
     why: 'a write gets the reply of another one, which had its sequence number before',
   },
   {
@@ -243,7 +249,10 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/api/quorate/sessions.ts',
     from: ' && !owner.isHeldByServer',
     to: '',
-    killer: { file: 'unit/api/quorate/sessions.test.ts', test: 'the session that a server holds for it' },
+    killer: {
+      file: 'unit/api/quorate/sessions.test.ts',
+      test: 'the session that a server holds for it',
+    },
     why: 'a client uses a session of the server, and the confirmed write of another is lost',
   },
   {

@@ -11,7 +11,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/state/sessions/sessions.ts',
     from: 'return { rows: rowsOf([...this.#byId.values()]) };',
     to: 'return { rows: [] };',
-    killer: { file: 'unit/state/snapshot/snapshot.test.ts', test: 'trap 45: a request that was repeated' },
+    killer: {
+      file: 'unit/state/snapshots/snapshot.test.ts',
+      test: 'trap 45: a request that was repeated',
+    },
     why: 'a snapshot lacks the sessions, so a write that is retried is applied twice',
   },
   {
@@ -20,7 +23,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/state/cluster/members.ts',
     from: 'rowsOf(this.#tombstones, this.#tombstones.length, [...this.#history])',
     to: 'rowsOf(this.#tombstones, 0, this.#history.slice(-1))',
-    killer: { file: 'unit/state/snapshot/snapshot.test.ts', test: 'trap 45: configuration, tombstones' },
+    killer: {
+      file: 'unit/state/snapshots/snapshot.test.ts',
+      test: 'trap 45: configuration, tombstones',
+    },
     why: 'a snapshot lacks the removed members, so the cluster forgets their removal',
   },
   {
@@ -28,7 +34,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/state/idempotency/idempotency.ts',
     from: '  restored(): void {',
     to: '  restored(): void {\n    this.#rows.delete(userKey());',
-    killer: { file: 'unit/state/queues/queue-guarantees.test.ts', test: 'a snapshot keeps idempotency keys' },
+    killer: {
+      file: 'unit/state/queues/queue-guarantees.test.ts',
+      test: 'a snapshot keeps idempotency keys',
+    },
     why: 'idempotency keys are lost with a snapshot, so a repeated write is applied twice',
   },
   {
@@ -38,7 +47,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: '    const index = this.#appliedIndex;\n    const term',
     to: '    const index = this.#appliedIndex + 1;\n    const term',
     killer: {
-      file: 'unit/state/snapshot/snapshot.test.ts',
+      file: 'unit/state/snapshots/snapshot.test.ts',
       test: 'a machine restored while the frozen one went on',
     },
     why: 'the first entry after a snapshot is never applied',
@@ -50,7 +59,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: '    if (found.epoch === this.#epoch) return found;\n',
     to: '    if (found.epoch <= this.#epoch) return found;\n',
     killer: {
-      file: 'unit/state/snapshot/snapshot.test.ts',
+      file: 'unit/state/snapshots/snapshot.test.ts',
       test: 'a machine restored while the frozen one went on',
     },
     why: 'a snapshot contains records that come after it, and they are counted twice',
@@ -69,7 +78,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/storage/snapshots/snapshot-writer.ts',
     from: '  yield (next) => file.sync(next);\n',
     to: '',
-    killer: { file: 'unit/storage/snapshots/snapshot-files.test.ts', test: 'a crash at every operation' },
+    killer: {
+      file: 'unit/storage/snapshots/snapshot-files.test.ts',
+      test: 'a crash at every operation',
+    },
     why: 'a power cut leaves zeros under the name of a snapshot',
   },
   {
@@ -78,7 +90,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/storage/snapshots/snapshot-format.ts',
     from: 'return this.#crc === new ByteReader(payloadAndCrc, at).u32();',
     to: 'return at > 0;',
-    killer: { file: 'unit/storage/snapshots/snapshot-files.test.ts', test: 'goes on as another one' },
+    killer: {
+      file: 'unit/storage/snapshots/snapshot-files.test.ts',
+      test: 'goes on as another one',
+    },
     why: 'a snapshot file with chunks of two different states is loaded',
   },
   {
@@ -97,7 +112,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/retained-entry-reader.ts',
     from: 'this.#isCutOff = true;',
     to: '',
-    killer: { file: 'unit/replica/snapshots/segment-cleaner.test.ts', test: 'ends the view of the records' },
+    killer: {
+      file: 'unit/replica/compaction/segment-cleaner.test.ts',
+      test: 'ends the view of the records',
+    },
     why: 'the cleaner or a snapshot drops all records after the point where its view was ended',
   },
   {
@@ -122,7 +140,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/transport/messages/transfer-position.ts',
     from: 'const isNext = entriesAfter >= index && part.offset === fileOffset;',
     to: 'const isNext = entriesAfter >= index;',
-    killer: { file: 'unit/replica/snapshots/snapshot-senders.test.ts', test: 'trap 44: whichever frame is lost' },
+    killer: {
+      file: 'unit/replica/snapshots/snapshot-senders.test.ts',
+      test: 'trap 44: whichever frame is lost',
+    },
     why: 'a follower accepts a snapshot although a part of it was lost on the way',
   },
   {
@@ -131,7 +152,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/transport/messages/transfer-position.ts',
     from: 'if (part.after !== entriesAfter || part.upTo > index) return null;',
     to: 'if (part.upTo > index) return null;',
-    killer: { file: 'unit/replica/snapshots/snapshot-senders.test.ts', test: 'trap 44: whichever frame is lost' },
+    killer: {
+      file: 'unit/replica/snapshots/snapshot-senders.test.ts',
+      test: 'trap 44: whichever frame is lost',
+    },
     why: 'a follower accepts a snapshot although some of its records were lost on the way',
   },
   {
@@ -140,16 +164,19 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/snapshot-receiver.ts',
     from: '  #sayTaken({ sender, taken }: Taking): void {',
     to: '  #sayTaken({ sender, expected: taken }: Taking): void {',
-    killer: { file: 'unit/replica/snapshots/snapshot-senders.test.ts', test: 'trap 44: whichever frame is lost' },
+    killer: {
+      file: 'unit/replica/snapshots/snapshot-senders.test.ts',
+      test: 'trap 44: whichever frame is lost',
+    },
     why: 'a follower acknowledges parts of a snapshot before they are on its disk',
   },
   {
     name: 'log-gone-under-a-sending',
     traps: [44],
-    file: 'src/replica/snapshots/compactor.ts',
+    file: 'src/replica/compaction/compactor.ts',
     from: '      if (base.index > indexMax) break;\n',
     to: '',
-    killer: { file: 'unit/replica/snapshots/compactor.test.ts', test: 'trap 44' },
+    killer: { file: 'unit/replica/compaction/compactor.test.ts', test: 'trap 44' },
     why: 'the log is compacted during a transfer, so the follower needs another snapshot',
   },
   {
@@ -157,7 +184,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/snapshot-receiver.ts',
     from: 'if (from !== this.#choice.sender) {',
     to: 'if (from === 0) {',
-    killer: { file: 'unit/cluster/member/member.test.ts', test: 'only the leader can order a snapshot' },
+    killer: {
+      file: 'unit/cluster/wiring/member.test.ts',
+      test: 'only the leader can order a snapshot',
+    },
     why: 'a server that no leader has named can replace the state of a member',
   },
   {
@@ -165,7 +195,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/member-snapshots.ts',
     from: 'if (this.#isMember(from)) this.#senders',
     to: 'this.#senders',
-    killer: { file: 'unit/cluster/member/member.test.ts', test: 'and to no other server' },
+    killer: { file: 'unit/cluster/wiring/member.test.ts', test: 'and to no other server' },
     why: 'a server that is no member can read all data',
   },
   {
@@ -173,7 +203,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/sender-choice.ts',
     from: 'if (this.#now < this.#nextAt) return',
     to: 'if (this.#now < this.#nextAt && senders[0] === (this.sender ?? senders[0])) return',
-    killer: { file: 'unit/replica/snapshots/snapshot-senders.test.ts', test: 'the sender finishes' },
+    killer: {
+      file: 'unit/replica/snapshots/snapshot-senders.test.ts',
+      test: 'the sender finishes',
+    },
     why: 'each new leader begins the snapshot again, so a new server never catches up',
   },
   {
@@ -190,7 +223,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/member-snapshots.ts',
     from: 'const { clusterId, base, version } = header;',
     to: 'const { clusterId, base, version } = header;\n    if (!base.configuration.voters.includes(identity.memberId)) return null;',
-    killer: { file: 'unit/cluster/member/member.test.ts', test: 'trap 10' },
+    killer: { file: 'unit/cluster/wiring/member.test.ts', test: 'trap 10' },
     why: 'an outgoing voter rejects snapshots, so the change of voters never ends',
   },
   {
@@ -198,7 +231,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/member-snapshots.ts',
     from: 'if (clusterId !== identity.clusterId) {',
     to: "if (clusterId === '') {",
-    killer: { file: 'unit/cluster/member/member.test.ts', test: 'a snapshot of another cluster is rejected' },
+    killer: {
+      file: 'unit/cluster/wiring/member.test.ts',
+      test: 'a snapshot of another cluster is rejected',
+    },
     why: 'a member takes over the state of another cluster',
   },
   {
@@ -215,7 +251,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/consensus/restore.ts',
     from: '      this.#failure = error;\n',
     to: '',
-    killer: { file: 'unit/replica/checkpoints/checkpointer.test.ts', test: 'the next batch is decoded while' },
+    killer: {
+      file: 'unit/replica/checkpoints/checkpointer.test.ts',
+      test: 'the next batch is decoded while',
+    },
     why: 'a store counts as complete although a batch of its snapshot was not written',
   },
   {

@@ -93,7 +93,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/log/wal-recovery.ts',
     from: "if (order.made === null || tail === 'torn') steps.push(rewrite(order));",
     to: 'if (tornBytes > 0) steps.push(rewrite(order));',
-    killer: { file: 'unit/storage/log/wal.test.ts', test: 'what opening finds after a failed write' },
+    killer: {
+      file: 'unit/storage/log/wal.test.ts',
+      test: 'what opening finds after a failed write',
+    },
     why: 'entries that only the page cache has are acknowledged after a restart',
   },
   {
@@ -157,26 +160,29 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     name: 'files-gone-ahead-of-the-disk',
-    file: 'src/replica/snapshots/compactor.ts',
+    file: 'src/replica/compaction/compactor.ts',
     from: '    if (askedIndex === 0 || core.status().persisted < askedIndex) return;\n',
     to: '    if (askedIndex === 0) return;\n',
-    killer: { file: 'unit/replica/snapshots/compactor.test.ts', test: 'ahead of its disk' },
+    killer: { file: 'unit/replica/compaction/compactor.test.ts', test: 'ahead of its disk' },
     why: 'a compaction deletes records before their trim is durable, and a crash undoes it',
   },
   {
     name: 'cleaned-ahead-of-the-disk',
-    file: 'src/replica/snapshots/segment-cleaner.ts',
+    file: 'src/replica/compaction/segment-cleaner.ts',
     from: 'status().persisted >= index) then();',
     to: 'status().persisted >= 0) then();',
-    killer: { file: 'unit/replica/snapshots/segment-cleaner.test.ts', test: 'ahead of the disk' },
+    killer: { file: 'unit/replica/compaction/segment-cleaner.test.ts', test: 'ahead of the disk' },
     why: 'the cleaner drops records before their trim is durable, and a crash undoes it',
   },
   {
     name: 'cleaner-skips-damage',
-    file: 'src/replica/snapshots/segment-cleaner.ts',
+    file: 'src/replica/compaction/segment-cleaner.ts',
     from: '      if (failure !== null) return this.#readFailed(job, failure);\n',
     to: '',
-    killer: { file: 'unit/replica/snapshots/segment-cleaner.test.ts', test: 'a damaged record stays' },
+    killer: {
+      file: 'unit/replica/compaction/segment-cleaner.test.ts',
+      test: 'a damaged record stays',
+    },
     why: 'a damaged file is replaced by one that looks intact, and nobody learns of the loss',
   },
   {
@@ -184,7 +190,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/log/log-cleaner.ts',
     from: 'if (isNamed === false) return',
     to: 'if (isNamed !== undefined) return',
-    killer: { file: 'unit/replica/snapshots/segment-cleaner.test.ts', test: 'an error at every step' },
+    killer: {
+      file: 'unit/replica/compaction/segment-cleaner.test.ts',
+      test: 'an error at every step',
+    },
     why: 'after a failed sync, the manifest on disk names a file that is gone',
   },
   {
@@ -197,7 +206,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     name: 'copy-lacks-its-first-record',
-    file: 'src/replica/snapshots/segment-cleaner.ts',
+    file: 'src/replica/compaction/segment-cleaner.ts',
     from: '(sources[0] as Source).first);',
     to: '(sources[0] as Source).first + 1);',
     killer: { file: 'sim/scenarios/cleaning.test.ts', test: 'lose power while they clean' },
@@ -210,7 +219,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/replica/checkpoints/checkpointer.ts',
     from: "    this.#phase = 'writing';\n",
     to: "    this.#phase = 'writing';\n    this.#deps.written(checkpoint.header.base);\n",
-    killer: { file: 'unit/replica/checkpoints/checkpointer.test.ts', test: 'only behind a checkpoint' },
+    killer: {
+      file: 'unit/replica/checkpoints/checkpointer.test.ts',
+      test: 'only behind a checkpoint',
+    },
     why: 'after a power cut neither the store nor the log has some entries',
   },
   {
@@ -218,7 +230,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/replica/checkpoints/checkpoint.ts',
     from: '        yield* rows;\n',
     to: '',
-    killer: { file: 'unit/replica/checkpoints/checkpointer.test.ts', test: 'gives the same machine' },
+    killer: {
+      file: 'unit/replica/checkpoints/checkpointer.test.ts',
+      test: 'gives the same machine',
+    },
     why: 'a restart loses keys',
   },
   {
@@ -243,7 +258,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/replica/checkpoints/checkpointer.ts',
     from: 'core.status().persisted < checkpoint.header.base.index;',
     to: 'core.status().persisted < 0;',
-    killer: { file: 'unit/replica/checkpoints/checkpointer.test.ts', test: 'never ahead of the durable log' },
+    killer: {
+      file: 'unit/replica/checkpoints/checkpointer.test.ts',
+      test: 'never ahead of the durable log',
+    },
     why: 'after a power cut the store contains writes that the log does not have',
   },
   {
@@ -251,7 +269,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/replica/checkpoints/guarded-store.ts',
     from: '    if (this.#damage !== null) throw this.#damage;\n',
     to: '',
-    killer: { file: 'unit/replica/checkpoints/checkpointer.test.ts', test: 'damage is reported once' },
+    killer: {
+      file: 'unit/replica/checkpoints/checkpointer.test.ts',
+      test: 'damage is reported once',
+    },
     why: 'a server answers from a damaged store, with half of an entry applied',
   },
   {
@@ -286,23 +307,26 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/store/record-cursor.ts',
     from: 'if (!isInGap || keyHash(below) !== this.link) throw this.#lost();',
     to: '',
-    killer: { file: 'integration/storage/store-damage.test.ts', test: 'a page that has lost its rows' },
+    killer: {
+      file: 'integration/storage/store-damage.test.ts',
+      test: 'a page that has lost its rows',
+    },
     why: 'a key on a damaged page seems not to exist',
   },
   {
     name: 'batch-in-flight-unread',
-    file: 'src/state/store/rows.ts',
+    file: 'src/state/rows/rows.ts',
     from: 'this.#overlayBytes = 0;\n    this.#reader = layered(this.#store, [...this.#batches, this.#overlay]);',
     to: 'this.#overlayBytes = 0;\n    this.#reader = layered(this.#store, [this.#overlay]);',
-    killer: { file: 'unit/state/store/rows.test.ts', test: 'reads and views equal a map' },
+    killer: { file: 'unit/state/rows/rows.test.ts', test: 'reads and views equal a map' },
     why: 'reads miss the rows that a checkpoint is writing',
   },
   {
     name: 'view-of-rows-sees-later-writes',
-    file: 'src/state/store/rows.ts',
+    file: 'src/state/rows/rows.ts',
     from: 'this.#overlay.clone()',
     to: 'this.#overlay',
-    killer: { file: 'unit/state/store/rows.test.ts', test: 'reads and views equal a map' },
+    killer: { file: 'unit/state/rows/rows.test.ts', test: 'reads and views equal a map' },
     why: 'a backup contains writes that came after it began',
   },
   {
@@ -310,7 +334,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/replica/health/state-comparison.ts',
     from: '    if (majority.length * 2 <= comparedMembers.length) continue;\n',
     to: '    if (majority.length * 2 < comparedMembers.length && hash === own) continue;\n',
-    killer: { file: 'unit/replica/health/state-check.test.ts', test: 'a member whose state differs' },
+    killer: {
+      file: 'unit/replica/health/state-check.test.ts',
+      test: 'a member whose state differs',
+    },
     why: 'a healthy member is taken out although no majority has another state hash',
   },
 
@@ -328,7 +355,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/directory/directory-lock.ts',
     from: '    if (holder !== null) return holder;\n    await lockDirectory.remove(other);\n',
     to: '    await lockDirectory.remove(other);\n',
-    killer: { file: 'unit/storage/directory/lock-claim.test.ts', test: 'two that find a dead claim never both' },
+    killer: {
+      file: 'unit/storage/directory/lock-claim.test.ts',
+      test: 'two that find a dead claim never both',
+    },
     why: 'a server takes the directory lock of a running one, and both write to one log',
   },
   {
@@ -336,7 +366,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/directory/directory-lock.ts',
     from: 'return (await this.#isRenewed(path, text)) ? name : null;',
     to: 'return null;',
-    killer: { file: 'integration/storage/directory-lock.test.ts', test: 'another machine holds the directory' },
+    killer: {
+      file: 'integration/storage/directory-lock.test.ts',
+      test: 'another machine holds the directory',
+    },
     why: 'on a shared disk two servers write to one log',
   },
   {
@@ -344,7 +377,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/server/data-directory/data-directory.ts',
     from: 'if (name === undefined) return;',
     to: 'return;',
-    killer: { file: 'integration/server/foreign-files.test.ts', test: 'a first start deletes no file' },
+    killer: {
+      file: 'integration/server/foreign-files.test.ts',
+      test: 'a first start deletes no file',
+    },
     why: 'a first start deletes foreign files in the data directory',
   },
   {
@@ -360,7 +396,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/server/data-directory/repair.ts',
     from: 'if (clusterId !== membership.clusterId || leader === null) return null;',
     to: 'if (leader === null) return null;',
-    killer: { file: 'unit/server/data-directory/repair.test.ts', test: 'whose word is not believed' },
+    killer: {
+      file: 'unit/server/data-directory/repair.test.ts',
+      test: 'whose word is not believed',
+    },
     why: 'a damaged log that a rebuild needs is set aside because another cluster has a leader',
   },
 ];

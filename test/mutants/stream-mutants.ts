@@ -33,7 +33,10 @@ export const streamMutants: readonly Mutant[] = [
     file: 'src/state/streams/stream-validation.ts',
     from: 'const error = view === null ? null : validateView(stream, view);',
     to: 'const error = null as ErrorInfo | null;',
-    killer: { file: 'unit/state/streams/stream-validation.test.ts', test: 'a sealed view is sealed for ever' },
+    killer: {
+      file: 'unit/state/streams/stream-validation.test.ts',
+      test: 'a sealed view is sealed for ever',
+    },
     why: 'a writer of an old view writes into the next one',
   },
   {
@@ -52,7 +55,10 @@ export const streamMutants: readonly Mutant[] = [
     file: 'src/state/streams/stream-validation.ts',
     from: 'expectSeq === null || expectSeq === nextSeq',
     to: 'expectSeq === null || expectSeq <= nextSeq',
-    killer: { file: 'unit/state/streams/stream-validation.test.ts', test: 'a repeat under its session' },
+    killer: {
+      file: 'unit/state/streams/stream-validation.test.ts',
+      test: 'a repeat under its session',
+    },
     why: 'two appends that expect the same sequence number both succeed',
   },
   {
@@ -60,7 +66,10 @@ export const streamMutants: readonly Mutant[] = [
     file: 'src/state/streams/stream-validation.ts',
     from: 'if (expected === conditions.lastOfKey) return null;',
     to: 'if (expected >= conditions.lastOfKey) return null;',
-    killer: { file: 'unit/client/entities.test.ts', test: 'writers of different keys do not conflict' },
+    killer: {
+      file: 'unit/client/entities.test.ts',
+      test: 'writers of different keys do not conflict',
+    },
     why: 'an append succeeds although its key has a newer record than it expects',
   },
   {
@@ -68,7 +77,10 @@ export const streamMutants: readonly Mutant[] = [
     file: 'src/state/keys/key-transaction.ts',
     from: 'appends.length > 0 ? this.#parts.streams.validateAppends(appends) : null',
     to: 'null',
-    killer: { file: 'unit/client/entities.test.ts', test: 'a transaction appends to several streams' },
+    killer: {
+      file: 'unit/client/entities.test.ts',
+      test: 'a transaction appends to several streams',
+    },
     why: 'a transaction appends although the condition of the append does not hold',
   },
   {
@@ -95,7 +107,10 @@ export const streamMutants: readonly Mutant[] = [
     file: 'src/state/leases/leases.ts',
     from: 'streams.addTimeCheckpoint(index, uptimeMillis);',
     to: 'streams.addTimeCheckpoint(index, meta.timeMillis);',
-    killer: { file: 'unit/state/streams/streams.test.ts', test: 'retention by age: no record goes before' },
+    killer: {
+      file: 'unit/state/streams/streams.test.ts',
+      test: 'retention by age: no record goes before',
+    },
     why: 'one clock that is ahead for a second empties every stream with an age limit',
   },
   {
@@ -103,7 +118,10 @@ export const streamMutants: readonly Mutant[] = [
     file: 'src/replica/reads/record-reader.ts',
     from: 'if (from.seq !== 0 && from.seq < firstSeq) {',
     to: 'if (from.seq < 0) {',
-    killer: { file: 'unit/api/quorate/follow.test.ts', test: 'a follow that is overtaken by a trim fails' },
+    killer: {
+      file: 'unit/api/quorate/follow.test.ts',
+      test: 'a follow that is overtaken by a trim fails',
+    },
     why: 'a reader that a trim has overtaken skips records without an error',
   },
   {
@@ -119,7 +137,10 @@ export const streamMutants: readonly Mutant[] = [
     file: 'src/replica/reads/prefix-reader.ts',
     from: 'stream < last.stream ? last.index + 1 : last.index',
     to: 'last.index',
-    killer: { file: 'unit/client/entities.test.ts', test: 'a follow of a prefix gives the log order' },
+    killer: {
+      file: 'unit/client/entities.test.ts',
+      test: 'a follow of a prefix gives the log order',
+    },
     why: 'a reader gets a part of a transaction twice after a lost connection',
   },
   {
@@ -146,7 +167,10 @@ export const streamMutants: readonly Mutant[] = [
     file: 'src/replica/reads/record-reader.ts',
     from: 'const complete = records.length === wanted;',
     to: 'const complete = true;',
-    killer: { file: 'unit/replica/reads/record-reader.test.ts', test: 'an answer is complete unless' },
+    killer: {
+      file: 'unit/replica/reads/record-reader.test.ts',
+      test: 'an answer is complete unless',
+    },
     why: 'a read that was cut short is reported as complete',
   },
 

@@ -10,7 +10,10 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/api/zookeeper/connection.ts',
     from: '!isDenied && !mustSync',
     to: '!isDenied',
-    killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'answers sync and connect only when' },
+    killer: {
+      file: 'unit/api/zookeeper/front.test.ts',
+      test: 'answers sync and connect only when',
+    },
     why: 'a read after sync misses a write',
   },
   {
@@ -66,7 +69,10 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/state/zookeeper/znodes.ts',
     from: 'for (const session of [...this.sessions.values()])',
     to: 'for (const session of [])',
-    killer: { file: 'unit/state/zookeeper/znodes.test.ts', test: 'a new cluster ends all sessions' },
+    killer: {
+      file: 'unit/state/zookeeper/znodes.test.ts',
+      test: 'a new cluster ends all sessions',
+    },
     why: 'a session outlasts a restore, and its client relies on a lock whose node is lost',
   },
   {
@@ -74,7 +80,10 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/api/zookeeper/connection.ts',
     from: "request.kind !== 'write' && this.#open.length === 0",
     to: "request.kind !== 'write'",
-    killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'each read sees just the earlier ones' },
+    killer: {
+      file: 'unit/api/zookeeper/front.test.ts',
+      test: 'each read sees just the earlier ones',
+    },
     why: 'a client does not see its own write',
   },
   {

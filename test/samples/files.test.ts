@@ -11,9 +11,9 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
+import { testWith, tool } from '../requirements.js';
 import { quorate } from '../support/process/commands.js';
 import { type ServerProcess, Servers } from '../support/process/servers.js';
-import { testWith, tool } from '../requirements.js';
 import { isAddingSamples, newSample, samplesNamed } from './releases.js';
 
 const test = testWith(tool('tar', 'system'));

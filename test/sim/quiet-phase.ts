@@ -4,8 +4,8 @@
  * answers, every member has applied the same entries and has the same state.
  */
 
-import type { Machine } from '../../src/state/machine.js';
 import type { MemberId } from '../../src/raft/types.js';
+import type { Machine } from '../../src/state/machine.js';
 import { checkRecords } from './checkers/record-checker.js';
 import type { TrackedMember } from './checkers/tracked-member.js';
 import { demand } from './checkers/violation.js';

@@ -15,9 +15,12 @@
  */
 
 import type { Rng } from '../../src/base/rng.js';
-import type { KeySizes } from '../../src/state/keys/key-values.js';
-import { defaultPolicy, type MembershipPolicy } from '../../src/cluster/planner/policy.js';
+import {
+  defaultPolicy,
+  type MembershipPolicy,
+} from '../../src/cluster/membership/planner/policy.js';
 import { type RaftOptions, raftOptionsDefault } from '../../src/raft/options.js';
+import type { KeySizes } from '../../src/state/keys/key-values.js';
 import type { NetworkHabits } from './env/network.js';
 import type { DiskHabits } from './env/sim-disk.js';
 import type { TransportHabits } from './env/sim-transport.js';

@@ -60,7 +60,7 @@ const markOfEvent: ReadonlyMap<string, Mark> = new Map([
   ['log segments cleaned', 'log segments cleaned'],
 ]);
 
-/** Reasons for which a leader hands over, in the words of src/cluster/planner/leadership.ts. */
+/** Reasons for which a leader hands over, in the words of src/cluster/membership/planner/leadership.ts. */
 const marksOfTransfers: readonly (readonly [string, Mark])[] = [
   ['has a full disk', 'leader handed over for its full disk'],
   ['has a slow disk', 'leader handed over for its slow disk'],

@@ -5,7 +5,7 @@
  */
 
 import type { Rng } from '../../src/base/rng.js';
-import type { MembershipPolicy } from '../../src/cluster/planner/policy.js';
+import type { MembershipPolicy } from '../../src/cluster/membership/planner/policy.js';
 import type { ServerRole } from '../../src/transport/messages/member-record.js';
 
 /** Maximum number of servers of a drawn world. */

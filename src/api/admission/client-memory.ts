@@ -12,12 +12,12 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
+import { Queue } from '../../base/collections/queue.js';
 import { progressBytes, readMillisMax } from '../../base/limits.js';
 import { type Log, silentLog } from '../../base/log.js';
-import { Pacer } from '../../base/pacer.js';
-import { Queue } from '../../base/collections/queue.js';
-import { mebibyte } from '../../base/text/units.js';
 import type { Usage } from '../../base/metrics/usage.js';
+import { Pacer } from '../../base/pacer.js';
+import { mebibyte } from '../../base/text/units.js';
 
 /** Largest message that is decoded before a login, bytes. A name and a password fit many times. */
 export const smallMessageBytes = 4096;

@@ -7,10 +7,12 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import { toHex } from '../../base/text/hex.js';
 import { formatLeaseId } from '../../base/lease-id.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
+import { toHex } from '../../base/text/hex.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
+import type { OperatorRequest } from '../../proto/client/operator-methods.js';
+import type { Outcome } from '../../replica/api.js';
 import type {
   Access,
   AuthChange,
@@ -20,8 +22,6 @@ import type {
 } from '../../state/commands/auth-commands.js';
 import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.js';
 import type { Command, Reply } from '../../state/commands/commands.js';
-import type { Outcome } from '../../replica/api.js';
-import type { OperatorRequest } from '../../proto/client/operator-methods.js';
 import type { LoginOptions } from './logins.js';
 
 /** Anyone can cause rejections, so they must not fill the disk, or crowd out the changes. */

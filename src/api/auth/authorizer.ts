@@ -8,17 +8,17 @@
  * replaced. Neither holds for a client with the secret. Source: docs/adr/0028.
  */
 
-import type { ClientPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { StoreClosedError } from '../../base/store.js';
-import { anonymous, type Caller, type Need, root } from '../../state/commands/auth-commands.js';
-import type { OperatorAnswer, ReplicaApi } from '../../replica/api.js';
+import type { ClientPath } from '../../proto/client/client-path.js';
 import type { OperatorMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
-import type { Audit } from './audit.js';
+import type { OperatorAnswer, ReplicaApi } from '../../replica/api.js';
+import { anonymous, type Caller, type Need, root } from '../../state/commands/auth-commands.js';
 import type { LocalState } from '../common/local-state.js';
-import { isSameKey, type LoginOptions, Logins, type LoginsDeps } from './logins.js';
 import type { ServerSession } from '../common/server-session.js';
+import type { Audit } from './audit.js';
+import { isSameKey, type LoginOptions, Logins, type LoginsDeps } from './logins.js';
 import { UserLimits } from './user-limits.js';
 
 /** With more sessions than this, the idle ones are dropped. */

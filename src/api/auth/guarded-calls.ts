@@ -8,9 +8,17 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { type Account, smallMessageBytes } from '../admission/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { withPriority } from '../../proto/client/priority.js';
 import { catchFailure, type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
+import { EncodeError, type MessageType } from '../../proto/protobuf.js';
+import {
+  type AuthState,
+  type Caller,
+  mainRangeOf,
+  type Need,
+} from '../../state/commands/auth-commands.js';
+import { type Account, smallMessageBytes } from '../admission/client-memory.js';
 import type {
   Call,
   ClientPath,
@@ -23,14 +31,6 @@ import type {
   ServiceDefinition,
   UnaryMethod,
 } from '../grpc/methods.js';
-import { EncodeError, type MessageType } from '../../proto/protobuf.js';
-import {
-  type AuthState,
-  type Caller,
-  mainRangeOf,
-  type Need,
-} from '../../state/commands/auth-commands.js';
-import { withPriority } from '../../proto/client/priority.js';
 import {
   type Authorizer,
   Principal,

@@ -7,8 +7,8 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import type { Caller } from '../../state/commands/auth-commands.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { Caller } from '../../state/commands/auth-commands.js';
 import type { LocalState } from '../common/local-state.js';
 
 /** Most tokens that a server remembers. Others are accepted until the time that they contain. */

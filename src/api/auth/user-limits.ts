@@ -10,8 +10,8 @@
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { Caller, Limits } from '../../state/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import type { Caller, Limits } from '../../state/commands/auth-commands.js';
 
 /** Operations that are not counted, by their names in the protocols. An error would end all watches
  * on a stream of etcd, so `Watch` has only the other limit. */

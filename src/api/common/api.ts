@@ -7,13 +7,13 @@ import type { Clock } from '../../base/clock.js';
 import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Usage } from '../../base/metrics/usage.js';
-import type { GrpcError } from '../../proto/grpc/grpc-status.js';
-import type { Call, ClientPath, Service } from '../grpc/methods.js';
-import type { Reply } from '../../state/commands/commands.js';
-import type { Outcome, ReplicaApi } from '../../replica/api.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import { statusForRemote } from '../../proto/client/remote-view.js';
+import type { GrpcError } from '../../proto/grpc/grpc-status.js';
+import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import type { Reply } from '../../state/commands/commands.js';
 import type { Authorizer } from '../auth/authorizer.js';
+import type { Call, ClientPath, Service } from '../grpc/methods.js';
 import type { LocalState } from './local-state.js';
 import type { ServerSession } from './server-session.js';
 

@@ -8,8 +8,8 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { noKeys } from '../../state/commands/built-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import { noKeys } from '../../state/commands/built-commands.js';
 import type { ServerSession } from './server-session.js';
 
 /** The pause after a barrier has failed, milliseconds. */

@@ -9,18 +9,13 @@
  */
 
 import type { KeyRange, KeyResult } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
+import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
-import {
-  conditional,
-  noKeys,
-  prefixEnd,
-  wholeRange,
-} from '../../state/commands/built-commands.js';
-import type { Claim, RangeOp } from '../../state/commands/key-commands.js';
 import type { ClientWatches, KeysRead, Outcome } from '../../replica/api.js';
+import { conditional, noKeys, prefixEnd, wholeRange } from '../../state/commands/built-commands.js';
+import type { Claim, RangeOp } from '../../state/commands/key-commands.js';
 import { type Backend, replyOf } from './api.js';
 
 /** Far longer than what follows the name in the key of a real client. */

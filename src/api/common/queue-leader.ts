@@ -5,10 +5,10 @@
 
 import type { KeyValue } from '../../base/data.js';
 import { readNotWanted } from '../../base/errors.js';
-import { type Call, isFull } from '../grpc/methods.js';
+import type { IsWanted, KeysRead, Outcome, ReplicaApi } from '../../replica/api.js';
 import { wholeRange } from '../../state/commands/built-commands.js';
 import { compareBytes } from '../../state/commands/byte-order.js';
-import type { IsWanted, KeysRead, Outcome, ReplicaApi } from '../../replica/api.js';
+import { type Call, isFull } from '../grpc/methods.js';
 import { replyOf } from './api.js';
 import { type LockQueue, shortened } from './lock-turn.js';
 

@@ -15,9 +15,9 @@
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import type { ReplicaApi } from '../../replica/api.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.js';
+import type { ReplicaApi } from '../../replica/api.js';
 
 /** How often the status is checked, milliseconds. */
 const lookMillis = 1000;

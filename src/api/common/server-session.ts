@@ -8,19 +8,19 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { ClientMemory } from '../admission/client-memory.js';
 import type { Clock } from '../../base/clock.js';
-import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { Queue } from '../../base/collections/queue.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
+import type { SessionTag } from '../../base/session-tag.js';
+import { NumberedWrite, SessionSender } from '../../proto/client/session-sender.js';
+import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
 import type { Caller } from '../../state/commands/auth-commands.js';
 import { noKeys, type UntaggedCommand, withTag } from '../../state/commands/built-commands.js';
+import { encodeCommand, retag } from '../../state/commands/command-codec.js';
 import type { Command, Reply } from '../../state/commands/commands.js';
 import { type PutOp, putsTogetherMax } from '../../state/commands/key-commands.js';
-import type { SessionTag } from '../../base/session-tag.js';
-import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
-import { NumberedWrite, SessionSender } from '../../proto/client/session-sender.js';
-import { encodeCommand, retag } from '../../state/commands/command-codec.js';
+import type { ClientMemory } from '../admission/client-memory.js';
 import { TurnBatcher } from './turn-batcher.js';
 
 /** How long a write is repeated, milliseconds. etcd gives up after the same time. */

@@ -2,15 +2,11 @@
  * etcd's Auth service. Invariant: no password enters the log, only its hash.
  */
 
-import { replyOf } from '../common/api.js';
-import type { Handler, Handlers, Rule } from '../auth/guarded-calls.js';
-import type { LoginResult } from '../auth/logins.js';
 import { passwordBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/text/utf8.js';
 import type { AuthDefinition } from '../../proto/generated/etcdserverpb/auth.js';
 import type { HeaderOnly, ResponseHeader } from '../../proto/generated/etcdserverpb/kv.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
-import { type Call, whileOpen } from '../grpc/methods.js';
 import type { Writable } from '../../proto/protobuf.js';
 import {
   type AuthChange,
@@ -20,6 +16,10 @@ import {
   isPasswordHash,
   root,
 } from '../../state/commands/auth-commands.js';
+import type { Handler, Handlers, Rule } from '../auth/guarded-calls.js';
+import type { LoginResult } from '../auth/logins.js';
+import { replyOf } from '../common/api.js';
+import { type Call, whileOpen } from '../grpc/methods.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcd } from './etcd-errors.js';
 import { etcdPermission, permittedRange, storedPermission } from './permissions.js';

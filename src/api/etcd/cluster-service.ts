@@ -3,11 +3,6 @@
  * MemberPromote and MemberUpdate only change how members are listed (listed-members.ts).
  */
 
-import { statusFor } from '../common/api.js';
-import { type Handlers, principalOf } from '../auth/guarded-calls.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import { memberReference } from '../../base/member-reference.js';
-import { utf8Length } from '../../base/text/utf8.js';
 import {
   formatAddress,
   hostOf,
@@ -15,17 +10,22 @@ import {
   isWildcardHost,
   portOf,
 } from '../../base/encoding/addresses.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { utf8Length } from '../../base/text/utf8.js';
+import type { MemberStatus } from '../../proto/client/client-messages.js';
+import { memberReference } from '../../proto/client/member-reference.js';
 import type {
   ClusterDefinition,
   Member,
   MemberListResponse,
 } from '../../proto/generated/etcdserverpb/cluster.js';
 import { type GrpcError, GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import type { Call, ClientPath } from '../grpc/methods.js';
 import type { Writable } from '../../proto/protobuf.js';
 import { toChangeMembers } from '../../state/commands/auth-commands.js';
 import { type Listing, listingLimits } from '../../state/commands/cluster-commands.js';
-import type { MemberStatus } from '../../proto/client/client-messages.js';
+import { type Handlers, principalOf } from '../auth/guarded-calls.js';
+import { statusFor } from '../common/api.js';
+import type { Call, ClientPath } from '../grpc/methods.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import { addressOf, idOf, type ListedMember, listedMembers } from './listed-members.js';

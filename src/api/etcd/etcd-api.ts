@@ -3,14 +3,17 @@
  * the methods' rules: etcd's files `apply_auth.go`, `v3_server.go` and `v3rpc/maintenance.go`.
  */
 
-import type { Api, Backend } from '../common/api.js';
-import { serviceOf } from '../auth/guarded-calls.js';
 import { AuthDefinition } from '../../proto/generated/etcdserverpb/auth.js';
-import { ClusterDefinition, MaintenanceDefinition } from '../../proto/generated/etcdserverpb/cluster.js';
+import {
+  ClusterDefinition,
+  MaintenanceDefinition,
+} from '../../proto/generated/etcdserverpb/cluster.js';
 import { KVDefinition, WatchDefinition } from '../../proto/generated/etcdserverpb/kv.js';
 import { LeaseDefinition } from '../../proto/generated/etcdserverpb/lease.js';
 import { ElectionDefinition } from '../../proto/generated/v3electionpb/election.js';
 import { LockDefinition } from '../../proto/generated/v3lockpb/lock.js';
+import { serviceOf } from '../auth/guarded-calls.js';
+import type { Api, Backend } from '../common/api.js';
 import { authService } from './auth-service.js';
 import { clusterService } from './cluster-service.js';
 import { EtcdContext, type EtcdOptions } from './etcd-context.js';

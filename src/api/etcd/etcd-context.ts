@@ -2,22 +2,22 @@
  * The common part of the services of etcd's API.
  */
 
-import { type Backend, orFailWith } from '../common/api.js';
-import type { Authorizer } from '../auth/authorizer.js';
-import { sessionOf } from '../auth/guarded-calls.js';
-import type { LocalState } from '../common/local-state.js';
-import type { ServerSession } from '../common/server-session.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { StoreError } from '../../base/store.js';
 import type { ResponseHeader } from '../../proto/generated/etcdserverpb/kv.js';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import type { Call } from '../grpc/methods.js';
 import type { Writable } from '../../proto/protobuf.js';
+import type { ReplicaApi, StateView } from '../../replica/api.js';
 import type { UntaggedCommand } from '../../state/commands/built-commands.js';
 import type { Listings } from '../../state/commands/cluster-commands.js';
 import type { Reply } from '../../state/commands/commands.js';
-import type { ReplicaApi, StateView } from '../../replica/api.js';
+import type { Authorizer } from '../auth/authorizer.js';
+import { sessionOf } from '../auth/guarded-calls.js';
+import { type Backend, orFailWith } from '../common/api.js';
+import type { LocalState } from '../common/local-state.js';
+import type { ServerSession } from '../common/server-session.js';
+import type { Call } from '../grpc/methods.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import { idOf, listedMembers } from './listed-members.js';
 

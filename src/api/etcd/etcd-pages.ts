@@ -3,8 +3,8 @@
  */
 
 import { type Page, whyNotServing } from '../common/api.js';
-import { etcdMinorVersion, etcdVersion } from './etcd-version.js';
 import type { EtcdContext } from './etcd-context.js';
+import { etcdMinorVersion, etcdVersion } from './etcd-version.js';
 import { alarmsOf } from './maintenance-service.js';
 
 type Pages = Record<string, (query: URLSearchParams) => Page>;

@@ -6,16 +6,16 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import { keyHistorySetting } from '../../base/limits.js';
 import { Queue } from '../../base/collections/queue.js';
+import { portOf } from '../../base/encoding/addresses.js';
+import { keyHistorySetting } from '../../base/limits.js';
 import { parseDuration } from '../../base/text/units.js';
+import type { ReplicaApi, StateView } from '../../replica/api.js';
+import { type Listings, listingLimits } from '../../state/commands/cluster-commands.js';
+import { encodeCommand } from '../../state/commands/command-codec.js';
+import type { Command } from '../../state/commands/commands.js';
 import type { EtcdOptions } from './etcd-context.js';
 import { listedMembers } from './listed-members.js';
-import { portOf } from '../../base/encoding/addresses.js';
-import { type Listings, listingLimits } from '../../state/commands/cluster-commands.js';
-import type { Command } from '../../state/commands/commands.js';
-import type { ReplicaApi, StateView } from '../../replica/api.js';
-import { encodeCommand } from '../../state/commands/command-codec.js';
 
 /** Time between two looks, milliseconds: until this server's listing is right, and afterwards. */
 const lookMillis = { unlisted: 250, listed: 1000 };

@@ -2,8 +2,6 @@
  * etcd's KV service.
  */
 
-import { replyOf } from '../common/api.js';
-import type { Handlers } from '../auth/guarded-calls.js';
 import type { TxnResult } from '../../base/data.js';
 import {
   type KVDefinition,
@@ -11,12 +9,14 @@ import {
   type TxnRequest,
 } from '../../proto/generated/etcdserverpb/kv.js';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import { whileOpen } from '../grpc/methods.js';
 import { encode } from '../../proto/protobuf.js';
+import type { KeysRead } from '../../replica/api.js';
 import { action, toWrite } from '../../state/commands/auth-commands.js';
 import { needOf } from '../../state/commands/built-commands.js';
 import { isReadOnly, type KeyOp, type RangeOp } from '../../state/commands/key-commands.js';
-import type { KeysRead } from '../../replica/api.js';
+import type { Handlers } from '../auth/guarded-calls.js';
+import { replyOf } from '../common/api.js';
+import { whileOpen } from '../grpc/methods.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdErrors } from './etcd-errors.js';
 import {

@@ -2,12 +2,11 @@
  * etcd's Lease service. Its times are in seconds, those of Quorate in milliseconds.
  */
 
-import { replyOf } from '../common/api.js';
-import type { Handlers } from '../auth/guarded-calls.js';
-import { textBytes } from '../../base/text/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { leaseTtlMillisMax } from '../../base/limits.js';
+import { textBytes } from '../../base/text/byte-text.js';
+import type { LeaseStatus } from '../../proto/client/client-messages.js';
 import {
   type LeaseDefinition,
   type LeaseKeepAliveResponse,
@@ -15,14 +14,15 @@ import {
   LeaseTimeToLiveResponse,
 } from '../../proto/generated/etcdserverpb/lease.js';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import { type Call, type MessageReceiver, noMemory, whileOpen } from '../grpc/methods.js';
 import { encode } from '../../proto/protobuf.js';
+import type { Outcome } from '../../replica/api.js';
 import { type Need, toUseLease } from '../../state/commands/auth-commands.js';
 import { keyAfter, wholeRange } from '../../state/commands/built-commands.js';
 import type { Reply } from '../../state/commands/commands.js';
 import type { RangeOp } from '../../state/commands/key-commands.js';
-import type { Outcome } from '../../replica/api.js';
-import type { LeaseStatus } from '../../proto/client/client-messages.js';
+import type { Handlers } from '../auth/guarded-calls.js';
+import { replyOf } from '../common/api.js';
+import { type Call, type MessageReceiver, noMemory, whileOpen } from '../grpc/methods.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import type { LongRanges } from './long-ranges.js';

@@ -5,9 +5,9 @@
  */
 
 import { formatAddress, parseAddress } from '../../base/encoding/addresses.js';
-import type { Listing } from '../../state/commands/cluster-commands.js';
-import type { ReplicaApi } from '../../replica/api.js';
 import type { MemberStatus } from '../../proto/client/client-messages.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import type { Listing } from '../../state/commands/cluster-commands.js';
 
 /** A member and its listing. */
 export interface ListedMember {

@@ -6,13 +6,9 @@
  * same queue. Source: its files `mutex.go`, `election.go` and `key.go`.
  */
 
-import { replyOf } from '../common/api.js';
-import { checkWhileWaiting, type Handlers } from '../auth/guarded-calls.js';
-import { etcdQueueOf, etcdSuffixOf, LockTurn } from '../common/lock-turn.js';
-import { type Leader, observeLeader, readLeader } from '../common/queue-leader.js';
 import type { Timer } from '../../base/clock.js';
-import { errorTable } from '../../base/errors.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { errorTable } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
 import type {
@@ -23,11 +19,15 @@ import type {
 } from '../../proto/generated/v3electionpb/election.js';
 import type { LockDefinition, LockRequest } from '../../proto/generated/v3lockpb/lock.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Call } from '../grpc/methods.js';
 import type { Writable } from '../../proto/protobuf.js';
 import { type Need, toRead, toWrite } from '../../state/commands/auth-commands.js';
 import { fenced, type UntaggedCommand } from '../../state/commands/built-commands.js';
 import type { Reply } from '../../state/commands/commands.js';
+import { checkWhileWaiting, type Handlers } from '../auth/guarded-calls.js';
+import { replyOf } from '../common/api.js';
+import { etcdQueueOf, etcdSuffixOf, LockTurn } from '../common/lock-turn.js';
+import { type Leader, observeLeader, readLeader } from '../common/queue-leader.js';
+import type { Call } from '../grpc/methods.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import { keyValue } from './key-requests.js';

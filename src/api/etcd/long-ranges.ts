@@ -11,15 +11,15 @@
 
 import { assert } from '../../base/assert.js';
 import type { Timer } from '../../base/clock.js';
+import { Queue } from '../../base/collections/queue.js';
 import type { KeyValue } from '../../base/data.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
-import { Queue } from '../../base/collections/queue.js';
 import { mebibyte } from '../../base/text/units.js';
 import type { RangeResponse, RangeStreamResponse } from '../../proto/generated/etcdserverpb/kv.js';
-import type { Call } from '../grpc/methods.js';
 import type { Writable } from '../../proto/protobuf.js';
 import { restOf } from '../../state/commands/built-commands.js';
 import type { RangeOp } from '../../state/commands/key-commands.js';
+import type { Call } from '../grpc/methods.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import { keyValue } from './key-requests.js';

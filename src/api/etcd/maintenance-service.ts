@@ -2,10 +2,7 @@
  * etcd's Maintenance service.
  */
 
-import { replyOf } from '../common/api.js';
-import { type Handlers, principalOf } from '../auth/guarded-calls.js';
-import { etcdMinorVersion, etcdVersion } from './etcd-version.js';
-import { memberReference } from '../../base/member-reference.js';
+import { memberReference } from '../../proto/client/member-reference.js';
 import type {
   AlarmRequest,
   AlarmResponse,
@@ -15,7 +12,6 @@ import type {
   StatusResponse,
 } from '../../proto/generated/etcdserverpb/cluster.js';
 import { GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Call } from '../grpc/methods.js';
 import type { Writable } from '../../proto/protobuf.js';
 import {
   action,
@@ -25,9 +21,13 @@ import {
   toWrite,
 } from '../../state/commands/auth-commands.js';
 import type { Alarm } from '../../state/commands/cluster-commands.js';
+import { type Handlers, principalOf } from '../auth/guarded-calls.js';
+import { replyOf } from '../common/api.js';
+import type { Call } from '../grpc/methods.js';
 import { isLearner, memberWith } from './cluster-service.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdErrors } from './etcd-errors.js';
+import { etcdMinorVersion, etcdVersion } from './etcd-version.js';
 import { listedMembers } from './listed-members.js';
 import { LongCalls } from './long-calls.js';
 

@@ -9,8 +9,8 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Event, WatchResponse } from '../../proto/generated/etcdserverpb/kv.js';
-import type { Call } from '../grpc/methods.js';
 import type { Writable } from '../../proto/protobuf.js';
+import type { Call } from '../grpc/methods.js';
 
 type Response = Writable<WatchResponse>;
 

@@ -7,10 +7,11 @@
  * Its memory counts in the account of its client. Source: etcd's file `v3rpc/watch.go`.
  */
 
-import { denialOf, type Handlers, principalOf } from '../auth/guarded-calls.js';
 import type { Timer } from '../../base/clock.js';
 import type { KeyRange } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { WatchRow } from '../../proto/client/client-messages.js';
+import { watchedBytes } from '../../proto/client/client-messages.js';
 import type {
   Event,
   WatchCreateRequest,
@@ -19,12 +20,11 @@ import type {
   WatchResponse,
 } from '../../proto/generated/etcdserverpb/kv.js';
 import type { GrpcError } from '../../proto/grpc/grpc-status.js';
-import { type Call, isFull, type MessageReceiver } from '../grpc/methods.js';
 import type { Writable } from '../../proto/protobuf.js';
-import { type Need, toRead } from '../../state/commands/auth-commands.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
-import type { WatchRow } from '../../proto/client/client-messages.js';
-import { watchedBytes } from '../../proto/client/client-messages.js';
+import { type Need, toRead } from '../../state/commands/auth-commands.js';
+import { denialOf, type Handlers, principalOf } from '../auth/guarded-calls.js';
+import { type Call, isFull, type MessageReceiver } from '../grpc/methods.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import { counter, keyRange, keyValue } from './key-requests.js';

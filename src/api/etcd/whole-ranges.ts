@@ -11,14 +11,14 @@ import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { keyAnswerBytesMax } from '../../base/limits.js';
 import { type Permit, Semaphore } from '../../base/semaphore.js';
-import { type Call, replyDropped, whileOpen } from '../grpc/methods.js';
+import type { KeysRead, Outcome } from '../../replica/api.js';
 import {
   isReadOnly,
   type KeyOp,
   type RangeOp,
   type TxnOp,
 } from '../../state/commands/key-commands.js';
-import type { KeysRead, Outcome } from '../../replica/api.js';
+import { type Call, replyDropped, whileOpen } from '../grpc/methods.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError } from './etcd-errors.js';
 

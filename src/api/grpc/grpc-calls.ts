@@ -6,7 +6,6 @@
  * message is sent as headers only, because Go's client otherwise loses the status.
  */
 
-import { type Account, smallMessageBytes } from '../admission/client-memory.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import { queuedTooLong } from '../../base/errors.js';
 import { queueShareMax } from '../../base/limits.js';
@@ -19,8 +18,10 @@ import {
   statusCode,
 } from '../../proto/grpc/grpc-status.js';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
-import { MessageReader, type MessageReaderDeps } from './message-reader.js';
 import { prefixBytes } from '../../proto/grpc/message-splitter.js';
+import { encode, type MessageType } from '../../proto/protobuf.js';
+import { type Account, smallMessageBytes } from '../admission/client-memory.js';
+import { MessageReader, type MessageReaderDeps } from './message-reader.js';
 import {
   type Call,
   type ClientPath,
@@ -31,7 +32,6 @@ import {
   replyDropped,
   type UnaryMethod,
 } from './methods.js';
-import { encode, type MessageType } from '../../proto/protobuf.js';
 import { ReplyRoom } from './reply-room.js';
 
 /** Options that all calls of a connection share. */

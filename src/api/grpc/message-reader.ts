@@ -6,14 +6,14 @@
  * its memory is reserved. All bytes that wait are counted in the account of the connection.
  */
 
-import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
 import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
 import type { Http2Stream } from '../../proto/grpc/http2-stream.js';
 import { messageLength, prefixBytes } from '../../proto/grpc/message-splitter.js';
-import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.js';
 import { decodedBytes, decodeRequest, ProtobufError } from '../../proto/protobuf.js';
+import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
+import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.js';
 
 /** The estimated memory of a part of a message without its bytes, and the largest one to copy. */
 const partCost = 200;

@@ -3,11 +3,11 @@
  * as JSON.
  */
 
-import type { Account } from '../admission/client-memory.js';
-import type { ClientPath } from '../../base/client-path.js';
 import type { RequestMeter } from '../../base/metrics/meters.js';
+import type { ClientPath } from '../../proto/client/client-path.js';
 import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
 import type { MessageType, Writable } from '../../proto/protobuf.js';
+import type { Account } from '../admission/client-memory.js';
 
 export type { ClientPath };
 

@@ -5,14 +5,14 @@
 
 import { type DescFile, toBinary } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
+import { descriptors } from '../../proto/descriptors.js';
 import {
   ReflectionRequest,
   ReflectionResponse,
 } from '../../proto/generated/grpc/reflection/v1/reflection.js';
-import { descriptors } from '../../proto/descriptors.js';
 import { statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Call, MessageReceiver, Service } from './methods.js';
 import type { Writable } from '../../proto/protobuf.js';
+import type { Call, MessageReceiver, Service } from './methods.js';
 
 /** Both versions of the reflection service, by their full names.
  * @param names those of the services to describe. Their files import no others. */

@@ -6,8 +6,8 @@
  * room for that size.
  */
 
-import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
 import { catchFailure, type GrpcError } from '../../proto/grpc/grpc-status.js';
+import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
 import { replyDropped } from './methods.js';
 
 /** The room for the replies of one call. */

@@ -6,9 +6,9 @@
  */
 
 import { type Duplex, Readable } from 'node:stream';
+import { Queue } from '../../base/collections/queue.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
 import { clientWriteBytesMax } from '../../base/limits.js';
-import { Queue } from '../../base/collections/queue.js';
 
 /** How long a client may take to read its last messages, milliseconds. */
 export const lingerMillis = 1000;

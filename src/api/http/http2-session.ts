@@ -19,8 +19,8 @@ import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import { isGrpc } from '../grpc/grpc-calls.js';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
+import { isGrpc } from '../grpc/grpc-calls.js';
 import { withRepairedAuthority } from './authority-repair.js';
 import { BodyStream, lingerMillis } from './body-stream.js';
 

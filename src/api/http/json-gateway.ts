@@ -7,17 +7,17 @@
 
 import type { ServerResponse } from 'node:http';
 import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
-import type { Api } from '../common/api.js';
-import { type HostRules, validateHost } from '../auth/foreign-page.js';
-import { smallMessageBytes } from '../admission/client-memory.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
 import { descriptors } from '../../proto/descriptors.js';
-import { GrpcCalls, type GrpcOptions } from '../grpc/grpc-calls.js';
 import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
 import { messageLength, prefixBytes, prefixOf } from '../../proto/grpc/message-splitter.js';
-import { checkLogin, isStream, type Method } from '../grpc/methods.js';
 import { ProtobufError } from '../../proto/protobuf.js';
+import { smallMessageBytes } from '../admission/client-memory.js';
+import { type HostRules, validateHost } from '../auth/foreign-page.js';
+import type { Api } from '../common/api.js';
+import { GrpcCalls, type GrpcOptions } from '../grpc/grpc-calls.js';
+import { checkLogin, isStream, type Method } from '../grpc/methods.js';
 import { ReplyRoom } from '../grpc/reply-room.js';
 import { type Exchange, whenOver } from './http-exchange.js';
 import { bytesOf, type JsonStyle, jsonOf, jsonValues } from './json-messages.js';

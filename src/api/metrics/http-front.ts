@@ -10,20 +10,20 @@
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo, Server, Socket } from 'node:net';
-import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.js';
-import { type HostRules, validateHost } from '../auth/foreign-page.js';
-import type { Front } from '../common/front.js';
 import { assert } from '../../base/assert.js';
-import type { ClientPath } from '../../base/client-path.js';
 import type { Clock } from '../../base/clock.js';
+import { type Address, formatAddress } from '../../base/encoding/addresses.js';
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import type { Usage } from '../../base/metrics/usage.js';
-import { type Address, formatAddress } from '../../base/encoding/addresses.js';
-import { action, toRead } from '../../state/commands/auth-commands.js';
-import type { ReplicaApi } from '../../replica/api.js';
+import type { ClientPath } from '../../proto/client/client-path.js';
 import { statusForRemote } from '../../proto/client/remote-view.js';
+import type { ReplicaApi } from '../../replica/api.js';
+import { action, toRead } from '../../state/commands/auth-commands.js';
+import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.js';
+import { type HostRules, validateHost } from '../auth/foreign-page.js';
+import type { Front } from '../common/front.js';
 import { Sampler } from './sampler.js';
 
 /** Maximum number of open sockets. */

@@ -8,10 +8,10 @@
 
 import { type Counter, collectDefaultMetrics, Registry } from 'prom-client';
 import type { Histogram, Meters, RequestMeter } from '../../base/metrics/meters.js';
-import { problems } from '../../base/problems.js';
 import type { Usage } from '../../base/metrics/usage.js';
-import type { ReplicaDetails } from '../../replica/api.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import { problems } from '../../proto/client/problems.js';
+import type { ReplicaDetails } from '../../replica/api.js';
 import { Exposition, type Labels } from './exposition.js';
 
 /** The state of a server at one moment. */

@@ -5,11 +5,11 @@
  * Invariant: follows and watches leave room for the requests of their client.
  */
 
-import { type Account, Reservation } from '../admission/client-memory.js';
+import { Queue } from '../../base/collections/queue.js';
 import { trimBuffer } from '../../base/encoding/join-bytes.js';
 import { commandBytesMax, queueShareMax } from '../../base/limits.js';
-import { Queue } from '../../base/collections/queue.js';
 import type { BatchCall } from '../../proto/generated/quorate/v1/quorate.js';
+import { type Account, Reservation } from '../admission/client-memory.js';
 import type { CallKind } from './batched-call.js';
 
 /** The estimated memory of a call without its request, bytes: before it begins, and afterwards. */

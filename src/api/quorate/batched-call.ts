@@ -5,16 +5,16 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { type Account, smallMessageBytes } from '../admission/client-memory.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Begun, RequestMeter } from '../../base/metrics/meters.js';
 import { type GrpcError, GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import type { Call, ClientPath, UnaryMethod } from '../grpc/methods.js';
 import { type MessageType, ProtobufError } from '../../proto/protobuf.js';
-import { ReplyRoom } from '../grpc/reply-room.js';
+import { type Account, smallMessageBytes } from '../admission/client-memory.js';
 import type { Principal } from '../auth/authorizer.js';
 import type { CallInBatch } from '../auth/guarded-calls.js';
 import type { OpenWatches } from '../auth/user-limits.js';
+import type { Call, ClientPath, UnaryMethod } from '../grpc/methods.js';
+import { ReplyRoom } from '../grpc/reply-room.js';
 import { type BatchTraits, malformed } from './calls.js';
 
 /** What a call counts as, for the limits of a client. */

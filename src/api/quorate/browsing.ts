@@ -5,16 +5,16 @@
  * fails only its call.
  */
 
-import { type ByteText, byteText, textBytes } from '../../base/text/byte-text.js';
 import type { Clock } from '../../base/clock.js';
 import { frameBytesMax, keyBytesMax } from '../../base/limits.js';
 import type { Log } from '../../base/log.js';
+import { type ByteText, byteText, textBytes } from '../../base/text/byte-text.js';
 import { type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
-import { type Call, whileOpen } from '../grpc/methods.js';
 import type { Writable } from '../../proto/protobuf.js';
 import type { ReplicaApi, StateView } from '../../replica/api.js';
 import type { Authorizer } from '../auth/authorizer.js';
 import { type Handler, principalOf, type Rule } from '../auth/guarded-calls.js';
+import { type Call, whileOpen } from '../grpc/methods.js';
 import { type BatchTraits, badRequest, failure, manyRows, orFail } from './calls.js';
 
 /** Most rows in one part of a list. */

@@ -7,16 +7,21 @@ import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { idempotencyMillisDefault, idempotencyTextBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/text/one-line.js';
 import { utf8Length } from '../../base/text/utf8.js';
+import type { Consistency } from '../../proto/client/client-messages.js';
 import type { Fence, QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.js';
-import { catchFailure, type GrpcError, GrpcFailure, statusCode } from '../../proto/grpc/grpc-status.js';
-import type { Call } from '../grpc/methods.js';
+import {
+  catchFailure,
+  type GrpcError,
+  GrpcFailure,
+  statusCode,
+} from '../../proto/grpc/grpc-status.js';
 import type { Decoded, Writable } from '../../proto/protobuf.js';
 import { needOf, once, type UntaggedCommand } from '../../state/commands/built-commands.js';
 import type { Reply } from '../../state/commands/commands.js';
 import type { Claim, WriteOp } from '../../state/commands/key-commands.js';
-import type { Consistency } from '../../proto/client/client-messages.js';
-import { type Backend, orFailWith } from '../common/api.js';
 import { type Handler, type HandlerOf, type RequestOf, sessionOf } from '../auth/guarded-calls.js';
+import { type Backend, orFailWith } from '../common/api.js';
+import type { Call } from '../grpc/methods.js';
 
 /** While this many bytes wait for a client that follows or watches, nothing more is read for it. */
 export const queuedBytesMax = 256 * 1024;

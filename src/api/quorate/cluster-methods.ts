@@ -3,18 +3,18 @@
  */
 
 import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { type Call, whileOpen } from '../grpc/methods.js';
-import { action, toChangeMembers, toWrite } from '../../state/commands/auth-commands.js';
-import { noKeys } from '../../state/commands/built-commands.js';
-import type { LogRead } from '../../replica/api.js';
 import type {
   OperatorMethod,
   OperatorRequest,
   OperatorResponse,
 } from '../../proto/client/operator-methods.js';
+import type { LogRead } from '../../replica/api.js';
+import { action, toChangeMembers, toWrite } from '../../state/commands/auth-commands.js';
+import { noKeys } from '../../state/commands/built-commands.js';
 import { encodeEntry } from '../../storage/codecs/entry-codec.js';
-import { type Backend, statusFor } from '../common/api.js';
 import { principalOf } from '../auth/guarded-calls.js';
+import { type Backend, statusFor } from '../common/api.js';
+import { type Call, whileOpen } from '../grpc/methods.js';
 import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from './calls.js';
 
 /** Returns a link to the console; null: it is off. @param hasToken it logs in as root */

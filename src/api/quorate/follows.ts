@@ -6,11 +6,9 @@
  * pumped later: after another one has read, or when its client has.
  */
 
-import { Reservation } from '../admission/client-memory.js';
 import { type ErrorInfo, readNotWanted } from '../../base/errors.js';
 import type { Permit, Semaphore } from '../../base/semaphore.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { type Call, isFull } from '../grpc/methods.js';
 import type { Decoded } from '../../proto/protobuf.js';
 import type {
   Outcome,
@@ -19,6 +17,8 @@ import type {
   RecordsRead,
   ReplicaApi,
 } from '../../replica/api.js';
+import { Reservation } from '../admission/client-memory.js';
+import { type Call, isFull } from '../grpc/methods.js';
 import { spareBytes } from './batch-memory.js';
 import { grpcError, queuedBytesMax } from './calls.js';
 

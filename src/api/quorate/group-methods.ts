@@ -3,21 +3,21 @@
  * received. Source: docs/adr/0022.
  */
 
-import { smallMessageBytes } from '../admission/client-memory.js';
 import type { Timer } from '../../base/clock.js';
 import type { GroupState } from '../../base/data.js';
 import { leaseIdOf64 } from '../../base/lease-id.js';
 import { recordKeyBytesMax } from '../../base/limits.js';
 import { type Permit, Semaphore } from '../../base/semaphore.js';
+import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { type Call, replyDropped, whileOpen } from '../grpc/methods.js';
 import { toUseLease } from '../../state/commands/auth-commands.js';
 import { toConsume, type UntaggedCommand } from '../../state/commands/built-commands.js';
 import type { Reply } from '../../state/commands/commands.js';
 import type { Consume } from '../../state/commands/group-commands.js';
-import type { StreamRecord } from '../../proto/client/client-messages.js';
-import { type Backend, replyOf } from '../common/api.js';
+import { smallMessageBytes } from '../admission/client-memory.js';
 import { checkWhileWaiting, sessionOf } from '../auth/guarded-calls.js';
+import { type Backend, replyOf } from '../common/api.js';
+import { type Call, replyDropped, whileOpen } from '../grpc/methods.js';
 import {
   consistencyOf,
   expect,

@@ -7,8 +7,8 @@ import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../b
 import { QuorateError } from '../../base/errors.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { whileOpen } from '../grpc/methods.js';
 import type { Decoded, Writable } from '../../proto/protobuf.js';
+import type { KeysRead } from '../../replica/api.js';
 import { toRead } from '../../state/commands/auth-commands.js';
 import {
   conditional,
@@ -21,8 +21,8 @@ import {
 import { compareBytes } from '../../state/commands/byte-order.js';
 import type { Reply } from '../../state/commands/commands.js';
 import { isReadOnly, type RangeOp, sequentialKey } from '../../state/commands/key-commands.js';
-import type { KeysRead } from '../../replica/api.js';
 import type { Backend } from '../common/api.js';
+import { whileOpen } from '../grpc/methods.js';
 import {
   badRequest,
   claimOf,

@@ -6,12 +6,12 @@
  * Invariant: the search pauses after each step, and takes at most 2 % of a server's time.
  */
 
-import { type ByteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
 import type { Clock } from '../../base/clock.js';
+import { type ByteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { TopResponse_LargePrefix as LargePrefix } from '../../proto/generated/quorate/v1/quorate.js';
-import { totalsOf } from '../../state/zookeeper/znode.js';
 import type { Outcome, ReplicaApi, StreamsListed } from '../../replica/api.js';
+import { totalsOf } from '../../state/zookeeper/znode.js';
 import { heaviest, isDirectory, prefixesOf } from './prefixes.js';
 import { Slices } from './slices.js';
 

@@ -4,13 +4,13 @@
 
 import { type LeaseId, leaseIdOf64, leaseNotFound } from '../../base/lease-id.js';
 import { leasesPerCommandMax, leaseTtlMillisDefault } from '../../base/limits.js';
-import { type Call, whileOpen } from '../grpc/methods.js';
+import type { LeaseStatus } from '../../proto/client/client-messages.js';
+import type { LeasesListed } from '../../replica/api.js';
 import { toUseLease } from '../../state/commands/auth-commands.js';
 import type { Reply } from '../../state/commands/commands.js';
-import type { LeasesListed } from '../../replica/api.js';
-import type { LeaseStatus } from '../../proto/client/client-messages.js';
-import { type Backend, replyOf } from '../common/api.js';
 import { denialOf, principalOf } from '../auth/guarded-calls.js';
+import { type Backend, replyOf } from '../common/api.js';
+import { type Call, whileOpen } from '../grpc/methods.js';
 import {
   badRequest,
   consistencyOf,

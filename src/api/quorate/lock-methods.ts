@@ -7,16 +7,15 @@
  * queue agree on it. Source: the recipes of ZooKeeper; docs/adr/0021.
  */
 
-import { byteText } from '../../base/text/byte-text.js';
 import type { Timer } from '../../base/clock.js';
 import type { KeyRange, KeyResult, KeyValue } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { keyBytesMax, lockHoldersMax, lockNameBytesMax } from '../../base/limits.js';
+import { byteText } from '../../base/text/byte-text.js';
 import { isOneLine } from '../../base/text/one-line.js';
 import { utf8Bytes, utf8Length } from '../../base/text/utf8.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { type Call, whileOpen } from '../grpc/methods.js';
 import type { Decoded } from '../../proto/protobuf.js';
 import { type Need, toRead, toWrite } from '../../state/commands/auth-commands.js';
 import { fenced, fenceLost, prefixEnd, wholeRange } from '../../state/commands/built-commands.js';
@@ -28,8 +27,8 @@ import {
   sequentialKey,
   type TxnOp,
 } from '../../state/commands/key-commands.js';
-import { type Backend, replyOf } from '../common/api.js';
 import { checkWhileWaiting, sessionOf } from '../auth/guarded-calls.js';
+import { type Backend, replyOf } from '../common/api.js';
 import {
   etcdQueueOf,
   etcdSuffixOf,
@@ -39,6 +38,7 @@ import {
   type QueueEntry,
 } from '../common/lock-turn.js';
 import { type Leader, observeLeader, readLeader } from '../common/queue-leader.js';
+import { type Call, whileOpen } from '../grpc/methods.js';
 import {
   badRequest,
   claimOf,

@@ -8,14 +8,14 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { type Account, smallMessageBytes } from '../admission/client-memory.js';
+import { Queue } from '../../base/collections/queue.js';
 import { type ErrorInfo, queuedTooLong } from '../../base/errors.js';
 import { loginBytesMax, readMillisMax } from '../../base/limits.js';
 import { busyMillisMax } from '../../base/pacer.js';
-import { Queue } from '../../base/collections/queue.js';
+import { forOperators, withPriority } from '../../proto/client/priority.js';
+import { addressesForRemote, errorForRemote } from '../../proto/client/remote-view.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import { catchFailure } from '../../proto/grpc/grpc-status.js';
-import { type Call, type ClientPath, isFull, type MessageReceiver } from '../grpc/methods.js';
 import {
   type Decoded,
   decodedBytes,
@@ -24,13 +24,13 @@ import {
   type MessageType,
   type Writable,
 } from '../../proto/protobuf.js';
-import { forOperators, withPriority } from '../../proto/client/priority.js';
-import { addressesForRemote, errorForRemote } from '../../proto/client/remote-view.js';
-import type { Backend } from '../common/api.js';
-import { Principal } from '../auth/authorizer.js';
 import type { ClientLimit } from '../admission/client-limit.js';
+import { type Account, smallMessageBytes } from '../admission/client-memory.js';
+import { Principal } from '../auth/authorizer.js';
 import { isSameKey } from '../auth/logins.js';
+import type { Backend } from '../common/api.js';
 import type { RedirectedClient } from '../common/redirects.js';
+import { type Call, type ClientPath, isFull, type MessageReceiver } from '../grpc/methods.js';
 import { BatchKeepalives } from './batch-keepalives.js';
 import { reserveCall, type WaitingCall, WaitingCalls } from './batch-memory.js';
 import { BatchResults, type Result } from './batch-results.js';

@@ -10,10 +10,10 @@ import {
 } from '../../proto/generated/grpc/health/v1/health.js';
 import { QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.js';
 import { statusCode } from '../../proto/grpc/grpc-status.js';
+import { type Handlers, serviceOf } from '../auth/guarded-calls.js';
+import { type Api, type Backend, whyNotServing } from '../common/api.js';
 import type { Service } from '../grpc/methods.js';
 import { reflectionServices } from '../grpc/reflection.js';
-import { type Api, type Backend, whyNotServing } from '../common/api.js';
-import { type Handlers, serviceOf } from '../auth/guarded-calls.js';
 import { grpcError, type Methods, malformed } from './calls.js';
 import { type ConsoleLink, clusterMethods } from './cluster-methods.js';
 import { groupMethods } from './group-methods.js';

@@ -10,8 +10,8 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import type { ClientPath } from '../grpc/methods.js';
 import { decodeRequest, encode, ProtobufError } from '../../proto/protobuf.js';
+import type { CommandOutcome } from '../../replica/api.js';
 import { mainRangeOf } from '../../state/commands/auth-commands.js';
 import {
   needOf,
@@ -19,13 +19,13 @@ import {
   type UntaggedCommand,
   withTag,
 } from '../../state/commands/built-commands.js';
-import type { Command, Reply } from '../../state/commands/commands.js';
-import type { CommandOutcome } from '../../replica/api.js';
 import { encodeCommand } from '../../state/commands/command-codec.js';
-import { type Backend, replyOf } from '../common/api.js';
+import type { Command, Reply } from '../../state/commands/commands.js';
 import type { Principal } from '../auth/authorizer.js';
 import { principalOf } from '../auth/guarded-calls.js';
+import { type Backend, replyOf } from '../common/api.js';
 import { checkedEncoding, notAdmitted, withoutRejection } from '../common/server-session.js';
+import type { ClientPath } from '../grpc/methods.js';
 import { type BatchMethod, causeOf } from './batched-call.js';
 import { badRequest, failure, type Methods, orFail, type Write } from './calls.js';
 

@@ -3,14 +3,14 @@
  * from a client in the server's process, or in the simulator.
  */
 
-import type { Account } from '../admission/client-memory.js';
 import { Queue } from '../../base/collections/queue.js';
 import { QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import type { Call, ClientPath, MessageReceiver, StreamMethod } from '../grpc/methods.js';
 import { decodeRequest, encode, ProtobufError } from '../../proto/protobuf.js';
 import type { ClientStream } from '../../transport/transport.js';
+import type { Account } from '../admission/client-memory.js';
 import type { Api } from '../common/api.js';
+import type { Call, ClientPath, MessageReceiver, StreamMethod } from '../grpc/methods.js';
 import { unused } from './batched-call.js';
 
 /** Serves a stream until it ends. Closes it at once if none of the APIs is Quorate's.

@@ -2,21 +2,21 @@
  * The methods about streams of records.
  */
 
+import { Queue } from '../../base/collections/queue.js';
 import type { SameStream, StreamState } from '../../base/data.js';
 import { batchRecordsMax, recordKeyBytesMax, streamsListedMax } from '../../base/limits.js';
-import { Queue } from '../../base/collections/queue.js';
 import { Semaphore } from '../../base/semaphore.js';
+import type { ReadRange } from '../../proto/client/client-messages.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import { type Call, type MessageReceiver, whileOpen } from '../grpc/methods.js';
 import type { Decoded } from '../../proto/protobuf.js';
+import type { RecordsRead, StreamsListed } from '../../replica/api.js';
 import { type Need, named, toRead } from '../../state/commands/auth-commands.js';
 import { needOf, prefixed, type UntaggedCommand } from '../../state/commands/built-commands.js';
 import type { Reply, StreamChange } from '../../state/commands/commands.js';
-import type { RecordsRead, StreamsListed } from '../../replica/api.js';
-import type { ReadRange } from '../../proto/client/client-messages.js';
-import { type Backend, replyOf } from '../common/api.js';
 import { denialOf, sessionOf } from '../auth/guarded-calls.js';
+import { type Backend, replyOf } from '../common/api.js';
+import { type Call, type MessageReceiver, whileOpen } from '../grpc/methods.js';
 import {
   badRequest,
   consistencyOf,

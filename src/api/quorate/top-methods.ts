@@ -6,16 +6,16 @@
  * is not authenticated learns only of the znodes that `world:anyone` could list.
  */
 
-import { Activity, periodMillis } from '../../base/metrics/activity.js';
-import { byteText, textBytes } from '../../base/text/byte-text.js';
 import type { Timer } from '../../base/clock.js';
-import { topRowsDefault, topRowsMax } from '../../base/limits.js';
 import { addressBytesMax } from '../../base/encoding/address-list.js';
 import { nameBytesMax } from '../../base/encoding/text-limits.js';
+import { topRowsDefault, topRowsMax } from '../../base/limits.js';
+import { Activity, periodMillis } from '../../base/metrics/activity.js';
+import { byteText, textBytes } from '../../base/text/byte-text.js';
 import * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Decoded } from '../../proto/protobuf.js';
-import type { Backend } from '../common/api.js';
 import { principalOf } from '../auth/guarded-calls.js';
+import type { Backend } from '../common/api.js';
 import { type BrowsingDeps, browsing, type View } from './browsing.js';
 import { badRequest, failure, type Methods, oneOf, shortText } from './calls.js';
 import { LargestPrefixes } from './largest-prefixes.js';

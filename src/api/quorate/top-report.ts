@@ -4,9 +4,9 @@
  * Invariant: it fits into a message between servers, whatever the clients do.
  */
 
+import { topRowsMax } from '../../base/limits.js';
 import type { Activity, ClientMeter, Counts, KeptRequest } from '../../base/metrics/activity.js';
 import { byteText, textBytes } from '../../base/text/byte-text.js';
-import { topRowsMax } from '../../base/limits.js';
 import type {
   TopResponse_BusyPrefix as BusyPrefix,
   TopResponse_Client as Client,

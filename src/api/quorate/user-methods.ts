@@ -5,7 +5,6 @@
 import { loginBytesMax, passwordBytesMax } from '../../base/limits.js';
 import { utf8Length } from '../../base/text/utf8.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { whileOpen } from '../grpc/methods.js';
 import type { Decoded } from '../../proto/protobuf.js';
 import {
   type AuthChange,
@@ -15,9 +14,10 @@ import {
   type NameRange,
   spaces,
 } from '../../state/commands/auth-commands.js';
-import type { Backend } from '../common/api.js';
 import { wrongPassword } from '../auth/authorizer.js';
 import type { LoginResult } from '../auth/logins.js';
+import type { Backend } from '../common/api.js';
+import { whileOpen } from '../grpc/methods.js';
 import {
   badRequest,
   expect,

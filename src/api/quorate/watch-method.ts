@@ -7,14 +7,14 @@
 
 import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { WatchRow } from '../../proto/client/client-messages.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { type Call, isFull } from '../grpc/methods.js';
 import type { Decoded } from '../../proto/protobuf.js';
+import type { ClientWatches, KeysRead, WatchListener } from '../../replica/api.js';
 import { toRead } from '../../state/commands/auth-commands.js';
 import { noKeys } from '../../state/commands/built-commands.js';
-import type { ClientWatches, KeysRead, WatchListener } from '../../replica/api.js';
-import type { WatchRow } from '../../proto/client/client-messages.js';
 import type { Backend } from '../common/api.js';
+import { type Call, isFull } from '../grpc/methods.js';
 import {
   grpcError,
   type Methods,

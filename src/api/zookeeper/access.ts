@@ -8,12 +8,9 @@
  * password of that user.
  */
 
-import { znodeTarget } from '../auth/audit.js';
-import { type Authorizer, Principal } from '../auth/authorizer.js';
-import type { OpenWatches } from '../auth/user-limits.js';
-import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
+import type { ZooKeeperPath } from '../../proto/client/client-path.js';
 import {
   anonymous,
   type Caller,
@@ -24,6 +21,9 @@ import {
 import type { ZnodeRequest } from '../../state/zookeeper/znode-commands.js';
 import { needOf } from '../../state/zookeeper/znode-ops.js';
 import { configPath } from '../../state/zookeeper/znode-path.js';
+import { znodeTarget } from '../auth/audit.js';
+import { type Authorizer, Principal } from '../auth/authorizer.js';
+import type { OpenWatches } from '../auth/user-limits.js';
 import type { Proof } from './requests.js';
 
 /** What a client that needs a login may do before it. Clients ignore errors of `setWatches`. */

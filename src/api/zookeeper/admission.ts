@@ -5,8 +5,8 @@
  * Invariant: a large request is read only after a login, and when its memory is reserved.
  */
 
-import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
 import type { ZooKeeperAccess } from './access.js';
 import type { JuteReader } from './jute.js';
 import { opCode } from './requests.js';

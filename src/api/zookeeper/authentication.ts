@@ -4,11 +4,11 @@
  * of Apache ZooKeeper; RFC 2831.
  */
 
-import type { Principal } from '../auth/authorizer.js';
 import { byteText, textBytes } from '../../base/text/byte-text.js';
 import { toHex } from '../../base/text/hex.js';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 import { type Identity, zkError } from '../../state/zookeeper/znode-commands.js';
+import type { Principal } from '../auth/authorizer.js';
 import { opCode, type Proof, type Read, type Write } from './requests.js';
 
 /** The realm that ZooKeeper's clients expect. */

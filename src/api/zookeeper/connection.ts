@@ -11,24 +11,24 @@
  *  - If the outcome of a write is unknown, the connection ends. That is how ZooKeeper reports it.
  */
 
-import type { Authorizer } from '../auth/authorizer.js';
-import type { ClientMeter } from '../../base/metrics/activity.js';
-import type { Account } from '../admission/client-memory.js';
-import type { ZooKeeperPath } from '../../base/client-path.js';
+import { WireError } from '../../base/encoding/wire-error.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
+import type { ClientMeter } from '../../base/metrics/activity.js';
 import type { RequestMeter } from '../../base/metrics/meters.js';
 import { ViewEndedError } from '../../base/store.js';
-import { WireError } from '../../base/encoding/wire-error.js';
+import type { ZooKeeperPath } from '../../proto/client/client-path.js';
+import type { Znode } from '../../state/zookeeper/znode.js';
 import {
   type Identity,
   type ZkError,
   type ZnodeRequest,
   zkError,
 } from '../../state/zookeeper/znode-commands.js';
-import type { Znode } from '../../state/zookeeper/znode.js';
 import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
 import { isPassword, passwordBytes, type ZnodeView } from '../../state/zookeeper/znodes.js';
+import type { Account } from '../admission/client-memory.js';
+import type { Authorizer } from '../auth/authorizer.js';
 import { ZooKeeperAccess } from './access.js';
 import { Admission } from './admission.js';
 import { Authentication } from './authentication.js';

@@ -3,22 +3,22 @@
  * connections in slices, and closes those that this server can no longer serve.
  */
 
-import type { Authorizer } from '../auth/authorizer.js';
-import type { ServerSession } from '../common/server-session.js';
-import type { ZooKeeperPath } from '../../base/client-path.js';
 import type { Timer } from '../../base/clock.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { RequestMeter } from '../../base/metrics/meters.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
-import type { ZkError, ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
+import type { ZooKeeperPath } from '../../proto/client/client-path.js';
+import type { ReplicaApi } from '../../replica/api.js';
 import { softQuotaExceeded } from '../../state/zookeeper/quotas.js';
 import type { Znode } from '../../state/zookeeper/znode.js';
+import type { ZkError, ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
 import { eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.js';
 import { configPath } from '../../state/zookeeper/znode-path.js';
 import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
 import type { ZnodeListener, ZnodeView } from '../../state/zookeeper/znodes.js';
-import type { ReplicaApi } from '../../replica/api.js';
+import type { Authorizer } from '../auth/authorizer.js';
+import type { ServerSession } from '../common/server-session.js';
 import { Connection, type ConnectionHost, outdatedReason, sliceMillis } from './connection.js';
 import { configText } from './members.js';
 import { LongLists } from './output.js';

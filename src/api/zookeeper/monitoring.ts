@@ -4,10 +4,10 @@
  * Administrator's Guide, "ZooKeeper Commands".
  */
 
-import type { ZooKeeperPath } from '../../base/client-path.js';
 import { formatZooKeeperId as idOf } from '../../base/lease-id.js';
-import { action, type Need, toRead } from '../../state/commands/auth-commands.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import type { ZooKeeperPath } from '../../proto/client/client-path.js';
+import { action, type Need, toRead } from '../../state/commands/auth-commands.js';
 import type { Connection } from './connection.js';
 import type { Connections } from './connections.js';
 import { configText, modeOf } from './members.js';

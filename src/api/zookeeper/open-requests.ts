@@ -2,8 +2,8 @@
  * The requests of one connection that wait for the log, or for an earlier one that does.
  */
 
-import type { Begun, RequestMeter } from '../../base/metrics/meters.js';
 import { Queue } from '../../base/collections/queue.js';
+import type { Begun, RequestMeter } from '../../base/metrics/meters.js';
 import type { Read, readRequest, Write } from './requests.js';
 
 /** No more requests are read while this many are open, or this many bytes of them, or of the

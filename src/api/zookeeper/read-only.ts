@@ -2,8 +2,8 @@
  * The requests of a connection in read-only mode, whose server cannot reach the log.
  */
 
-import { type Identity, zkError } from '../../state/zookeeper/znode-commands.js';
 import { withIdentities } from '../../state/zookeeper/acl.js';
+import { type Identity, zkError } from '../../state/zookeeper/znode-commands.js';
 import type { Read, Write } from './requests.js';
 
 const notReadOnly: Read = { kind: 'known', error: zkError.notReadOnly };

@@ -7,14 +7,14 @@
  */
 
 import { unreachable } from '../../base/assert.js';
-import type { Account } from '../admission/client-memory.js';
-import type { LeaseId } from '../../base/lease-id.js';
 import { WireError } from '../../base/encoding/wire-error.js';
-import { type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import { allows, permission } from '../../state/zookeeper/acl.js';
 import type { Znode } from '../../state/zookeeper/znode.js';
+import { type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
 import { type EventType, ephemeralLoadMax, eventType } from '../../state/zookeeper/znode-ops.js';
 import type { ReadableTree, ZnodeView } from '../../state/zookeeper/znodes.js';
+import type { Account } from '../admission/client-memory.js';
 import type { JuteWriter } from './jute.js';
 import type { Open } from './open-requests.js';
 import type { Output } from './output.js';

@@ -7,11 +7,11 @@
  * client before the cluster can end its session.
  */
 
-import type { ServerSession } from '../common/server-session.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import type { ServerSession } from '../common/server-session.js';
 
 /** How long a sign of life waits for others, milliseconds. A longer wait would leave a client whose
  * server disappears too little time to reconnect. */

@@ -4,8 +4,8 @@
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
-import { type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
 import { cversionOf, type Znode } from '../../state/zookeeper/znode.js';
+import { type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
 import type { JuteWriter } from './jute.js';
 import { opCode, type Write } from './requests.js';
 

@@ -3,8 +3,8 @@
  * MultiOperationRecord.java of Apache ZooKeeper 3.9.
  */
 
-import type { LeaseId } from '../../base/lease-id.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import type { LeaseId } from '../../base/lease-id.js';
 import {
   type AclEntry,
   type CreateZnode,

@@ -3,10 +3,10 @@
  * connections.
  */
 
-import type { Principal } from '../auth/authorizer.js';
 import type { EndedRequest, Target } from '../../base/metrics/activity.js';
 import { named } from '../../state/commands/auth-commands.js';
 import { type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
+import type { Principal } from '../auth/authorizer.js';
 import { type Open, requestCost } from './open-requests.js';
 import type { Read, Write } from './requests.js';
 

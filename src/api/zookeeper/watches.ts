@@ -6,12 +6,12 @@
  * one-shot watch ends with its first event. Only a client that may read a node gets its events.
  */
 
-import type { Account } from '../admission/client-memory.js';
 import { WireError } from '../../base/encoding/wire-error.js';
-import type { Identity } from '../../state/zookeeper/znode-commands.js';
 import { allows, permission } from '../../state/zookeeper/acl.js';
+import type { Identity } from '../../state/zookeeper/znode-commands.js';
 import { type EventType, eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.js';
 import { parentOf, pathCharsMax } from '../../state/zookeeper/znode-path.js';
+import type { Account } from '../admission/client-memory.js';
 import type { ZooKeeperAccess } from './access.js';
 import { JuteWriter } from './jute.js';
 

@@ -3,12 +3,12 @@
  * command. The server's session repeats a command across a change of leader, and keeps the order.
  */
 
-import type { ServerSession } from '../common/server-session.js';
-import { TurnBatcher } from '../common/turn-batcher.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import type { ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
+import type { ServerSession } from '../common/server-session.js';
+import { TurnBatcher } from '../common/turn-batcher.js';
 
 /** The shortest `delete` in a `multi`, bytes. */
 export const deleteBytes = 19;

@@ -5,14 +5,14 @@
  * Invariant: after `leave`, no request reaches the old replica.
  */
 
+import type { Usage } from '../../base/metrics/usage.js';
+import { byteText } from '../../base/text/byte-text.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
+import type { ZooKeeperPath } from '../../proto/client/client-path.js';
+import type { ReplicaApi } from '../../replica/api.js';
 import { Principal } from '../auth/authorizer.js';
 import type { Front } from '../common/front.js';
 import { ServerSession } from '../common/server-session.js';
-import { byteText } from '../../base/text/byte-text.js';
-import type { ZooKeeperPath } from '../../base/client-path.js';
-import type { Usage } from '../../base/metrics/usage.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
-import type { ReplicaApi } from '../../replica/api.js';
 import { type Connection, outdatedReason } from './connection.js';
 import { Connections, isCutOff, type Surroundings } from './connections.js';
 import { adminPages, answerWord, type MonitoringDeps, needOfWord } from './monitoring.js';

@@ -3,11 +3,11 @@
  * also runs in the simulator.
  */
 
-import type { Authorizer } from '../auth/authorizer.js';
-import type { ClientMemory } from '../admission/client-memory.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
+import type { ClientMemory } from '../admission/client-memory.js';
+import type { Authorizer } from '../auth/authorizer.js';
 import type { AuthenticationDeps } from './authentication.js';
 
 /** Settings of the front end. */

@@ -5,8 +5,8 @@
  *     row  length of the key u32 · length of the value u32, all bits set: deleted · key · value
  */
 
-import { byteText } from '../text/byte-text.js';
 import type { RowChange, RowChanges } from '../store.js';
+import { byteText } from '../text/byte-text.js';
 import { ByteReader } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';
 

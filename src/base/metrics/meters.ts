@@ -5,8 +5,8 @@
  * nothing here allocates memory or builds a text for one.
  */
 
-import { Activity } from './activity.js';
 import type { Clock } from '../clock.js';
+import { Activity } from './activity.js';
 import type { MethodName, RequestTrace, Tracer } from './tracer.js';
 
 /** The upper bounds of the buckets, milliseconds: 0.125 to 8192. They include those of etcd. */

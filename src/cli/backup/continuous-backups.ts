@@ -5,12 +5,12 @@
 
 import { statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import type { LogPoint, RestorableSpan } from '../../tools/backup/continuous/backup-folder.js';
-import type { RecoveryListener } from '../../tools/backup/continuous/recovery.js';
-import type { RestoreArguments } from '../../tools/backup/restore-backup.js';
 import { CommandError } from '../../base/errors.js';
 import { printable } from '../../base/text/one-line.js';
 import type { RestoreReport } from '../../server/backup/restore-at-start.js';
+import type { LogPoint, RestorableSpan } from '../../tools/backup/continuous/backup-folder.js';
+import type { RecoveryListener } from '../../tools/backup/continuous/recovery.js';
+import type { RestoreArguments } from '../../tools/backup/restore-backup.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { print, printJson, warn } from '../common/context.js';

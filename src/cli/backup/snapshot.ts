@@ -3,10 +3,10 @@
  * directory. Verifying and restoring them needs no server, and neither do continuous backups.
  */
 
+import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
+import { printable } from '../../base/text/one-line.js';
 import type { BackupSummary, Reported } from '../../tools/backup/backup.js';
 import type { RestoreArguments, RestoredCluster } from '../../tools/backup/restore-backup.js';
-import { printable } from '../../base/text/one-line.js';
-import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
 import { defined, kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { type CommandContext, print, printJson, timeLimitOf, warn } from '../common/context.js';

@@ -4,8 +4,8 @@
  */
 
 import { CommandError } from '../../base/errors.js';
-import { memberReference } from '../../base/member-reference.js';
 import { printable } from '../../base/text/one-line.js';
+import { memberReference } from '../../proto/client/member-reference.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { anyCluster, type CommandContext, print, printJson, targetsOf } from '../common/context.js';

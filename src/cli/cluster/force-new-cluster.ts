@@ -5,14 +5,14 @@
  * terminal.
  */
 
+import { CommandError, QuorateError } from '../../base/errors.js';
+import { printable } from '../../base/text/one-line.js';
 import type {
   AnsweredStatus,
   RebuildReport,
   RebuiltCluster,
   SurvivorDirectory,
 } from '../../tools/backup/force-new-cluster.js';
-import { CommandError, QuorateError } from '../../base/errors.js';
-import { printable } from '../../base/text/one-line.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { type CommandContext, credentialsOf, namedTargets, print } from '../common/context.js';

@@ -2,11 +2,11 @@
  * The state of the cluster and of its members, as `quorate status` and `members` print it.
  */
 
-import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
-import { backupAlarm, secondClusterWarning } from '../../base/cluster-advice.js';
 import { printable } from '../../base/text/one-line.js';
-import { toleranceText } from '../../base/tolerance-text.js';
 import type { Client } from '../../client/client.js';
+import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.js';
+import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
+import { toleranceText } from '../../proto/client/tolerance-text.js';
 import { counted, cut, folded } from '../text/folded.js';
 import { table } from '../text/table.js';
 

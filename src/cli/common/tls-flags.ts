@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { readableMessage } from '../../base/tls-errors.js';
+import { readableMessage } from '../../transport/network/tls-errors.js';
 import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
 

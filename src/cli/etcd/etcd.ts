@@ -2,8 +2,8 @@
  * `quorate etcd`: starts a server with etcd's flags. tools/migrate/etcd/etcd-flags.ts translates them.
  */
 
-import { QuorateError } from '../../base/errors.js';
 import { etcdVersion } from '../../api/etcd/etcd-version.js';
+import { QuorateError } from '../../base/errors.js';
 import { programVersion } from '../../server/program-version.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';

@@ -3,15 +3,15 @@
  */
 
 import { InvalidArgumentError } from 'commander';
-import type { SourceAddress } from '../../tools/migrate/etcd/etcd-source.js';
 import { printable } from '../../base/text/one-line.js';
+import type { SourceAddress } from '../../tools/migrate/etcd/etcd-source.js';
+import type { MirrorState } from '../../tools/migrate/etcd/mirror.js';
 import { kind, readName } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { UsageError } from '../common/error-text.js';
 import { withOutageNotice } from '../common/outage-notice.js';
 import { kindOf } from '../common/parameters.js';
 import { type TlsFlags, tlsOf } from '../common/tls-flags.js';
-import type { MirrorState } from '../../tools/migrate/etcd/mirror.js';
 
 /** Least time between two lines of the same state. */
 const lineMillis = 2000;

@@ -4,12 +4,12 @@
  * Invariants: all lines are of one revision. A file gets its name only when it is complete.
  */
 
-import { formatKeyLine } from '../../base/text/key-lines.js';
+import { formatKeyLine } from '../../proto/client/key-lines.js';
+import { validateOutputFile } from '../backup/standard-streams.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { taken } from '../common/context.js';
 import { withProgress } from '../common/progress.js';
-import { validateOutputFile } from '../backup/standard-streams.js';
 import { counted } from '../text/folded.js';
 import { base64 } from '../text/printable.js';
 import { listedKeys, listedKeysOf } from './key-choice.js';

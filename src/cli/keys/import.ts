@@ -7,13 +7,13 @@
 
 import { createReadStream, statSync } from 'node:fs';
 import { CommandError, hasCode } from '../../base/errors.js';
-import { type KeyLine, parseKeyLine } from '../../base/text/key-lines.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { mebibyte } from '../../base/text/units.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { Client } from '../../client/client.js';
 import type { KeyAction } from '../../client/types/key-shapes.js';
+import { type KeyLine, parseKeyLine } from '../../proto/client/key-lines.js';
 import { heldFence, kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import type { CommandContext } from '../common/context.js';

@@ -4,7 +4,12 @@
  */
 
 import { type Command, Option } from 'commander';
-import { type Setting, settingGroups, settingName, withoutLinks } from '../../server/settings/settings.js';
+import {
+  type Setting,
+  settingGroups,
+  settingName,
+  withoutLinks,
+} from '../../server/settings/settings.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { UsageError } from '../common/error-text.js';

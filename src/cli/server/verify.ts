@@ -4,9 +4,9 @@
  * it was written.
  */
 
-import type { Finding } from '../../tools/verify/verify.js';
 import { CommandError } from '../../base/errors.js';
 import { printable } from '../../base/text/one-line.js';
+import type { Finding } from '../../tools/verify/verify.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { print, printJson } from '../common/context.js';

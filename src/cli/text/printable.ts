@@ -4,9 +4,9 @@
  * a field whose name ends with `Base64`. Keys and values for people are in notation.ts.
  */
 
-import type { Base64 } from '../../base/text/key-lines.js';
 import { printable } from '../../base/text/one-line.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
+import type { Base64 } from '../../proto/client/key-lines.js';
 
 /** Data for a terminal: text with its line breaks, without the last one; or base64. */
 export function terminalText(bytes: Uint8Array): string {

@@ -3,15 +3,15 @@
  */
 
 import { tmpdir } from 'node:os';
-import type { ZooKeeperSummary } from '../../tools/migrate/zookeeper/zookeeper-files.js';
 import { formatZooKeeperId } from '../../base/lease-id.js';
-import { printable } from '../../base/text/one-line.js';
 import type { Store } from '../../base/store.js';
+import { printable } from '../../base/text/one-line.js';
+import type { ZooKeeperSummary } from '../../tools/migrate/zookeeper/zookeeper-files.js';
+import { saverOf, startLines, warnOfClock } from '../backup/snapshot.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { print, printJson } from '../common/context.js';
 import { withProgress } from '../common/progress.js';
-import { saverOf, startLines, warnOfClock } from '../backup/snapshot.js';
 import { counted } from '../text/folded.js';
 
 /** Creates the data directory of a new cluster's first server. */

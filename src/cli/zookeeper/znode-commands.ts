@@ -7,6 +7,8 @@ import { InvalidArgumentError } from 'commander';
 import { CommandError } from '../../base/errors.js';
 import { formatZooKeeperId } from '../../base/lease-id.js';
 import { printable } from '../../base/text/one-line.js';
+import { ZnodeError } from '../../tools/migrate/zookeeper/znode-error.js';
+import type { ZooKeeperClient } from '../../tools/migrate/zookeeper/zookeeper-client.js';
 import { kind, readName, readWhole } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import {
@@ -24,8 +26,6 @@ import { counted } from '../text/folded.js';
 import { dataOptions, givenData } from '../text/input.js';
 import { jsonBytes } from '../text/printable.js';
 import { exportZnodes, importZnodes } from './zk-migration.js';
-import { ZnodeError } from '../../tools/migrate/zookeeper/znode-error.js';
-import type { ZooKeeperClient } from '../../tools/migrate/zookeeper/zookeeper-client.js';
 
 const anyVersion = -1;
 

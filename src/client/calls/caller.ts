@@ -7,12 +7,12 @@
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
-import type { Decoded, Writable } from '../../proto/protobuf.js';
 import { type ApiMethod, callOf, type EncodedCall } from '../../proto/client/api.js';
 import type { Consistency } from '../../proto/client/client-messages.js';
-import type { ClientCore } from '../core.js';
+import type { Decoded, Writable } from '../../proto/protobuf.js';
 import { lengthOf, type SharedRecord } from '../connection/backlog.js';
 import type { RequestLimits } from '../connection/requests.js';
+import type { ClientCore } from '../core.js';
 
 /** Time limit and abort signal of a call. */
 export interface CallLimits {

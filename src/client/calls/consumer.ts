@@ -10,13 +10,13 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
+import { Queue } from '../../base/collections/queue.js';
 import type { GroupName, RecordRetry } from '../../base/data.js';
 import { hasCode, QuorateError } from '../../base/errors.js';
 import { deliveredAtOnceMax } from '../../base/limits.js';
-import { Queue } from '../../base/collections/queue.js';
+import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type { ConsumeRequest } from '../../proto/generated/quorate/v1/quorate.js';
 import type { Writable } from '../../proto/protobuf.js';
-import type { StreamRecord } from '../../proto/client/client-messages.js';
 import { jobTakes } from '../arguments.js';
 import { isFinal } from '../connection/routing.js';
 import type { Job, JobHandler, RetryOptions } from '../types/group-shapes.js';

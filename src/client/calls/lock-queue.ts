@@ -8,9 +8,9 @@
 
 import { hasCode, QuorateError } from '../../base/errors.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
+import { callOf, methods } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Writable } from '../../proto/protobuf.js';
-import { callOf, methods } from '../../proto/client/api.js';
 import type { ClientCore } from '../core.js';
 import { AbortWatch, abortReason, FirstAbort } from '../support/abort.js';
 import type { Leader } from '../types/calls.js';

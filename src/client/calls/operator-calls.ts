@@ -4,8 +4,6 @@
  */
 
 import { WireError } from '../../base/encoding/wire-error.js';
-import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../proto/protobuf.js';
 import { methods, statusOf } from '../../proto/client/api.js';
 import type {
   ClusterStatus,
@@ -15,6 +13,8 @@ import type {
   PolicyReport,
   WhyReport,
 } from '../../proto/client/client-messages.js';
+import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import type { Decoded, Writable } from '../../proto/protobuf.js';
 import { decodeEntries } from '../../storage/codecs/entry-codec.js';
 import { decodeTransfer } from '../../transport/messages/transfer-codec.js';
 import type { TransferMessage } from '../../transport/messages/transfer-messages.js';

@@ -6,9 +6,9 @@
 import type { StreamState } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { counterMax } from '../../base/limits.js';
+import { type ApiMethod, methods } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Writable } from '../../proto/protobuf.js';
-import { type ApiMethod, methods } from '../../proto/client/api.js';
 import { takes } from '../arguments.js';
 import { copied } from '../support/bytes.js';
 import { recordOf } from '../support/messages.js';

@@ -5,8 +5,8 @@
  * sequence number, so each can still be removed without a trace.
  */
 
-import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import { Queue } from '../../base/collections/queue.js';
+import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import { callOf, type EncodedCall, methods } from '../../proto/client/api.js';
 import { NumberedWrite } from '../../proto/client/session-sender.js';
 import type { ClientSettings } from '../options.js';

@@ -7,15 +7,15 @@
 import { type ClientHttp2Session, connect } from 'node:http2';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
-import { batchProtocol } from '../../base/client-path.js';
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { frameBytesMax } from '../../base/limits.js';
+import { batchProtocol } from '../../proto/client/client-path.js';
 import { batchHeaders, statusIn } from '../../proto/grpc/batch-headers.js';
 import { statusCode } from '../../proto/grpc/grpc-status.js';
 import type { Headers } from '../../proto/grpc/http2-stream.js';
 import { MessageSplitter, prefixOf } from '../../proto/grpc/message-splitter.js';
-import { asBuffer } from '../../base/as-buffer.js';
+import { asBuffer } from '../../transport/network/as-buffer.js';
 import { dialError } from '../../transport/network/dial-error.js';
 import type { ClientStream } from '../../transport/transport.js';
 

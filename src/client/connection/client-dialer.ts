@@ -14,10 +14,10 @@ import {
   type SecureContextOptions,
   type TLSSocket,
 } from 'node:tls';
-import { batchProtocol } from '../../base/client-path.js';
 import { afterEvents, type Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
 import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.js';
+import { QuorateError } from '../../base/errors.js';
+import { batchProtocol } from '../../proto/client/client-path.js';
 import { clientProtocol, clientTls, offerOf } from '../../transport/network/client-encryption.js';
 import { asDialError, handshakeError } from '../../transport/network/dial-error.js';
 import { socketLookup } from '../../transport/network/names.js';

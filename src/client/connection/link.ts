@@ -13,11 +13,17 @@ import type { Clock } from '../../base/clock.js';
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
-import * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { copyOf, type Decoded, encode, ProtobufError, type Writable } from '../../proto/protobuf.js';
-import type { ClientDialer, ClientStream } from '../../transport/transport.js';
 import { batchResponseOf, errorOf } from '../../proto/client/api.js';
 import type { Login, ServerHello } from '../../proto/client/client-messages.js';
+import * as v1 from '../../proto/generated/quorate/v1/quorate.js';
+import {
+  copyOf,
+  type Decoded,
+  encode,
+  ProtobufError,
+  type Writable,
+} from '../../proto/protobuf.js';
+import type { ClientDialer, ClientStream } from '../../transport/transport.js';
 import type { ClientSettings } from '../options.js';
 import type { ClusterBinding, ClusterMove } from './cluster-binding.js';
 import { Progress, type ReplyKind, type Waits } from './progress.js';

@@ -8,8 +8,8 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
 import { Queue } from '../../base/collections/queue.js';
+import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 import { type EncodedCall, responseOf } from '../../proto/client/api.js';
 import type { Consistency } from '../../proto/client/client-messages.js';

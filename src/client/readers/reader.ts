@@ -10,8 +10,8 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
 import { Queue } from '../../base/collections/queue.js';
+import { QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 import type { EncodedCall } from '../../proto/client/api.js';
 import type { Link, Receiver, Reply } from '../connection/link.js';

@@ -10,9 +10,9 @@
  */
 
 import { QuorateError } from '../../base/errors.js';
+import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Decoded, Writable } from '../../proto/protobuf.js';
-import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
 import type { ClusterMove } from '../connection/cluster-binding.js';
 import type { Requests } from '../connection/requests.js';
 import type { Session } from '../connection/session.js';

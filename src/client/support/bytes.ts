@@ -6,11 +6,11 @@
 
 import * as v from 'valibot';
 import { text, wrong } from '../../base/arguments.js';
+import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { QuorateError } from '../../base/errors.js';
 import { commandBytesMax, keyBytesMax, streamNameBytesMax } from '../../base/limits.js';
 import { isOneLine } from '../../base/text/one-line.js';
 import { utf8Length } from '../../base/text/utf8.js';
-import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import type { Data } from '../types/calls.js';
 
 /** Copies share buffers of this size, because an array of its own costs a microsecond. The buffers

@@ -4,9 +4,9 @@
 
 import type { KeyResult, KeyValue, TxnResult } from '../../base/data.js';
 import { leaseIdOf64 } from '../../base/lease-id.js';
+import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import { type Decoded, ProtobufError } from '../../proto/protobuf.js';
-import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type { Leader } from '../types/calls.js';
 
 /** A record. */

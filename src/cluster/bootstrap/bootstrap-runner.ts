@@ -1,26 +1,22 @@
 /**
- * Runs a bootstrap (cluster/bootstrap/bootstrap.ts). It passes on links, handshakes, messages
+ * Runs a bootstrap (cluster/bootstrap/rules/bootstrap.ts). It passes on links, handshakes, messages
  * and finished writes, and carries out the outputs. It decides nothing.
  *
  * Invariant: the bootstrap receives the result of a write only when the data is on disk, and of one
  * write at a time.
  */
 
-import type { SignedBootstrap } from '../../base/bootstrap-record.js';
 import type { Timer } from '../../base/clock.js';
 import type { Signer } from '../../base/signer.js';
-import { Bootstrap } from './bootstrap.js';
-import type {
-  BootstrapInput,
-  BootstrapOutput,
-  Sighting,
-} from './bootstrap-io.js';
-import type { Hash } from './bootstrap-record.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
+import type { DataDirectory } from '../../replica/data-directory.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { BootstrapMessage } from '../../transport/messages/peer-messages.js';
-import type { DataDirectory } from '../../replica/data-directory.js';
-import type { JoinDeps } from '../discovery/join-deps.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
+import type { JoinDeps } from '../join/join-deps.js';
+import { Bootstrap } from './rules/bootstrap.js';
+import type { BootstrapInput, BootstrapOutput, Sighting } from './rules/bootstrap-io.js';
+import type { Hash } from './rules/bootstrap-record.js';
 
 /**
  * How long the bootstrap members must have seen one another before one proposes a record,

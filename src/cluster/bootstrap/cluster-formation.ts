@@ -17,19 +17,19 @@
  * enters a cluster of those peers, whatever else is on its network.
  */
 
-import { describeCluster, joinOptions } from '../../base/cluster-advice.js';
-import type { FoundCluster } from './first-start.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
+import { describeCluster, joinOptions } from '../../proto/client/cluster-advice.js';
 import type { LogBase, Membership } from '../../raft/types.js';
+import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
 import type { StartupState } from '../../transport/messages/discovery-answers.js';
 import type { BootstrapMessage } from '../../transport/messages/peer-messages.js';
-import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
-import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
 import { ClusterDiscovery, createInsteadAdvice } from '../discovery/cluster-discovery.js';
-import { ClusterJoin, type Joined } from '../discovery/cluster-join.js';
-import type { JoinDeps } from '../discovery/join-deps.js';
-import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
 import { Seeds } from '../discovery/seeds.js';
+import { ClusterJoin, type Joined } from '../join/cluster-join.js';
+import type { JoinDeps } from '../join/join-deps.js';
+import type { BootstrappedCluster, BootstrapRunner } from './bootstrap-runner.js';
+import { type RestoredPlan, RestoredStartRunner } from './restored-start-runner.js';
+import type { FoundCluster } from './rules/first-start.js';
 
 /** With --leader and PEERS: how long a server asks its peers before it creates a cluster,
  * milliseconds. They may be starting too. */

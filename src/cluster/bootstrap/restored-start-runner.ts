@@ -1,22 +1,18 @@
 /**
- * Runs the first start after a restore (cluster/bootstrap/restored-start.ts). It dials PEERS,
+ * Runs the first start after a restore (cluster/bootstrap/rules/restored-start.ts). It dials PEERS,
  * the servers that mDNS finds and those that other restored servers know, and carries out each
  * step. Until it ends, this server is in no cluster, and serves no data.
  *
  * Invariant: a group is on disk before a handshake reports it, and no step is taken meanwhile.
  */
 
-import { isStartupState } from './first-start.js';
-import {
-  hasSameBackup,
-  type ReachedServer,
-  restoredStep,
-} from './restored-start.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
 import type { RestoredReport } from '../../transport/messages/handshake.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
 import type { Search } from '../discovery/address-prober.js';
-import type { JoinDeps } from '../discovery/join-deps.js';
 import type { Seeds } from '../discovery/seeds.js';
+import type { JoinDeps } from '../join/join-deps.js';
+import { isStartupState } from './rules/first-start.js';
+import { hasSameBackup, type ReachedServer, restoredStep } from './rules/restored-start.js';
 
 /** The time between two steps, milliseconds. A start takes about four. */
 const stepMillis = 200;

@@ -1,21 +1,21 @@
 /**
  * Looks for other clusters while this server is alone in an unused one, and gives that up when
- * cluster/bootstrap/giving-up.ts says so. With PEERS it looks only there. Otherwise it looks at
+ * cluster/bootstrap/rules/giving-up.ts says so. With PEERS it looks only there. Otherwise it looks at
  * the clusters of its name that mDNS has shown, or that have dialled it.
  *
  * Invariant: the server learns that it may delete its log only after `giveUp` is applied. The log
  * decides whether that succeeds, so an outdated view of this part cannot lose a write.
  */
 
-import { describeCluster } from '../../base/cluster-advice.js';
-import { givesUpFor } from './giving-up.js';
-import { encodeCommand } from '../../state/commands/command-codec.js';
-import type { OtherClusters } from '../gossip/other-clusters.js';
-import type { Member } from '../member/member.js';
+import { describeCluster } from '../../proto/client/cluster-advice.js';
 import { peerProtocol } from '../../replica/links/peers.js';
+import { encodeCommand } from '../../state/commands/command-codec.js';
 import type { ProbedServer, Search } from '../discovery/address-prober.js';
-import type { JoinDeps } from '../discovery/join-deps.js';
 import type { Seeds } from '../discovery/seeds.js';
+import type { OtherClusters } from '../gossip/other-clusters.js';
+import type { JoinDeps } from '../join/join-deps.js';
+import type { Member } from '../wiring/member.js';
+import { givesUpFor } from './rules/giving-up.js';
 
 /** How the server was started. */
 export interface UnusedClusterOptions {

@@ -10,13 +10,13 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { TokenBucket } from '../../base/token-bucket.js';
+import type { Peers } from '../../replica/links/peers.js';
 import {
   type Handshake,
   HandshakeRejectedError,
   type PeerId,
   type Transport,
 } from '../../transport/transport.js';
-import type { Peers } from '../../replica/links/peers.js';
 
 /** The time between two rounds of the loop, milliseconds. While no search has any work, as in a
  * healthy cluster, it is `redialMillis`. */

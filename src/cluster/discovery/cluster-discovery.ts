@@ -1,15 +1,17 @@
 /**
  * Finds out which clusters are on the network of a server that has none. It listens for about a
  * second: mDNS finds servers, and members that lost a server dial its address (lost-members.ts).
- * Then it asks all of them, and cluster/bootstrap/first-start.ts decides from their answers.
+ * Then it asks all of them, and cluster/bootstrap/rules/first-start.ts decides from their answers.
  *
  * Invariant: a cluster that has answered is never forgotten. So a server that may belong to it
  * neither creates a cluster nor joins another one while that cluster restarts. The exception is an
  * unused cluster: its server may have given it up, and then it never answers again.
  */
 
-import { chooseCluster } from '../../base/cluster-advice.js';
 import { formatAddress, hostOf, portOf } from '../../base/encoding/addresses.js';
+import { chooseCluster } from '../../proto/client/cluster-advice.js';
+import { type DiscoveryReply, seedsMax } from '../../transport/messages/peer-messages.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
 import {
   decisiveAnswer,
   type FirstStep,
@@ -17,10 +19,8 @@ import {
   firstStep,
   isStartupState,
   type Survey,
-} from '../bootstrap/first-start.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
-import { type DiscoveryReply, seedsMax } from '../../transport/messages/peer-messages.js';
-import type { JoinDeps } from './join-deps.js';
+} from '../bootstrap/rules/first-start.js';
+import type { JoinDeps } from '../join/join-deps.js';
 import type { Seeds } from './seeds.js';
 
 /** How long it listens: the number of steps, and milliseconds per step. A pause of the process

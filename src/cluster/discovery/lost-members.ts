@@ -11,13 +11,13 @@
  */
 
 import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../base/encoding/addresses.js';
-import type { Tombstone } from '../../state/snapshot/state-rows.js';
-import type { PeerId } from '../../transport/transport.js';
+import type { Tombstone } from '../../state/snapshots/state-rows.js';
 import type { ClusterRelation } from '../../transport/messages/discovery-answers.js';
-import type { Member } from '../member/member.js';
-import type { HealthSource } from '../planner/member-tracker.js';
+import type { PeerId } from '../../transport/transport.js';
+import type { JoinDeps } from '../join/join-deps.js';
+import type { HealthSource } from '../membership/member-tracker.js';
+import type { Member } from '../wiring/member.js';
 import type { Search } from './address-prober.js';
-import type { JoinDeps } from './join-deps.js';
 import type { Seeds } from './seeds.js';
 
 /** How long dials may take while a server waits for the answer, milliseconds. */

@@ -11,12 +11,12 @@
  * It makes no server a member. It only opens links, on which the rules of the log apply.
  */
 
-import type { Handshake, PeerId } from '../../transport/transport.js';
 import { noMember } from '../../raft/types.js';
 import type { ClusterRelation } from '../../transport/messages/discovery-answers.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
 import type { OtherClusters } from '../gossip/other-clusters.js';
+import type { JoinDeps } from '../join/join-deps.js';
 import type { Search } from './address-prober.js';
-import type { JoinDeps } from './join-deps.js';
 import { LostMembers, type LostMembersDeps } from './lost-members.js';
 
 /** How long the leader must be unknown before the search begins, milliseconds. An election alone is

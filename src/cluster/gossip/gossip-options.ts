@@ -5,9 +5,9 @@
 import type { Rng } from '../../base/rng.js';
 import type { Signer } from '../../base/signer.js';
 import type { Configuration } from '../../raft/types.js';
-import type { RecordSource, StateHash } from '../../transport/messages/member-record.js';
 import type { DiskNews } from '../../replica/health/disk-alarm.js';
-import type { HealthSource } from '../planner/member-tracker.js';
+import type { RecordSource, StateHash } from '../../transport/messages/member-record.js';
+import type { HealthSource } from '../membership/member-tracker.js';
 
 /** With this timing, a cluster of five declares a member dead within three seconds. All waits grow
  * when this server's own health is bad. */

@@ -9,16 +9,16 @@
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Rng } from '../../base/rng.js';
-import type { Liveness, UpdateVerdict } from './liveness.js';
-import type { LocalHealth } from './local-health.js';
 import { hashOf } from '../../replica/links/probe-topology.js';
-import type { RecordTable } from './table.js';
-import { timesMaxFor, UpdateQueue } from './update-queue.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
 import { digestRowsMax, encodeGossip, recordsMax } from '../../transport/messages/gossip-codec.js';
 import type { DigestRow, GossipBody } from '../../transport/messages/gossip-messages.js';
 import type { MembershipUpdate, SignedRecord } from '../../transport/messages/member-record.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
 import type { OwnRecord } from './record-verifier.js';
+import type { Liveness, UpdateVerdict } from './rules/liveness.js';
+import type { LocalHealth } from './rules/local-health.js';
+import type { RecordTable } from './rules/table.js';
+import { timesMaxFor, UpdateQueue } from './rules/update-queue.js';
 
 /** How many members receive news at once. */
 const spreadWidth = 3;

@@ -10,17 +10,14 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
-import type { DiskFitness } from '../../base/problems.js';
 import { WireError } from '../../base/encoding/wire-error.js';
-import { Liveness } from './liveness.js';
-import { LocalHealth } from './local-health.js';
-import { probeTopology } from '../../replica/links/probe-topology.js';
-import { RecordTable } from './table.js';
-import type { GossipStatus } from '../planner/plan.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
-import type { Configuration, MemberId } from '../../raft/types.js';
+import type { Log } from '../../base/log.js';
+import type { DiskFitness } from '../../proto/client/problems.js';
 import { addressesForRemote } from '../../proto/client/remote-view.js';
+import type { Configuration, MemberId } from '../../raft/types.js';
+import { ClusterClock } from '../../replica/leases/cluster-clock.js';
+import type { Peers } from '../../replica/links/peers.js';
+import { probeTopology } from '../../replica/links/probe-topology.js';
 import { decodeGossip } from '../../transport/messages/gossip-codec.js';
 import type { GossipBody } from '../../transport/messages/gossip-messages.js';
 import type {
@@ -30,14 +27,17 @@ import type {
   StateHash,
 } from '../../transport/messages/member-record.js';
 import { decodeSignedRecord, encodeSignedRecord } from '../../transport/messages/record-codec.js';
-import type { Peers } from '../../replica/links/peers.js';
-import { ClusterClock } from '../../replica/leases/cluster-clock.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
+import type { GossipStatus } from '../membership/planner/plan.js';
 import { type GossipOfMembers, type GossipPorts, gossipTiming } from './gossip-options.js';
 import { AntiEntropy, GossipSender, shuffled, Updates } from './gossip-sender.js';
 import type { OtherClusters } from './other-clusters.js';
 import { Prober } from './prober.js';
 import { RecentEvents } from './recent-events.js';
 import { type OwnFacts, OwnRecord, RecordVerifier } from './record-verifier.js';
+import { Liveness } from './rules/liveness.js';
+import { LocalHealth } from './rules/local-health.js';
+import { RecordTable } from './rules/table.js';
 
 /** A shorter delay of the event loop is not reported, milliseconds: every busy server has one. */
 const loopDelayReportedMillis = 64;

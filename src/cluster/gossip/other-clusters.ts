@@ -9,11 +9,11 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import { secondClusterWarning } from '../../base/cluster-advice.js';
 import type { Log } from '../../base/log.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { Handshake, PeerId } from '../../transport/transport.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import { secondClusterWarning } from '../../proto/client/cluster-advice.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
 
 /** The maximum number of other clusters, and of servers counted in each. */
 const clustersMax = 8;

@@ -10,8 +10,8 @@
 
 import { afterEvents, type Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
-import type { PeerId } from '../../transport/transport.js';
 import type { Ack } from '../../transport/messages/gossip-messages.js';
+import type { PeerId } from '../../transport/transport.js';
 import { gossipTiming } from './gossip-options.js';
 import { shuffled, type UpdatesDeps } from './gossip-sender.js';
 

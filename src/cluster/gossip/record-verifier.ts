@@ -10,10 +10,10 @@ import type { Clock } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
 import type { Signer } from '../../base/signer.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
-import type { RecordTable } from './table.js';
 import type { MemberRecord, SignedRecord } from '../../transport/messages/member-record.js';
 import { encodeRecord, signedBytes } from '../../transport/messages/record-codec.js';
 import type { OtherClusters } from './other-clusters.js';
+import type { RecordTable } from './rules/table.js';
 
 /** Checks a second for untrusted senders: about a fiftieth of a core. */
 const checkRate = { burst: 100, perSecond: 100 };

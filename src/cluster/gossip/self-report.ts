@@ -6,11 +6,11 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
-import type { DiskFitness } from '../../base/problems.js';
+import type { DiskFitness } from '../../proto/client/problems.js';
+import type { ScrubReport } from '../../replica/health/scrub-report.js';
 import type { WriteTimes } from '../../storage/log/log-store.js';
 import type { MemberRecord } from '../../transport/messages/member-record.js';
-import type { ScrubReport } from '../../replica/health/scrub-report.js';
-import type { Member } from '../member/member.js';
+import type { Member } from '../wiring/member.js';
 import type { Gossip } from './gossip.js';
 
 /** The interval between looks, milliseconds. */

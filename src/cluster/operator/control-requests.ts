@@ -6,9 +6,9 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
-import type { PeerId } from '../../transport/transport.js';
-import type { ControlMessage } from '../../transport/messages/peer-messages.js';
 import type { Refs } from '../../replica/consensus/driver.js';
+import type { ControlMessage } from '../../transport/messages/peer-messages.js';
+import type { PeerId } from '../../transport/transport.js';
 
 /** A message that ends a request. */
 export type ControlResponse = Extract<

@@ -6,11 +6,13 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import { givenUpError } from '../../state/cluster/lifecycle.js';
-import type { Tombstone } from '../../state/snapshot/state-rows.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
-import { type Index, noMember } from '../../raft/types.js';
 import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
+import { type Index, noMember } from '../../raft/types.js';
+import type { OperatorAnswer, Outcome, ReplicaApi } from '../../replica/api.js';
+import type { Refs } from '../../replica/consensus/driver.js';
+import type { Peers } from '../../replica/links/peers.js';
+import { givenUpError } from '../../state/cluster/lifecycle.js';
+import type { Tombstone } from '../../state/snapshots/state-rows.js';
 import {
   controlForRemote,
   decodeControl,
@@ -23,12 +25,10 @@ import type {
   ControlMessage,
   DiscoveryReply,
 } from '../../transport/messages/peer-messages.js';
-import type { OperatorAnswer, Outcome, ReplicaApi } from '../../replica/api.js';
-import type { Refs } from '../../replica/consensus/driver.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
+import { type Member, stopping } from '../wiring/member.js';
 import { ControlRequests, type ControlResponse } from './control-requests.js';
 import { executeAsLeader } from './leader-operations.js';
-import { type Member, stopping } from '../member/member.js';
-import type { Peers } from '../../replica/links/peers.js';
 
 /** How long the leader may take to answer a forwarded request, milliseconds. */
 const answerMillisMax = 22_000;

@@ -4,12 +4,12 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { membersMeantBy } from '../../base/member-reference.js';
-import { type MemberId, noMember } from '../../raft/types.js';
+import { membersMeantBy } from '../../proto/client/member-reference.js';
 import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
+import { type MemberId, noMember } from '../../raft/types.js';
 import type { OperatorAnswer, Outcome } from '../../replica/api.js';
-import type { Member } from '../member/member.js';
-import { leadsNow } from '../planner/leader-transfer.js';
+import { leadsNow } from '../membership/leader-transfer.js';
+import type { Member } from '../wiring/member.js';
 
 type Operation<Method extends LeaderMethod> = (
   leader: Member,

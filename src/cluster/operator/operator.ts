@@ -8,21 +8,21 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import { membersMeantBy } from '../../base/member-reference.js';
 import { durationText } from '../../base/text/units.js';
-import type { Reply } from '../../state/commands/commands.js';
-import { noMember } from '../../raft/types.js';
 import type { ClusterStatus, HistoryRow } from '../../proto/client/client-messages.js';
+import { membersMeantBy } from '../../proto/client/member-reference.js';
 import {
   type OperatorMethod,
   type OperatorRequest,
   type OperatorResponse,
   validateNames,
 } from '../../proto/client/operator-methods.js';
-import { encodeCommand } from '../../state/commands/command-codec.js';
+import { noMember } from '../../raft/types.js';
 import type { OperatorAnswer, Outcome } from '../../replica/api.js';
+import { encodeCommand } from '../../state/commands/command-codec.js';
+import type { Reply } from '../../state/commands/commands.js';
+import type { Member } from '../wiring/member.js';
 import type { Control } from './control.js';
-import type { Member } from '../member/member.js';
 
 /** How often a policy change is tried when others come first. */
 const policyAttemptsMax = 3;

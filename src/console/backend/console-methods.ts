@@ -2,8 +2,8 @@
  * Answers the console's own queries about the servers, the users and the past of a key.
  */
 
-import { statusFor } from '../../api/common/api.js';
 import type { Handlers } from '../../api/auth/guarded-calls.js';
+import { statusFor } from '../../api/common/api.js';
 import { type BrowsingDeps, browsing, nameOf, rowsMax } from '../../api/quorate/browsing.js';
 import type { MemberAnswers } from '../../api/quorate/member-calls.js';
 import type {
@@ -14,8 +14,8 @@ import type {
   TimelineResponse,
   Versions_Version,
 } from '../../proto/generated/quorate/console/v1/console.js';
-import { authReport } from '../../state/commands/auth-commands.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import { authReport } from '../../state/commands/auth-commands.js';
 import { clusterLoad, type LoadHistory } from './load-history.js';
 import { clusterEvents } from './timeline.js';
 

@@ -7,6 +7,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { type Call, isFull, type UnaryMethod } from '../../api/grpc/methods.js';
 import { errorOf } from '../../api/quorate/browsing.js';
 import { badRequest, failure } from '../../api/quorate/calls.js';
 import { Slices } from '../../api/quorate/slices.js';
@@ -14,7 +15,6 @@ import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { type Query, Update } from '../../proto/generated/quorate/console/v1/console.js';
 import type { GrpcError } from '../../proto/grpc/grpc-status.js';
-import { type Call, isFull, type UnaryMethod } from '../../api/grpc/methods.js';
 import { encode, type Writable } from '../../proto/protobuf.js';
 
 /** Most open streams, and most queries in each. */

@@ -7,7 +7,10 @@ import { etcdSuffixOf } from '../../api/common/lock-turn.js';
 import { browsing, type View } from '../../api/quorate/browsing.js';
 import { Slices } from '../../api/quorate/slices.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
-import type { Leases_Lease, Locks_Queue } from '../../proto/generated/quorate/console/v1/console.js';
+import type {
+  Leases_Lease,
+  Locks_Queue,
+} from '../../proto/generated/quorate/console/v1/console.js';
 import type { ConsoleMethods, QueryDeps } from './console-methods.js';
 import type { LoadHistory } from './load-history.js';
 

@@ -5,9 +5,9 @@
  * Invariant: it keeps at most `samplesMax` samples, which take less than a megabyte.
  */
 
+import { firstIndex } from '../../base/collections/search.js';
 import { waitingMethods } from '../../base/metrics/activity.js';
 import { bucketBoundsMillis, type Histogram, type Meters } from '../../base/metrics/meters.js';
-import { firstIndex } from '../../base/collections/search.js';
 import type { LoadSample, RevisionTime } from '../../proto/generated/quorate/console/v1/console.js';
 
 /** The time between two samples, milliseconds. */

@@ -9,9 +9,9 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { Log, LogFields } from '../../base/log.js';
+import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
 import { TimelineEvent } from '../../proto/generated/quorate/console/v1/console.js';
 import { encode } from '../../proto/protobuf.js';
-import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
 import { describeEvent } from './event-sentences.js';
 
 /** Most events that are kept. */

@@ -164,7 +164,7 @@ function Removal(opened: MemberProps): VNode {
   );
 }
 
-/** What the leader will do. Source: cluster/planner/leaving.ts. */
+/** What the leader will do. Source: cluster/membership/planner/leaving.ts. */
 function removalEffects(member: MemberStatus, status: ClusterStatus): readonly string[] {
   const standby = standbyOf(status);
   const { name, memberId, role } = member;

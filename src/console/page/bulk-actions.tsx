@@ -8,8 +8,8 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
-import { type Base64, formatKeyLine, parseKeyLine } from '../../base/text/key-lines.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
+import { type Base64, formatKeyLine, parseKeyLine } from '../../proto/client/key-lines.js';
 import type { Selection } from './key-tree.js';
 import { Answer, Button, Confirm, dialog, download, Field, useMayWrite } from './parts.js';
 import type { Live } from './server.js';

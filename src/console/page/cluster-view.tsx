@@ -3,8 +3,8 @@
  */
 
 import type { VNode } from 'preact';
-import { backupAlarm, secondClusterWarning } from '../../base/cluster-advice.js';
-import { toleranceText } from '../../base/tolerance-text.js';
+import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
+import { toleranceText } from '../../proto/client/tolerance-text.js';
 import {
   ClusterPicture,
   type ClusterStatus,

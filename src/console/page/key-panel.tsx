@@ -4,8 +4,8 @@
 
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { textBytes } from '../../base/text/byte-text.js';
 import { formatLeaseId } from '../../base/lease-id.js';
+import { textBytes } from '../../base/text/byte-text.js';
 import {
   Accordion,
   Answer,

@@ -3,8 +3,8 @@
  */
 
 import type { VNode } from 'preact';
-import { textBytes } from '../../base/text/byte-text.js';
 import { formatLeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
+import { textBytes } from '../../base/text/byte-text.js';
 import { Answer, Badge, Card, Confirm, Headline, Opens, Table, useMayWrite } from './parts.js';
 import { href, hrefWith, useRoute } from './route.js';
 import { call, type ResponseOf, useLive } from './server.js';

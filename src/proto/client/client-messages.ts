@@ -4,21 +4,21 @@
  * describes their fields. They add what a schema cannot say, such as the values of a string.
  */
 
-import type { CertificateExpiry } from '../../base/certificate-expiry.js';
 import type { KeyRange, KeyValue, SameStream, StreamState } from '../../base/data.js';
 import type { Decoded } from '../../base/decoded.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { DiskFitness, Problem } from '../../base/problems.js';
-import type * as v1 from '../generated/types/quorate/v1/quorate.js';
 import type { ReplacedCluster } from '../../raft/types.js';
+import type * as v1 from '../generated/types/quorate/v1/quorate.js';
+import type { CertificateExpiry } from './certificate-expiry.js';
+import type { DiskFitness, Problem } from './problems.js';
 
+export type { ReplacedCluster } from '../../raft/types.js';
 export type {
   HistoryRow,
   PlanReport,
   QuorumReport,
   WhyReport,
 } from './planner-reports.js';
-export type { ReplacedCluster } from '../../raft/types.js';
 
 /** What a client must know about a server before it sends a request. */
 export interface ServerHello {

@@ -3,10 +3,10 @@
  * their requests and responses. A server that is not the leader forwards the same messages.
  */
 
+import { nameBytesMax } from '../../base/encoding/text-limits.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { isOneLine } from '../../base/text/one-line.js';
 import { utf8Length } from '../../base/text/utf8.js';
-import { nameBytesMax } from '../../base/encoding/text-limits.js';
 import type { QuorateDefinition } from '../generated/quorate/v1/quorate.js';
 import type { Decoded } from '../protobuf.js';
 

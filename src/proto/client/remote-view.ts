@@ -4,9 +4,9 @@
  * connections within the machine.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
 import type { Addressed } from '../../base/encoding/address-list.js';
 import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
+import type { ErrorInfo } from '../../base/errors.js';
 import type { ClusterStatus } from './client-messages.js';
 
 /** Addresses that mean the same on another machine. */

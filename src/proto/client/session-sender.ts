@@ -10,8 +10,8 @@
  * given to another write. A write that may be in the log never moves to another session.
  */
 
-import { type ErrorInfo, errorTable } from '../../base/errors.js';
 import { Queue } from '../../base/collections/queue.js';
+import { type ErrorInfo, errorTable } from '../../base/errors.js';
 import type { SessionTag } from '../../base/session-tag.js';
 
 /** What a sender knows of a write. Only the sender changes it. */

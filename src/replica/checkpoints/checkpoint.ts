@@ -2,7 +2,7 @@
  * A checkpoint: the state of a machine between two entries, as one batch of its store. The batch
  * has the changed rows, the parts of the state that live on the heap, and a header.
  *
- *   C number   a chunk of the heap parts' rows (state/snapshot/state-codec.ts)
+ *   C number   a chunk of the heap parts' rows (state/snapshots/state-codec.ts)
  *   D          a digest of these chunks, so that a missing or an old one is noticed
  *   H          cluster, last entry, time and version (storage/codecs/snapshot-codec.ts)
  *
@@ -15,15 +15,15 @@ import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 import { compareBytes } from '../../state/commands/byte-order.js';
 import type { Machine } from '../../state/machine.js';
 import { MachineRestoring } from '../../state/restoring.js';
-import { StateDigest } from '../../state/snapshot/state-digest.js';
-import { type RowBatch, Rows, rowsIn } from '../../state/store/rows.js';
-import { numberKey, withPrefix } from '../../state/store/tables.js';
+import { type RowBatch, Rows, rowsIn } from '../../state/rows/rows.js';
+import { numberKey, withPrefix } from '../../state/rows/tables.js';
+import { decodeRows, StateChunks } from '../../state/snapshots/state-codec.js';
+import { StateDigest } from '../../state/snapshots/state-digest.js';
 import {
   decodeSnapshotHeader,
   encodeSnapshotHeader,
   type SnapshotHeader,
 } from '../../storage/codecs/snapshot-codec.js';
-import { decodeRows, StateChunks } from '../../state/snapshot/state-codec.js';
 
 const chunkPrefix = 'C';
 const digestKey = 'D';

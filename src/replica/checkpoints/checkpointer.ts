@@ -14,8 +14,8 @@
 import { assert } from '../../base/assert.js';
 import type { StoreError } from '../../base/store.js';
 import { mebibyte } from '../../base/text/units.js';
-import type { Machine } from '../../state/machine.js';
 import type { Entry, Index, LogBase } from '../../raft/types.js';
+import type { Machine } from '../../state/machine.js';
 import { isOutOfSpace } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { PartDeps } from '../part-deps.js';

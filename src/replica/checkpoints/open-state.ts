@@ -8,11 +8,11 @@
  * so after a crash the next start begins again.
  */
 
-import { type Store, StoreDamageError } from '../../base/store.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { type Store, StoreDamageError } from '../../base/store.js';
 import { Machine, MachineParts } from '../../state/machine.js';
-import { StateRowError } from '../../state/snapshot/state-rows.js';
-import { Rows } from '../../state/store/rows.js';
+import { Rows } from '../../state/rows/rows.js';
+import { StateRowError } from '../../state/snapshots/state-rows.js';
 import type { DiskError, Done } from '../../storage/disk/disk.js';
 import {
   misfit,

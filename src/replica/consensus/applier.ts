@@ -12,13 +12,13 @@ import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import { StoreDamageError } from '../../base/store.js';
-import type { Reply } from '../../state/commands/commands.js';
-import type { Machine } from '../../state/machine.js';
-import { StateRowError } from '../../state/snapshot/state-rows.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Entry, Index } from '../../raft/types.js';
-import type { LogStore } from '../../storage/log/log-store.js';
 import { decodeCommand } from '../../state/commands/command-codec.js';
+import type { Reply } from '../../state/commands/commands.js';
+import type { Machine } from '../../state/machine.js';
+import { StateRowError } from '../../state/snapshots/state-rows.js';
+import type { LogStore } from '../../storage/log/log-store.js';
 
 /** How long a slice may block the event loop, milliseconds. */
 const sliceMillisMax = 8;

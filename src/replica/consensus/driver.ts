@@ -9,9 +9,9 @@
 
 import { assert, unreachable } from '../../base/assert.js';
 import type { Clock, Timer } from '../../base/clock.js';
-import type { Rng } from '../../base/rng.js';
 import type { Tracer } from '../../base/metrics/tracer.js';
 import type { Usage } from '../../base/metrics/usage.js';
+import type { Rng } from '../../base/rng.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Effect, Role } from '../../raft/effects.js';
 import type { Input, Proposal } from '../../raft/inputs.js';

@@ -7,10 +7,10 @@
  * at the start, and while that is not known yet.
  */
 
-import type { Machine } from '../../state/machine.js';
 import type { Entry, Index } from '../../raft/types.js';
-import type { LogStore, RecoveredLog } from '../../storage/log/log-store.js';
 import { authChangeIn } from '../../state/commands/command-codec.js';
+import type { Machine } from '../../state/machine.js';
+import type { LogStore, RecoveredLog } from '../../storage/log/log-store.js';
 
 /** The most bytes per read of the log on disk. */
 const readBytesMax = 1024 * 1024;

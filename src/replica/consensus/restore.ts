@@ -8,20 +8,20 @@
  */
 
 import { lengthOf } from '../../base/encoding/join-bytes.js';
-import type { Log } from '../../base/log.js';
-import type { Store } from '../../base/store.js';
 import { PackedRows } from '../../base/encoding/packed-rows.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import type { Log } from '../../base/log.js';
+import type { Store } from '../../base/store.js';
+import type { Index, Term } from '../../raft/types.js';
 import type { Machine } from '../../state/machine.js';
 import { MachineRestoring } from '../../state/restoring.js';
-import { StateRowError } from '../../state/snapshot/state-rows.js';
-import { Rows } from '../../state/store/rows.js';
-import type { Index, Term } from '../../raft/types.js';
+import { Rows } from '../../state/rows/rows.js';
+import { decodeRows } from '../../state/snapshots/state-codec.js';
+import { StateRowError } from '../../state/snapshots/state-rows.js';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
 import type { DiskError, Done } from '../../storage/disk/disk.js';
 import type { RecoveredLog } from '../../storage/log/log-store.js';
 import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
-import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
-import { decodeRows } from '../../state/snapshot/state-codec.js';
 
 /** Rows that are loaded gather up to this size before they are written, bytes. A batch is in memory
  * three times while it is written, and the next one gathers meanwhile. That also happens in a

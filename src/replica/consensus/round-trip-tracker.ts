@@ -4,11 +4,11 @@
  * server would commit as a leader, and decides whether its proposals wait for a commit.
  */
 
-import type { PeerId, Transport } from '../../transport/transport.js';
 import { majority } from '../../raft/configuration/quorum.js';
 import type { Configuration } from '../../raft/types.js';
-import type { Driver } from './driver.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
 import type { PartDeps } from '../part-deps.js';
+import type { Driver } from './driver.js';
 
 /** A majority is near if the round trip to it was at most this long within the last minutes,
  * milliseconds. Measurements in between may be longer, because they include busy servers. */

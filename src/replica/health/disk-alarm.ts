@@ -16,13 +16,13 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
-import type { DiskFitness } from '../../base/problems.js';
-import type { Machine } from '../../state/machine.js';
+import type { DiskFitness } from '../../proto/client/problems.js';
 import { isVoter } from '../../raft/configuration/quorum.js';
 import type { Message } from '../../raft/messages.js';
 import { entryBytes } from '../../raft/replication/log.js';
 import type { CoreStatus } from '../../raft/status.js';
 import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.js';
+import type { Machine } from '../../state/machine.js';
 import type { LogStore, Shortage } from '../../storage/log/log-store.js';
 import type { Requests } from '../consensus/requests.js';
 import type { PartDeps } from '../part-deps.js';

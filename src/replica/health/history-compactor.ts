@@ -7,8 +7,8 @@
  */
 
 import { mebibyte } from '../../base/text/units.js';
-import type { Machine } from '../../state/machine.js';
 import { encodeCommand } from '../../state/commands/command-codec.js';
+import type { Machine } from '../../state/machine.js';
 import type { PartDeps } from '../part-deps.js';
 
 /** Space is short when less is left than this share of the history. So history alone fills two

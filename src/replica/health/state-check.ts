@@ -11,22 +11,18 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import { ViewEndedError } from '../../base/store.js';
-import type { FrozenKeys } from '../../state/keys/frozen-keys.js';
-import type { Machine } from '../../state/machine.js';
-import { canonicalRows } from '../../state/snapshot/canonical-rows.js';
-import { StateDigest } from '../../state/snapshot/state-digest.js';
-import type { FrozenState } from '../../state/snapshot/state-rows.js';
-import {
-  comparedMembersOf,
-  compareStates,
-  type StateVerdict,
-} from './state-comparison.js';
 import type { Index } from '../../raft/types.js';
 import { encodeCommand } from '../../state/commands/command-codec.js';
+import type { FrozenKeys } from '../../state/keys/frozen-keys.js';
+import type { Machine } from '../../state/machine.js';
+import { canonicalRows } from '../../state/snapshots/canonical-rows.js';
+import { StateChunks } from '../../state/snapshots/state-codec.js';
+import { StateDigest } from '../../state/snapshots/state-digest.js';
+import type { FrozenState } from '../../state/snapshots/state-rows.js';
 import { logBaseToJson } from '../../storage/codecs/configuration-codec.js';
-import { StateChunks } from '../../state/snapshot/state-codec.js';
 import type { RecordSource, StateHash } from '../../transport/messages/member-record.js';
 import type { PartDeps } from '../part-deps.js';
+import { comparedMembersOf, compareStates, type StateVerdict } from './state-comparison.js';
 
 /** How often the hashes of the others are read, milliseconds. */
 const lookMillis = 1000;

@@ -8,18 +8,18 @@
  * apply the same entries, even with different limits.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
-import { mebibyte } from '../../base/text/units.js';
-import type { Usage } from '../../base/metrics/usage.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Usage } from '../../base/metrics/usage.js';
+import { mebibyte } from '../../base/text/units.js';
 import type { CommandWeight } from '../../state/command-format.js';
+import { encodeCommand, tryDecodeCommand } from '../../state/commands/command-codec.js';
 import type { Command } from '../../state/commands/commands.js';
 import { weightOf } from '../../state/formats.js';
 import { shortBoundBytesMax } from '../../state/keys/key-span.js';
 import type { Machine } from '../../state/machine.js';
 import type { Weight } from '../../state/state-part.js';
 import { heapGrowthOf, longBoundBytesOf } from '../../state/state-weight.js';
-import { encodeCommand, tryDecodeCommand } from '../../state/commands/command-codec.js';
 import type { Outcome } from '../api.js';
 import type { PartDeps } from '../part-deps.js';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';

@@ -12,8 +12,8 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { durationText } from '../../base/text/units.js';
-import type { PeerId } from '../../transport/transport.js';
 import type { Configuration } from '../../raft/types.js';
+import type { PeerId } from '../../transport/transport.js';
 
 /** A clock that differs by more is wrong, milliseconds. etcd warns at the same difference. */
 const offMillisMax = 1000;

@@ -11,19 +11,19 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { textBytes } from '../../base/text/byte-text.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
+import { textBytes } from '../../base/text/byte-text.js';
+import type { LeaseStatus } from '../../proto/client/client-messages.js';
+import type { RaftCore } from '../../raft/core.js';
+import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
+import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.js';
 import type { Reply } from '../../state/commands/commands.js';
 import type { LogTime } from '../../state/commands/lease-commands.js';
 import type { LeaseState, LeaseView } from '../../state/leases/leases.js';
 import type { Machine } from '../../state/machine.js';
-import type { RaftCore } from '../../raft/core.js';
-import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
-import type { LeaseStatus } from '../../proto/client/client-messages.js';
-import { decodeCommand, encodeCommand } from '../../state/commands/command-codec.js';
 import type { CommandOutcome } from '../api.js';
 import type { Requests } from '../consensus/requests.js';
 import type { DiskAlarm } from '../health/disk-alarm.js';

@@ -6,21 +6,21 @@
  * server of this cluster.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
 import { trimBuffer } from '../../base/encoding/join-bytes.js';
+import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import type { PeerId, Transport } from '../../transport/transport.js';
+import { errorForRemote } from '../../proto/client/remote-view.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Message } from '../../raft/messages.js';
 import { type MemberId, type Membership, noMember } from '../../raft/types.js';
-import { errorForRemote } from '../../proto/client/remote-view.js';
 import { decodeForward, encodeForward } from '../../transport/messages/forward-codec.js';
 import { decodeMessage, encodeMessage } from '../../transport/messages/message-codec.js';
 import type { ForwardMessage } from '../../transport/messages/peer-messages.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
 import type { CommandOutcome } from '../api.js';
+import type { ForwardPort, Requests } from '../consensus/requests.js';
 import { type NoLeader, whyNoLeader } from '../leader-tracker.js';
 import type { Peers } from './peers.js';
-import type { ForwardPort, Requests } from '../consensus/requests.js';
 
 /** When a client may retry after NO_LEADER, milliseconds. */
 const noLeaderRetryMillis = 200;

@@ -8,7 +8,6 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import {
   formatAddress,
@@ -18,11 +17,12 @@ import {
   parseAddress,
   portOf,
 } from '../../base/encoding/addresses.js';
-import { probeTopology } from './probe-topology.js';
-import type { Handshake, LinkPath, PeerId, Transport } from '../../transport/transport.js';
-import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.js';
+import type { Log } from '../../base/log.js';
 import { addressesForRemote } from '../../proto/client/remote-view.js';
+import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.js';
 import type { RestoredReport } from '../../transport/messages/handshake.js';
+import type { Handshake, LinkPath, PeerId, Transport } from '../../transport/transport.js';
+import { probeTopology } from './probe-topology.js';
 
 /** The most peers in the address book. Beyond it, a new peer replaces one that is not in use. */
 const savedPeersMax = 1024;

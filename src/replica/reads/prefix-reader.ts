@@ -9,14 +9,14 @@
 
 import sortedBTree from 'sorted-btree';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { RecordPosition } from '../../state/commands/commands.js';
-import type { Machine } from '../../state/machine.js';
-import { type Deletion, deletionsMax } from '../../state/streams/deleted-streams.js';
 import type {
   NamedRecord,
   PrefixPosition,
   StreamRecord,
 } from '../../proto/client/client-messages.js';
+import type { RecordPosition } from '../../state/commands/commands.js';
+import type { Machine } from '../../state/machine.js';
+import { type Deletion, deletionsMax } from '../../state/streams/deleted-streams.js';
 import type { Outcome, PrefixRead } from '../api.js';
 import type { LongRead } from './long-read.js';
 import type { RecordReader, StreamPosition } from './record-reader.js';

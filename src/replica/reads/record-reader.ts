@@ -7,17 +7,17 @@
  * Records that are trimmed during the read are still returned.
  */
 
-import type { ErrorInfo } from '../../base/errors.js';
 import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { ReadRange, StreamRecord } from '../../proto/client/client-messages.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { Entry, Index } from '../../raft/types.js';
+import { recordsIn } from '../../state/commands/command-codec.js';
 import type { RecordPosition } from '../../state/commands/commands.js';
 import type { Machine } from '../../state/machine.js';
 import { validateSameStream } from '../../state/streams/stream-validation.js';
-import type { RaftCore } from '../../raft/core.js';
-import type { Entry, Index } from '../../raft/types.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
-import type { ReadRange, StreamRecord } from '../../proto/client/client-messages.js';
-import { recordsIn } from '../../state/commands/command-codec.js';
 import type { Outcome, RecordsRead } from '../api.js';
 import { isStoreError } from '../checkpoints/guarded-store.js';
 import { type LongRead, storeFailed } from './long-read.js';

@@ -9,8 +9,8 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import type { GroupName } from '../../base/data.js';
-import type { Machine } from '../../state/machine.js';
 import type { PrefixPosition } from '../../proto/client/client-messages.js';
+import type { Machine } from '../../state/machine.js';
 import type { Outcome, PrefixCursor, ReplicaApi } from '../api.js';
 import { LongReads } from './long-read.js';
 import { PrefixReader, type PrefixSource } from './prefix-reader.js';

@@ -5,16 +5,16 @@
  * them, and checks who may say what.
  */
 
-import type { Machine } from '../../state/machine.js';
-import type { PeerId } from '../../transport/transport.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Index, LogBase, MemberId, Membership } from '../../raft/types.js';
+import type { Machine } from '../../state/machine.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import type { RecordSource } from '../../transport/messages/member-record.js';
 import { decodeTransfer, encodeTransfer } from '../../transport/messages/transfer-codec.js';
 import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
+import type { PeerId } from '../../transport/transport.js';
 import type { LogRead, Outcome } from '../api.js';
 import {
   Checkpointer,
@@ -22,16 +22,16 @@ import {
   checkpointDefaults,
 } from '../checkpoints/checkpointer.js';
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
+import { Compactor } from '../compaction/compactor.js';
+import { SegmentCleaner } from '../compaction/segment-cleaner.js';
 import type { Applier } from '../consensus/applier.js';
 import type { DataDirectory } from '../data-directory.js';
 import type { DiskNews } from '../health/disk-alarm.js';
 import { ScrubReport } from '../health/scrub-report.js';
-import type { PartDeps } from '../part-deps.js';
 import type { Peers } from '../links/peers.js';
+import type { PartDeps } from '../part-deps.js';
 import { Backups } from './backups.js';
-import { Compactor } from './compactor.js';
 import { encodeState } from './outgoing-snapshot.js';
-import { SegmentCleaner } from './segment-cleaner.js';
 import { SnapshotOrders } from './snapshot-orders.js';
 import { type Declined, type Offer, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSenders, type SnapshotSendersDeps } from './snapshot-senders.js';

@@ -12,12 +12,12 @@
  */
 
 import type { Log } from '../../base/log.js';
-import type { Machine } from '../../state/machine.js';
-import type { RetainedRecords } from '../../state/streams/retained-records.js';
 import type { Index } from '../../raft/types.js';
+import type { Machine } from '../../state/machine.js';
+import { StateChunks } from '../../state/snapshots/state-codec.js';
+import type { RetainedRecords } from '../../state/streams/retained-records.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
-import { StateChunks } from '../../state/snapshot/state-codec.js';
 import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
 import type { TransferPosition } from '../../transport/messages/transfer-position.js';
 import {

@@ -9,12 +9,12 @@
 
 import type { Clock } from '../../base/clock.js';
 import { ViewEndedError } from '../../base/store.js';
-import type { RetainedEntry, RetainedRecords } from '../../state/streams/retained-records.js';
 import type { Entry, Index } from '../../raft/types.js';
+import { onlyRecords } from '../../state/commands/command-codec.js';
+import type { RetainedEntry, RetainedRecords } from '../../state/streams/retained-records.js';
+import { entryHeaderBytes } from '../../storage/codecs/entry-codec.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { IndexRange, LogStore } from '../../storage/log/log-store.js';
-import { onlyRecords } from '../../state/commands/command-codec.js';
-import { entryHeaderBytes } from '../../storage/codecs/entry-codec.js';
 import { shortDisk } from '../reads/read-holds.js';
 
 /** Entries that are looked up in one turn of the event loop: about a millisecond. */

@@ -11,9 +11,9 @@
  * after that snapshot. Otherwise the follower would need another one at once.
  */
 
+import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
 import type { CoreStatus, RaftCore } from '../../raft/core.js';
 import type { Index, MemberId } from '../../raft/types.js';
-import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
 import type { MemberRecord } from '../../transport/messages/member-record.js';
 import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-messages.js';
 import type { PartDeps } from '../part-deps.js';

@@ -7,8 +7,9 @@
  * it than a correct sender has on its way.
  */
 
-import { ProgressLog } from '../../base/progress-log.js';
 import type { Usage } from '../../base/metrics/usage.js';
+import { ProgressLog } from '../../base/progress-log.js';
+import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
 import type { Index, MemberId } from '../../raft/types.js';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
 import {
@@ -17,7 +18,6 @@ import {
   type SnapshotStore,
   waitingBytesMax,
 } from '../../storage/snapshots/snapshot-store.js';
-import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
 import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-messages.js';
 import {
   isLastPart,

@@ -12,9 +12,9 @@
 
 import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { StoreDamageError, ViewEndedError } from '../../base/store.js';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { SnapshotStore, Spool } from '../../storage/snapshots/snapshot-store.js';
-import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
 import type { PartDeps } from '../part-deps.js';
 import { freeBytesOf, isDiskShort, shortDisk } from '../reads/read-holds.js';
 

@@ -10,12 +10,8 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import {
-  compactedAway,
-  type KeyStoreView,
-  validateHistory,
-} from '../../state/keys/key-values.js';
 import type { WatchRequest } from '../../proto/client/client-messages.js';
+import { compactedAway, type KeyStoreView, validateHistory } from '../../state/keys/key-values.js';
 import type { ClientWatches, WatchListener } from '../api.js';
 import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.js';
 

@@ -5,8 +5,8 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { type ByteText, hashedCharsMax } from '../../base/text/byte-text.js';
 import { Rng } from '../../base/rng.js';
+import { type ByteText, hashedCharsMax } from '../../base/text/byte-text.js';
 
 /** The keys of one watch. */
 export interface Watcher {

@@ -9,16 +9,16 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { type ByteText, byteText } from '../../base/text/byte-text.js';
+import type { WatchRequest, WatchRow } from '../../proto/client/client-messages.js';
+import { watchedBytes } from '../../proto/client/client-messages.js';
 import { type KeyChange, originOf } from '../../state/keys/key-history.js';
 import type { KeyReader } from '../../state/keys/key-reader.js';
 import type { KeySpan } from '../../state/keys/key-span.js';
 import type { KeyStoreView } from '../../state/keys/key-values.js';
 import type { KeyVersion } from '../../state/keys/key-version.js';
-import type { WatchRequest, WatchRow } from '../../proto/client/client-messages.js';
-import { watchedBytes } from '../../proto/client/client-messages.js';
 import type { WatchListener } from '../api.js';
 import { behindAllKeys, type Watcher, WatchIndex } from './watch-index.js';
 

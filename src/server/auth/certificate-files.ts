@@ -10,9 +10,9 @@ import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import { readableMessage } from '../../base/tls-errors.js';
-import type { Certificates } from '../../transport/port/http-access.js';
 import { backgroundClock } from '../../base/node-clock.js';
+import { readableMessage } from '../../transport/network/tls-errors.js';
+import type { Certificates } from '../../transport/port/http-access.js';
 import type { ServerConfig } from '../settings/config.js';
 import { readInTime, watchFiles } from './watched-files.js';
 

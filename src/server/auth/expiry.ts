@@ -6,9 +6,9 @@
 import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { type CertificateExpiry, expirySoonMillis } from '../../base/certificate-expiry.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.js';
 import { type Certificates, certificateOf } from '../../transport/port/http-access.js';
 
 /** The files are read at most this often for a status, milliseconds. */

@@ -9,8 +9,12 @@ import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
+import {
+  type NetworkSecret,
+  newSecretText,
+  parseSecret,
+} from '../../transport/network/network-secret.js';
 import type { Certificates } from '../../transport/port/http-access.js';
-import { type NetworkSecret, newSecretText, parseSecret } from '../../transport/network/network-secret.js';
 import { Authority } from './authority.js';
 import { checked } from './certificate-files.js';
 import { revokedIds } from './revocation-list.js';

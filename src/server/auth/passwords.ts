@@ -14,8 +14,8 @@ import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Rate } from '../../base/token-bucket.js';
-import { FairQueue } from '../../transport/port/fair-queue.js';
 import type { Outcome } from '../../replica/api.js';
+import { FairQueue } from '../../transport/port/fair-queue.js';
 import type { BcryptThread } from './bcrypt-thread.js';
 
 /** Most passwords that wait. */

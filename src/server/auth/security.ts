@@ -2,19 +2,19 @@
  * Opens the files that protect a server, and reports how it is protected.
  */
 
+import type { Address } from '../../base/encoding/addresses.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import type { Address } from '../../base/encoding/addresses.js';
-import type { Certificates } from '../../transport/port/http-access.js';
 import { backgroundClock, nodeClock } from '../../base/node-clock.js';
 import type { SecurityStatus } from '../../proto/client/client-messages.js';
+import type { Certificates } from '../../transport/port/http-access.js';
+import { exposureWarning, openness, validateExposure } from '../process/exposure.js';
+import type { ServerConfig } from '../settings/config.js';
+import { certificatesOf } from '../settings/http-settings.js';
+import { readSaslUsers } from '../settings/zookeeper-settings.js';
 import { AuditFile } from './audit-file.js';
 import { Expiry } from './expiry.js';
 import { RevokedClients } from './revoked-clients.js';
-import type { ServerConfig } from '../settings/config.js';
-import { certificatesOf } from '../settings/http-settings.js';
-import { exposureWarning, openness, validateExposure } from '../process/exposure.js';
-import { readSaslUsers } from '../settings/zookeeper-settings.js';
 
 /** The result of `securityOf`. */
 export type Security = Awaited<ReturnType<typeof securityOf>>;

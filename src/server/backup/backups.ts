@@ -11,9 +11,9 @@
 import { rm } from 'node:fs/promises';
 import * as path from 'node:path';
 import type { Clock, Timer } from '../../base/clock.js';
+import { backupErrorBytesMax } from '../../base/encoding/text-limits.js';
 import type { Log } from '../../base/log.js';
 import { oneLine } from '../../base/text/one-line.js';
-import { backupErrorBytesMax } from '../../base/encoding/text-limits.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import type { MemberRecord } from '../../transport/messages/member-record.js';
 import type { ServerConfig } from '../settings/config.js';

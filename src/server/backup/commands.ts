@@ -15,9 +15,9 @@ import * as path from 'node:path';
 import { createInterface } from 'node:readline';
 import { portOf } from '../../base/encoding/addresses.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import type { ServerConfig } from '../settings/config.js';
 import { ownProgram } from '../own-program.js';
 import { localAddress } from '../remote-status.js';
+import type { ServerConfig } from '../settings/config.js';
 
 /** A line of `quorate snapshot agent`. */
 export type AgentReport =

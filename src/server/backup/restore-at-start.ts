@@ -5,12 +5,12 @@
 
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import { ProgressLog } from '../../base/progress-log.js';
 import { nodeClock } from '../../base/node-clock.js';
+import { ProgressLog } from '../../base/progress-log.js';
 import { type Identity, loadIdentity } from '../../storage/directory/directory-files.js';
 import { attempted } from '../../storage/disk/disk-errors.js';
-import type { ServerConfig } from '../settings/config.js';
 import { directoryAt } from '../data-directory/directory-access.js';
+import type { ServerConfig } from '../settings/config.js';
 import { clusterNameDefault } from '../settings/settings.js';
 import { runSnapshotCommand } from './commands.js';
 

@@ -1,11 +1,10 @@
 /**
  * Creates a cluster of one, with the same record that several servers sign together
- * (cluster/bootstrap/bootstrap-record.ts). Also provides hash and random values for both.
+ * (cluster/bootstrap/rules/bootstrap-record.ts). Also provides hash and random values for both.
  */
 
 import { createHash, randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
-import type { BootstrapMember, SignedBootstrap } from '../../base/bootstrap-record.js';
 import { hasCode, QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import {
@@ -13,7 +12,8 @@ import {
   bootstrapRecord,
   clusterIdOf,
   type Hash,
-} from '../../cluster/bootstrap/bootstrap-record.js';
+} from '../../cluster/bootstrap/rules/bootstrap-record.js';
+import type { BootstrapMember, SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import type { LogBase, Membership } from '../../raft/types.js';
 import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.js';
 import type { CheckedDirectory } from '../../storage/disk/checked-file.js';

@@ -16,17 +16,16 @@
 
 import * as fs from 'node:fs';
 import { assert } from '../../base/assert.js';
-import type { SignedBootstrap } from '../../base/bootstrap-record.js';
 import type { Clock } from '../../base/clock.js';
+import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
+import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.js';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import type { LogBase, Membership } from '../../raft/types.js';
 import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.js';
 import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
 import { SpaceWaiter } from '../../replica/health/space-waiter.js';
-import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.js';
 import {
   type Identity,
   loadAddressBook,
@@ -49,8 +48,9 @@ import { openIncoming } from '../../storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../storage/snapshots/installing.js';
 import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
 import { LmdbStore } from '../../storage/store/lmdb-store.js';
-import { rejectIfCopied } from '../copies/copy-mark.js';
+import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
+import { rejectIfCopied } from './copy-mark.js';
 import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
 import { asideName, setLogAside } from './log-aside.js';
 import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
@@ -360,7 +360,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     return promised((done) => this.#saveIdentity((identity) => ({ ...identity, error }), done));
   }
 
-  /** Writes the group of a restored server (cluster/bootstrap/restored-start.ts), durably. */
+  /** Writes the group of a restored server (cluster/bootstrap/rules/restored-start.ts), durably. */
   saveGroup(group: readonly string[], done: Done): void {
     const { restored } = this.#identity;
     assert(restored !== undefined, 'only a restored server has a group');

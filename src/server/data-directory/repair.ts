@@ -16,12 +16,12 @@ import type { Clock } from '../../base/clock.js';
 import { hasCode } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { nodeClock } from '../../base/node-clock.js';
-import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
-import type { Membership } from '../../raft/types.js';
 import { Seeds } from '../../cluster/discovery/seeds.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import type { ServerConfig } from '../settings/config.js';
+import type { Membership } from '../../raft/types.js';
+import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
 import { statusOf } from '../remote-status.js';
+import type { ServerConfig } from '../settings/config.js';
 import { seedSources } from '../settings/seed-sources.js';
 import type { OpenDirectory } from './data-directory.js';
 

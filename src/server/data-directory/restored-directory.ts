@@ -7,9 +7,9 @@
  */
 
 import type { Log } from '../../base/log.js';
+import type { ReplicaOptions } from '../../cluster/wiring/replica.js';
 import type { Membership } from '../../raft/types.js';
 import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
-import type { ReplicaOptions } from '../../cluster/member/replica.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import type { RestoredReport } from '../../transport/messages/handshake.js';
 import type { ServerConfig } from '../settings/config.js';

@@ -5,11 +5,11 @@
 
 import * as fs from 'node:fs';
 import type { Log } from '../../base/log.js';
-import { ProgressLog } from '../../base/progress-log.js';
-import { machineVersions } from '../../state/versions.js';
 import { nodeClock } from '../../base/node-clock.js';
+import { ProgressLog } from '../../base/progress-log.js';
 import type { StoreDirectory } from '../../replica/checkpoints/open-state.js';
 import { addState, type OpenedLog } from '../../replica/data-directory.js';
+import { machineVersions } from '../../state/versions.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import type { OpenedWal } from '../../storage/log/open-wal.js';
 import { incomingDirectory } from '../../storage/snapshots/incoming-files.js';

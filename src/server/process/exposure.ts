@@ -3,10 +3,10 @@
  * secret, or the setting `open`. For the further ports, trusted authorities are enough.
  */
 
-import type { Log } from '../../base/log.js';
 import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
-import type { NetworkSecret } from '../../transport/network/network-secret.js';
+import type { Log } from '../../base/log.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import type { NetworkSecret } from '../../transport/network/network-secret.js';
 
 interface Exposed {
   readonly host: string;

@@ -10,6 +10,7 @@ import type { Log } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
 import { readInTime } from '../auth/watched-files.js';
 import { finishMillisMax } from '../backup/commands.js';
+import { type Server, type StartedServer, startServer } from '../server.js';
 import {
   type ConfigResult,
   type ConfigSources,
@@ -19,7 +20,6 @@ import {
   type ServerConfig,
 } from '../settings/config.js';
 import { memoryBudget } from '../settings/memory-budget.js';
-import { type Server, type StartedServer, startServer } from '../server.js';
 import { wantsTraces } from '../traces/trace-settings.js';
 import { limitHeapGrowth } from './heap-growth.js';
 import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';

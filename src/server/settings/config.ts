@@ -11,8 +11,8 @@ import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { unknownOption } from '../../base/arguments.js';
 import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
-import { validateExposure } from '../process/exposure.js';
 import { readSecretFile } from '../auth/secret-file.js';
+import { validateExposure } from '../process/exposure.js';
 import { hasPeers } from './seed-sources.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';
 

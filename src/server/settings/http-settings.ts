@@ -5,23 +5,23 @@
 import { createHash, randomInt } from 'node:crypto';
 import { createServer } from 'node:https';
 import type { Api, Backend } from '../../api/common/api.js';
-import { type QuorateOptions, quorateApi } from '../../api/quorate/quorate-api.js';
-import { QuorateError } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
-import { mebibyte } from '../../base/text/units.js';
 import { etcdApi } from '../../api/etcd/etcd-api.js';
 import type { StoreFile } from '../../api/etcd/etcd-context.js';
+import { etcdStorage } from '../../api/etcd/files/etcd-storage.js';
+import type { MetricsTls } from '../../api/metrics/http-front.js';
+import { type QuorateOptions, quorateApi } from '../../api/quorate/quorate-api.js';
 import { hostOf } from '../../base/encoding/addresses.js';
+import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import { nodeClock } from '../../base/node-clock.js';
+import { mebibyte } from '../../base/text/units.js';
 import {
   type Certificates,
   clientPathOf,
   createTlsServer,
 } from '../../transport/port/http-access.js';
-import type { MetricsTls } from '../../api/metrics/http-front.js';
-import { nodeClock } from '../../base/node-clock.js';
 import { readCertificates } from '../auth/certificate-files.js';
 import type { ServerConfig } from './config.js';
-import { etcdStorage } from '../../api/etcd/files/etcd-storage.js';
 import { memoryBudget } from './memory-budget.js';
 
 /** The hash from which etcd's ids of clusters and members come. */

@@ -3,15 +3,15 @@
  * the budget for memory becomes limits.
  */
 
-import { machineVersions } from '../../state/versions.js';
-import { defaultPolicy } from '../../cluster/planner/policy.js';
+import { defaultPolicy } from '../../cluster/membership/planner/policy.js';
+import type { MemberOptions } from '../../cluster/wiring/member.js';
 import { raftOptionsDefault } from '../../raft/options.js';
 import { checkpointDefaults } from '../../replica/checkpoints/checkpointer.js';
-import type { MemberOptions } from '../../cluster/member/member.js';
+import { machineVersions } from '../../state/versions.js';
 import { storeCapacityBytes } from '../../storage/store/store-files.js';
 import { unshippedMillisMax } from '../backup/backups.js';
-import type { ServerConfig } from './config.js';
 import type { OpenDirectory } from '../data-directory/data-directory.js';
+import type { ServerConfig } from './config.js';
 import { memoryBudget } from './memory-budget.js';
 
 /** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */

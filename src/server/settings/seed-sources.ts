@@ -8,8 +8,8 @@
 
 import { spawn } from 'node:child_process';
 import { Resolver } from 'node:dns/promises';
-import { formatSize } from '../../base/text/units.js';
 import { formatAddress, parseAddress, parseTypedAddress } from '../../base/encoding/addresses.js';
+import { formatSize } from '../../base/text/units.js';
 import type { SeedSource } from '../../cluster/discovery/seeds.js';
 import { portDefault } from './setting-kinds.js';
 import type { SettingValues } from './settings.js';

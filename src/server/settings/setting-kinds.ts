@@ -4,7 +4,6 @@
  */
 
 import * as v from 'valibot';
-import { formatDuration, formatSize, parseDuration, parseSize } from '../../base/text/units.js';
 import { addressOf } from '../../api/etcd/listed-members.js';
 import { addressesMax } from '../../base/encoding/address-list.js';
 import {
@@ -13,6 +12,7 @@ import {
   isWildcardHost,
   parseTypedAddress,
 } from '../../base/encoding/addresses.js';
+import { formatDuration, formatSize, parseDuration, parseSize } from '../../base/text/units.js';
 import { listingLimits } from '../../state/commands/cluster-commands.js';
 
 /** A kind of value. */

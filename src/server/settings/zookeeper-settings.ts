@@ -6,16 +6,16 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import type { Api, Backend, Page } from '../../api/common/api.js';
 import { type Credentials, Principal } from '../../api/auth/authorizer.js';
-import { QuorateError } from '../../base/errors.js';
+import type { Api, Backend, Page } from '../../api/common/api.js';
+import type { ClientPath } from '../../api/grpc/methods.js';
 import { needOfWord } from '../../api/zookeeper/monitoring.js';
 import { ZooKeeperFront } from '../../api/zookeeper/zookeeper-front.js';
 import type { ZooKeeperDeps } from '../../api/zookeeper/zookeeper-ports.js';
 import { portOf } from '../../base/encoding/addresses.js';
-import type { ClientPath } from '../../api/grpc/methods.js';
-import type { ServerConfig } from './config.js';
+import { QuorateError } from '../../base/errors.js';
 import { openFiles } from '../process/open-files.js';
+import type { ServerConfig } from './config.js';
 
 /** The share of the sockets that ZooKeeper's clients may use. The rest is for other servers and
  * other clients. */

@@ -21,8 +21,8 @@ import {
 import type { Log } from '../../base/log.js';
 import type { Tracer } from '../../base/metrics/tracer.js';
 import { nodeClock } from '../../base/node-clock.js';
-import type { ServerConfig } from '../settings/config.js';
 import { programVersion } from '../program-version.js';
+import type { ServerConfig } from '../settings/config.js';
 import { SpanTracer } from './span-tracer.js';
 
 /** How long a stopping server waits for the collector, milliseconds. It has 3 s in all. */

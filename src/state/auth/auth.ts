@@ -5,10 +5,10 @@
  * Invariant: a range is allowed only if each possible name in it is in a permission of the user.
  */
 
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
 import type { GroupName } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leasesMax } from '../../base/limits.js';
+import { type ByteText, byteText } from '../../base/text/byte-text.js';
 import {
   type Access,
   type AuthState,
@@ -23,10 +23,10 @@ import {
 } from '../commands/auth-commands.js';
 import { toConsume } from '../commands/built-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
-import type { Groups } from '../queues/groups.js';
 import { type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { LeaseView } from '../leases/leases.js';
-import { type RowsOf, StateRowError } from '../snapshot/state-rows.js';
+import type { Groups } from '../queues/groups.js';
+import { type RowsOf, StateRowError } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
 import type { ZnodeView } from '../zookeeper/znodes.js';
 import { AuthDraft, copyOf } from './auth-draft.js';

@@ -8,16 +8,16 @@
  * Source: docs/adr/0029.
  */
 
-import { utf8Text } from '../../base/text/byte-text.js';
+import { decode, encode, record, text, u32 } from '../../base/encoding/format.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { decode, encode, record, text, u32 } from '../../base/encoding/format.js';
+import { utf8Text } from '../../base/text/byte-text.js';
 import { type AuthState, authNameBytesMax } from '../commands/auth-commands.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
-import { addToCounter, counterAt } from '../store/counters.js';
-import type { Rows } from '../store/rows.js';
-import { numberKey, table } from '../store/tables.js';
+import { addToCounter, counterAt } from '../rows/counters.js';
+import type { Rows } from '../rows/rows.js';
+import { numberKey, table } from '../rows/tables.js';
 
 /** What each counts as, bytes. A session of ZooKeeper has its longest identities included. */
 export const heldBytes = { lease: 250, session: 5000 } as const;

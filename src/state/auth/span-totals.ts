@@ -6,8 +6,8 @@
  * no part of the state, and servers may measure at different times.
  */
 
-import type { ByteText } from '../../base/text/byte-text.js';
 import { firstIndex } from '../../base/collections/search.js';
+import type { ByteText } from '../../base/text/byte-text.js';
 import type { KeySpan } from '../keys/key-span.js';
 
 /** Things with names and sizes, such as keys. */

@@ -6,18 +6,18 @@
  * Without such users, nothing is counted.
  */
 
-import { utf8Text } from '../../base/text/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { utf8Text } from '../../base/text/byte-text.js';
 import { type AuthState, root, type User } from '../commands/auth-commands.js';
 import type { Command } from '../commands/commands.js';
 import { leavesOf, type WriteOp } from '../commands/key-commands.js';
 import { weightOf } from '../formats.js';
-import type { Groups } from '../queues/groups.js';
 import type { Idempotency } from '../idempotency/idempotency.js';
 import { storedBytesOf } from '../keys/key-sections.js';
 import { isWithin, type KeySpan, SpanSet, spanOf } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import { bytesOf } from '../keys/key-version.js';
+import type { Groups } from '../queues/groups.js';
 import type { Streams } from '../streams/streams.js';
 import { totalsOf, type Znode } from '../zookeeper/znode.js';
 import type { Znodes } from '../zookeeper/znodes.js';

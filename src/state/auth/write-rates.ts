@@ -7,14 +7,14 @@
  * Invariant: the time is that of the log entries. A clock that jumps can only empty a bucket.
  */
 
-import { utf8Text } from '../../base/text/byte-text.js';
-import type { ErrorInfo } from '../../base/errors.js';
 import { decode, encode, record, u64 } from '../../base/encoding/format.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { utf8Text } from '../../base/text/byte-text.js';
 import type { AuthState } from '../commands/auth-commands.js';
 import type { Command } from '../commands/commands.js';
 import { type KeyOp, leavesOf } from '../commands/key-commands.js';
-import type { Rows } from '../store/rows.js';
-import { table } from '../store/tables.js';
+import type { Rows } from '../rows/rows.js';
+import { table } from '../rows/tables.js';
 
 /** A bucket holds as much as the user's limit, and empties in this time, milliseconds. */
 const periodMillis = 60_000;

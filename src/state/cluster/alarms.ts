@@ -10,7 +10,7 @@ import type { ApplyMeta, Command, Reply } from '../commands/commands.js';
 import type { WriteOp } from '../commands/key-commands.js';
 import { rejected } from '../commands/rejected.js';
 import { kindOf, weightOf } from '../formats.js';
-import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
 /** Two for each member of a large cluster. */

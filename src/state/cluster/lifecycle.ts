@@ -13,7 +13,7 @@ import type { GiveUp } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Command, Reply } from '../commands/commands.js';
 import type { PutOp } from '../commands/key-commands.js';
 import { rejected } from '../commands/rejected.js';
-import type { RowOf } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
 /** The commands that store nothing of a user. Servers and idle clients send them by themselves.

@@ -6,7 +6,7 @@
 import type { Listings, SetListings } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import { rejected } from '../commands/rejected.js';
-import type { RowOf } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
 /** The listings of a machine. */

@@ -4,7 +4,6 @@
  * core uses each configuration as soon as it is in the log, before it is committed.
  */
 
-import { mayRejoin } from '../../base/may-rejoin.js';
 import type {
   Configuration,
   ConfigurationAt,
@@ -13,9 +12,10 @@ import type {
   MemberInfo,
 } from '../../raft/types.js';
 import type { ApplyMeta } from '../commands/commands.js';
-import type { RowsOf } from '../snapshot/state-rows.js';
-import { type HistoryRow, StateRowError, type Tombstone } from '../snapshot/state-rows.js';
+import type { RowsOf } from '../snapshots/state-rows.js';
+import { type HistoryRow, StateRowError, type Tombstone } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
+import { mayRejoin } from './may-rejoin.js';
 
 /** Most configurations in the history. The oldest are deleted first. */
 export const historyRowsMax = 256;

@@ -9,7 +9,7 @@ import { containerSetting, keyHistorySetting } from '../../base/limits.js';
 import type { PolicySetting, SetPolicy } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import { rejected } from '../commands/rejected.js';
-import { type PolicyState, type RowOf, StateRowError } from '../snapshot/state-rows.js';
+import { type PolicyState, type RowOf, StateRowError } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
 /** Most settings of a policy, whether set together or one by one. */

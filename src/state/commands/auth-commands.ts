@@ -5,9 +5,6 @@
  */
 
 import type { KeyRange } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
 import type { Fields, UnionOf } from '../../base/encoding/format.js';
 import {
   bytes,
@@ -20,6 +17,9 @@ import {
   union,
   word,
 } from '../../base/encoding/format.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
 import type { Index } from '../../raft/types.js';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 import { compareBytes } from './byte-order.js';

@@ -13,9 +13,10 @@ import type {
   KeyValue,
   PutResult,
 } from '../../base/data.js';
-import { QuorateError } from '../../base/errors.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { QuorateError } from '../../base/errors.js';
 import { keyBytesMax } from '../../base/limits.js';
+import type { SessionTag } from '../../base/session-tag.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
 import {
   type Access,
@@ -38,7 +39,6 @@ import type {
   TxnOp,
   WriteOp,
 } from './key-commands.js';
-import type { SessionTag } from '../../base/session-tag.js';
 
 /** A command that belongs to a session. */
 type Tagged = Extract<Command, { readonly tag: SessionTag | null }>;

@@ -4,9 +4,19 @@
  * raised, and the ids and URLs under which members are listed.
  */
 
-import { commandBytesMax } from '../../base/limits.js';
 import type { Format, UnionOf, ValueOf } from '../../base/encoding/format.js';
-import { flag, list, optional, record, text, u16, u32, u64, word } from '../../base/encoding/format.js';
+import {
+  flag,
+  list,
+  optional,
+  record,
+  text,
+  u16,
+  u32,
+  u64,
+  word,
+} from '../../base/encoding/format.js';
+import { commandBytesMax } from '../../base/limits.js';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 import { sessionCaller } from './auth-commands.js';
 

@@ -5,17 +5,17 @@
  */
 
 import { assert } from '../../base/assert.js';
-import { commandBytesMax } from '../../base/limits.js';
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { bodyReader, encode } from '../../base/encoding/format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { commandBytesMax } from '../../base/limits.js';
+import type { SessionTag } from '../../base/session-tag.js';
 import { sessionTag } from '../command-format.js';
+import { commandFormats } from '../formats.js';
 import type { AuthChange } from './auth-commands.js';
 import type { Command } from './commands.js';
 import { type KeyOp, leavesOf, type TxnOp } from './key-commands.js';
-import type { SessionTag } from '../../base/session-tag.js';
-import { commandFormats } from '../formats.js';
 
 /** The version of the layout. */
 const commandVersion = 1;

@@ -13,7 +13,9 @@ import type {
   TxnResult,
 } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { SessionTag } from '../../base/session-tag.js';
 import type { Index, Term } from '../../raft/types.js';
+import type { ZnodeCommand, ZnodeReply } from '../zookeeper/znode-commands.js';
 import type { AuthReply, ChangeAuth } from './auth-commands.js';
 import type {
   ClusterReply,
@@ -27,8 +29,6 @@ import type {
 import type { GroupCommand, GroupReply } from './group-commands.js';
 import type { AppendOp, KeyCommand, PutEach, WriteOp } from './key-commands.js';
 import type { LeaseCommand, LeaseReply } from './lease-commands.js';
-import type { SessionTag } from '../../base/session-tag.js';
-import type { ZnodeCommand, ZnodeReply } from '../zookeeper/znode-commands.js';
 
 /** Appends records to a stream. Reply: `appended`. */
 export interface Append extends AppendOp {

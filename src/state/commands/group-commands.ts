@@ -6,7 +6,6 @@
  */
 
 import type { RecordRetry } from '../../base/data.js';
-import { leasesPerCommandMax } from '../../base/limits.js';
 import type { UnionOf } from '../../base/encoding/format.js';
 import {
   flag,
@@ -19,6 +18,7 @@ import {
   u16,
   u64,
 } from '../../base/encoding/format.js';
+import { leasesPerCommandMax } from '../../base/limits.js';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 
 /** The machine's own limit for names is lower. */

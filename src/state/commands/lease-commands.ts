@@ -5,7 +5,14 @@
  * leases have expired.
  */
 
-import { leaseId, leaseIds, numbers, record, type UnionOf, u64 } from '../../base/encoding/format.js';
+import {
+  leaseId,
+  leaseIds,
+  numbers,
+  record,
+  type UnionOf,
+  u64,
+} from '../../base/encoding/format.js';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 
 /** The two times that leaders count and write into the log, milliseconds (leases.ts). */

@@ -5,8 +5,8 @@
  * Locks and elections are keys (client/calls/lock-calls.ts), and so are their permissions.
  */
 
-import { byteText, textBytes } from '../../base/text/byte-text.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { byteText, textBytes } from '../../base/text/byte-text.js';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 import { actions, type NameRange, spaces } from './auth-commands.js';
 import { prefixEnd } from './built-commands.js';

@@ -16,19 +16,19 @@
  * Source: docs/adr/0017 and 0029.
  */
 
-import { type ByteText, byteText, utf8Text } from '../../base/text/byte-text.js';
 import type { KeyResult } from '../../base/data.js';
-import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.js';
 import { decode, encode } from '../../base/encoding/format.js';
+import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.js';
+import { type ByteText, byteText, utf8Text } from '../../base/text/byte-text.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
 import type { WriteOp } from '../commands/key-commands.js';
 import { rejected } from '../commands/rejected.js';
 import { reply as replyFormat } from '../reply-format.js';
+import { addToCounter, counterAt } from '../rows/counters.js';
+import { noValue, type Rows, rowsIn } from '../rows/rows.js';
+import { StoredDeadlines } from '../rows/stored-deadlines.js';
+import { numberKey, table, withPrefix } from '../rows/tables.js';
 import type { StatePart, Timed, Weight } from '../state-part.js';
-import { addToCounter, counterAt } from '../store/counters.js';
-import { noValue, type Rows, rowsIn } from '../store/rows.js';
-import { StoredDeadlines } from '../store/stored-deadlines.js';
-import { numberKey, table, withPrefix } from '../store/tables.js';
 
 /** Estimated bytes of the three rows of a key, without its text and its reply. */
 const keyCost = 150;

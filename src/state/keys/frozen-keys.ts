@@ -8,7 +8,7 @@
 
 import sortedBTree from 'sorted-btree';
 import type { ByteText } from '../../base/text/byte-text.js';
-import type { StateDigest } from '../snapshot/state-digest.js';
+import type { StateDigest } from '../snapshots/state-digest.js';
 import type { KeyChange } from './key-history.js';
 import { liveOf } from './key-index.js';
 import type { KeyReader } from './key-reader.js';

@@ -4,7 +4,6 @@
  */
 
 import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../base/data.js';
-import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
 import {
   bytes,
   checked,
@@ -27,6 +26,8 @@ import {
   word,
 } from '../../base/encoding/format.js';
 import { error } from '../../base/encoding/rejection-format.js';
+import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
+import type { SessionTag } from '../../base/session-tag.js';
 import { type CommandFormats, logPosition, sessionTag } from '../command-format.js';
 import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.js';
 import type {
@@ -46,7 +47,6 @@ import type {
   WriteOp,
 } from '../commands/key-commands.js';
 import { leavesOf, putsTogetherMax } from '../commands/key-commands.js';
-import type { SessionTag } from '../../base/session-tag.js';
 
 const key = bytes(commandBytesMax, 'key');
 const value = bytes(commandBytesMax, 'value');

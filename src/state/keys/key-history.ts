@@ -7,16 +7,16 @@
  * only on the log, so that all replicas compact at the same point. The borders of blocks do not.
  */
 
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
-import type { LeaseId } from '../../base/lease-id.js';
 import { Queue } from '../../base/collections/queue.js';
 import { firstIndex } from '../../base/collections/search.js';
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { StateRowError } from '../snapshot/state-rows.js';
-import { RecentlyUsed } from '../store/recently-used.js';
-import { type Rows, rowsIn } from '../store/rows.js';
-import { numberInKey, numberKey, table, withPrefix } from '../store/tables.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import { type ByteText, byteText } from '../../base/text/byte-text.js';
+import { RecentlyUsed } from '../rows/recently-used.js';
+import { type Rows, rowsIn } from '../rows/rows.js';
+import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.js';
+import { StateRowError } from '../snapshots/state-rows.js';
 import { liveOf, type StoredVersion } from './key-index.js';
 import type { KeyTotals } from './key-sections.js';
 import type { KeySpan } from './key-span.js';

@@ -10,13 +10,13 @@
  * by a tombstone.
  */
 
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { RowSpan } from '../../base/store.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { StateRowError } from '../snapshot/state-rows.js';
-import type { Rows } from '../store/rows.js';
-import { contains, overlap, shortestAbove } from '../store/sections.js';
-import { numberKey, table, withPrefix } from '../store/tables.js';
+import type { RowSpan } from '../../base/store.js';
+import type { ByteText } from '../../base/text/byte-text.js';
+import type { Rows } from '../rows/rows.js';
+import { contains, overlap, shortestAbove } from '../rows/sections.js';
+import { numberKey, table, withPrefix } from '../rows/tables.js';
+import { StateRowError } from '../snapshots/state-rows.js';
 import {
   deletedBy,
   KeySections,

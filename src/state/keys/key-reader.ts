@@ -8,12 +8,12 @@
  */
 
 import sortedBTree from 'sorted-btree';
-import { type ByteText, textBytes } from '../../base/text/byte-text.js';
 import type { KeyValue } from '../../base/data.js';
 import { lengthOf, trimBuffer } from '../../base/encoding/join-bytes.js';
-import { StateRowError } from '../snapshot/state-rows.js';
-import { RecentlyUsed } from '../store/recently-used.js';
-import { overlap } from '../store/sections.js';
+import { type ByteText, textBytes } from '../../base/text/byte-text.js';
+import { RecentlyUsed } from '../rows/recently-used.js';
+import { overlap } from '../rows/sections.js';
+import { StateRowError } from '../snapshots/state-rows.js';
 import type { KeyChange, KeyHistory, LargeDeletion } from './key-history.js';
 import { decodedBytes } from './key-history.js';
 import { type KeyIndex, liveOf, type StoredVersion } from './key-index.js';

@@ -5,12 +5,12 @@
  * Invariant: their borders may differ between servers, and no result depends on them.
  */
 
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { LeaseId } from '../../base/lease-id.js';
 import type { Format } from '../../base/encoding/format.js';
-import type { Rows } from '../store/rows.js';
-import { type SectionOf, Sections } from '../store/sections.js';
-import { table } from '../store/tables.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import type { ByteText } from '../../base/text/byte-text.js';
+import type { Rows } from '../rows/rows.js';
+import { type SectionOf, Sections } from '../rows/sections.js';
+import { table } from '../rows/tables.js';
 import type { KeySpan } from './key-span.js';
 import type { KeyVersion } from './key-version.js';
 

@@ -3,10 +3,10 @@
  * key is the next possible key.
  */
 
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
-import type { KeyRange } from '../../base/data.js';
 import { firstIndex } from '../../base/collections/search.js';
-import { table, withPrefix } from '../store/tables.js';
+import type { KeyRange } from '../../base/data.js';
+import { type ByteText, byteText } from '../../base/text/byte-text.js';
+import { table, withPrefix } from '../rows/tables.js';
 
 /** The keys from `from` to `end`, without `end`; null: to the last key. */
 export interface KeySpan {

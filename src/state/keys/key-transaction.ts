@@ -6,7 +6,6 @@
  */
 
 import { assert, unreachable } from '../../base/assert.js';
-import { type ByteText, byteText, textBytes } from '../../base/text/byte-text.js';
 import type { AppendOpResult, KeyRange, KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { type LeaseId, leaseNotFound } from '../../base/lease-id.js';
@@ -17,6 +16,7 @@ import {
   leasesMax,
   revisionSkippedMax,
 } from '../../base/limits.js';
+import { type ByteText, byteText, textBytes } from '../../base/text/byte-text.js';
 import { ascending, compareBytes } from '../commands/byte-order.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import {

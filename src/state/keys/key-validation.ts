@@ -5,10 +5,10 @@
  * Source: etcd's file `v3rpc/key.go`. Unlike etcd, it also checks deletions that have no upper end.
  */
 
-import { type ByteText, byteText } from '../../base/text/byte-text.js';
 import type { KeyRange } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { commandBytesMax, keyBytesMax, leaseTtlMillisMax, txnOpsMax } from '../../base/limits.js';
+import { type ByteText, byteText } from '../../base/text/byte-text.js';
 import type { KeyOp, TxnOp } from '../commands/key-commands.js';
 import { SpanSet, spanOf } from './key-span.js';
 

@@ -10,18 +10,18 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { ByteText } from '../../base/text/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { keyHistorySetting } from '../../base/limits.js';
+import type { ByteText } from '../../base/text/byte-text.js';
+import type { Rows } from '../rows/rows.js';
 import {
   type RevisionGap,
   type RowOf,
   type RowsOf,
   StateRowError,
-} from '../snapshot/state-rows.js';
+} from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart, Weight } from '../state-part.js';
-import type { Rows } from '../store/rows.js';
 import { KeyHistory, type LargeDeletion } from './key-history.js';
 import { KeyIndex, liveOf, type StoredVersion } from './key-index.js';
 import { KeyReader } from './key-reader.js';

@@ -6,10 +6,10 @@
  * that it does not see.
  */
 
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { LeaseId } from '../../base/lease-id.js';
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import type { ByteWriter } from '../../base/encoding/byte-writer.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import type { ByteText } from '../../base/text/byte-text.js';
 
 /** Longer values have a row of their own, bytes. So they are written once, and a scan of keys or a
  * deletion does not read them. Shorter ones are copied with their version, which saves a read. */

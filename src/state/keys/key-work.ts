@@ -5,10 +5,10 @@
  * Invariant: the result depends only on the log, not on how far a server has removed deleted keys.
  */
 
-import { byteText } from '../../base/text/byte-text.js';
 import type { KeyRange } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { keyBytesMax, scannedKeysMax } from '../../base/limits.js';
+import { byteText } from '../../base/text/byte-text.js';
 import type { Compare, RangeOp, TxnOp } from '../commands/key-commands.js';
 import { keyKibOf } from './key-sections.js';
 import { spanOf } from './key-span.js';

@@ -6,12 +6,12 @@
  * of keys that a large deletion covers stay as long as these versions do, and readers skip them.
  */
 
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { LeaseId } from '../../base/lease-id.js';
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { firstKeyIn, type Rows, rowsIn } from '../store/rows.js';
-import { numberKey, table, withPrefix } from '../store/tables.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import type { ByteText } from '../../base/text/byte-text.js';
+import { firstKeyIn, type Rows, rowsIn } from '../rows/rows.js';
+import { numberKey, table, withPrefix } from '../rows/tables.js';
 import { deletedBy, type KeySections } from './key-sections.js';
 import type { KeyVersion } from './key-version.js';
 

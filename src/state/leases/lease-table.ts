@@ -9,7 +9,7 @@
 import sortedBTree from 'sorted-btree';
 import type { LeaseId } from '../../base/lease-id.js';
 import { ascending } from '../commands/byte-order.js';
-import type { RowOf } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshots/state-rows.js';
 
 /** A row of the table. It is never changed, only replaced. */
 export type Lease = RowOf<'lease' | 'keyLease'>;

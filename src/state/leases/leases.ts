@@ -11,9 +11,9 @@
  */
 
 import { assert, unreachable } from '../../base/assert.js';
-import type { ByteText } from '../../base/text/byte-text.js';
 import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../base/limits.js';
+import type { ByteText } from '../../base/text/byte-text.js';
 import type { Index } from '../../raft/types.js';
 import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.js';
 import type { LeaseCommand, LogTime } from '../commands/lease-commands.js';
@@ -22,7 +22,7 @@ import type { SpanSet } from '../keys/key-span.js';
 import type { KeyValues } from '../keys/key-values.js';
 import type { LeasedKey } from '../keys/lease-keys.js';
 import { numbersBehind } from '../new-cluster.js';
-import { type RowsOf, StateRowError } from '../snapshot/state-rows.js';
+import { type RowsOf, StateRowError } from '../snapshots/state-rows.js';
 import {
   chained,
   type FrozenPart,

@@ -6,12 +6,12 @@
  * Invariant: a duration begins with a later time checkpoint, so no delay ends early.
  */
 
-import { byteText, textBytes } from '../../base/text/byte-text.js';
 import type { GroupName } from '../../base/data.js';
-import { streamNameBytesMax } from '../../base/limits.js';
 import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.js';
-import type { Rows } from '../store/rows.js';
-import { numberInKey, numberKey } from '../store/tables.js';
+import { streamNameBytesMax } from '../../base/limits.js';
+import { byteText, textBytes } from '../../base/text/byte-text.js';
+import type { Rows } from '../rows/rows.js';
+import { numberInKey, numberKey } from '../rows/tables.js';
 import { firstRows, keyOf, restAt, section, shared, spanOf } from '../streams/stream-table.js';
 
 /** One time checkpoint begins this many timers, and does this much work for those that end. The

@@ -10,9 +10,9 @@ import sortedBTree from 'sorted-btree';
 import { assert } from '../../base/assert.js';
 import type { GroupName, GroupState } from '../../base/data.js';
 import { decode, encode, u64 } from '../../base/encoding/format.js';
-import type { HeldRecord, OpenSetState, RowOf, RowsOf } from '../snapshot/state-rows.js';
-import type { Rows } from '../store/rows.js';
-import { numberInKey } from '../store/tables.js';
+import type { Rows } from '../rows/rows.js';
+import { numberInKey } from '../rows/tables.js';
+import type { HeldRecord, OpenSetState, RowOf, RowsOf } from '../snapshots/state-rows.js';
 import {
   firstRows,
   keyOf,

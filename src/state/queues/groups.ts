@@ -18,7 +18,7 @@ import type { Consume, GroupCommand } from '../commands/group-commands.js';
 import type { AcknowledgeOp } from '../commands/key-commands.js';
 import { rejectedWith } from '../commands/rejected.js';
 import { validateStreamName } from '../commands/stream-name.js';
-import { type HeldRecord, type RowsOf, StateRowError } from '../snapshot/state-rows.js';
+import { type HeldRecord, type RowsOf, StateRowError } from '../snapshots/state-rows.js';
 import {
   chained,
   type FrozenPart,

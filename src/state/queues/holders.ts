@@ -10,7 +10,7 @@ import sortedBTree from 'sorted-btree';
 import type { GroupName } from '../../base/data.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { heldByLeaseMax, heldRecordsMax } from '../../base/limits.js';
-import type { RowOf } from '../snapshot/state-rows.js';
+import type { RowOf } from '../snapshots/state-rows.js';
 import type { Group } from './group.js';
 
 /** Estimated bytes of a lease's entry, and of the name of a lost group, in V8. */

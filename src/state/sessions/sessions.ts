@@ -10,19 +10,19 @@
 
 import { assert } from '../../base/assert.js';
 import type { KeyResult, KeyValue } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
 import { decode, encode } from '../../base/encoding/format.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { SessionTag } from '../../base/session-tag.js';
 import type { Index } from '../../raft/types.js';
 import type { Caller, SessionCaller } from '../commands/auth-commands.js';
 import type { SessionCommand } from '../commands/cluster-commands.js';
 import type { ApplyMeta, Reply } from '../commands/commands.js';
 import { messageCharsMax } from '../commands/rejected.js';
-import type { SessionTag } from '../../base/session-tag.js';
 import { reply as replyFormat } from '../reply-format.js';
-import { type RowsOf, StateRowError } from '../snapshot/state-rows.js';
+import type { Rows } from '../rows/rows.js';
+import { numberKey, table } from '../rows/tables.js';
+import { type RowsOf, StateRowError } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
-import type { Rows } from '../store/rows.js';
-import { numberKey, table } from '../store/tables.js';
 
 /** Most sessions. One more closes the least recently used one. */
 export const sessionsMax = 10_000;

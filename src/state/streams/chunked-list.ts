@@ -7,9 +7,9 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { RowReader } from '../../base/store.js';
 import { decode, encode, numbers } from '../../base/encoding/format.js';
-import { type ListState, StateRowError } from '../snapshot/state-rows.js';
+import type { RowReader } from '../../base/store.js';
+import { type ListState, StateRowError } from '../snapshots/state-rows.js';
 import { keyOf, type Section, type StreamTable, spanOf } from './stream-table.js';
 
 /** Few, because every checkpoint encodes the tails of all streams. */

@@ -5,11 +5,11 @@
  * Invariant: each deletion of a stream that ever had a record is listed, or covered by `forgotten`.
  */
 
-import { streamNameBytesMax } from '../../base/limits.js';
 import { decode, encode, record, text, u64, type ValueOf } from '../../base/encoding/format.js';
+import { streamNameBytesMax } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
-import type { RowOf } from '../snapshot/state-rows.js';
-import type { Rows } from '../store/rows.js';
+import type { Rows } from '../rows/rows.js';
+import type { RowOf } from '../snapshots/state-rows.js';
 import { firstRows, keyOf, section, shared, spanOf } from './stream-table.js';
 
 /** So many deletions are listed: at most 3 MB in the store. */

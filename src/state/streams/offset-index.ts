@@ -12,7 +12,7 @@ import { assert } from '../../base/assert.js';
 import { batchRecordsMax } from '../../base/limits.js';
 import type { Index } from '../../raft/types.js';
 import type { RecordPosition } from '../commands/commands.js';
-import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
 import { section } from './stream-table.js';
 

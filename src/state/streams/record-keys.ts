@@ -6,11 +6,11 @@
  * every query names the first kept record.
  */
 
+import { decode, encode, record, u16, u64 } from '../../base/encoding/format.js';
 import { byteText, textBytes } from '../../base/text/byte-text.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
-import { decode, encode, record, u16, u64 } from '../../base/encoding/format.js';
 import type { RecordPosition } from '../commands/commands.js';
-import { numberInKey, numberKey } from '../store/tables.js';
+import { numberInKey, numberKey } from '../rows/tables.js';
 import type { StreamRowsAt } from './chunked-list.js';
 import { firstRows, keyOf, prefixOf, section } from './stream-table.js';
 

@@ -3,7 +3,6 @@
  */
 
 import type { Retention, StreamState, StreamView } from '../../base/data.js';
-import { commandBytesMax, streamViewsReported } from '../../base/limits.js';
 import {
   list,
   maybe,
@@ -16,6 +15,7 @@ import {
   union,
   type Variants,
 } from '../../base/encoding/format.js';
+import { commandBytesMax, streamViewsReported } from '../../base/limits.js';
 import { type CommandFormats, logPosition, sessionTag } from '../command-format.js';
 import type {
   Append,

@@ -8,12 +8,12 @@
  * replicas.
  */
 
-import { byteText, textBytes } from '../../base/text/byte-text.js';
-import type { RowReader, RowSpan } from '../../base/store.js';
 import { bytes, decode, encode, record } from '../../base/encoding/format.js';
-import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
-import type { Rows } from '../store/rows.js';
-import { numberKey, table, withPrefix } from '../store/tables.js';
+import type { RowReader, RowSpan } from '../../base/store.js';
+import { byteText, textBytes } from '../../base/text/byte-text.js';
+import type { Rows } from '../rows/rows.js';
+import { numberKey, table, withPrefix } from '../rows/tables.js';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 
 /** The letter of each section. The value of a row in a section with a capital letter is the key of
  * another row, which is deleted with it. */

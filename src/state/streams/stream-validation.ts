@@ -7,8 +7,8 @@
 
 import { unreachable } from '../../base/assert.js';
 import type { Retention } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
 import { lengthOf } from '../../base/encoding/join-bytes.js';
+import type { ErrorInfo } from '../../base/errors.js';
 import {
   batchRecordsMax,
   commandBytesMax,

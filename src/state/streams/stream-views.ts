@@ -6,7 +6,7 @@
 
 import type { StreamView } from '../../base/data.js';
 import { streamViewsReported } from '../../base/limits.js';
-import { type RowOf, StateRowError, streamPartMax } from '../snapshot/state-rows.js';
+import { type RowOf, StateRowError, streamPartMax } from '../snapshots/state-rows.js';
 
 /** Most stored views. Another one is rejected until the oldest are trimmed. */
 export const streamViewsMax = 10_000;

@@ -12,7 +12,7 @@ import { assert } from '../../base/assert.js';
 import type { Retention, StreamState } from '../../base/data.js';
 import type { Index } from '../../raft/types.js';
 import type { RecordPosition } from '../commands/commands.js';
-import { type RowOf, type RowsOf, StateRowError, type Trim } from '../snapshot/state-rows.js';
+import { type RowOf, type RowsOf, StateRowError, type Trim } from '../snapshots/state-rows.js';
 import type { StreamRowsAt } from './chunked-list.js';
 import { OffsetIndex } from './offset-index.js';
 import { addKeyedRecords, findKeyedRecords, type KeyQuery } from './record-keys.js';

@@ -9,8 +9,8 @@
 import sortedBTree from 'sorted-btree';
 import { assert, unreachable } from '../../base/assert.js';
 import type { AppendOpResult, StreamState } from '../../base/data.js';
-import type { ErrorInfo } from '../../base/errors.js';
 import { lengthOf } from '../../base/encoding/join-bytes.js';
+import type { ErrorInfo } from '../../base/errors.js';
 import { batchRecordsMax, counterMax } from '../../base/limits.js';
 import type { Index, LogBase } from '../../raft/types.js';
 import { ascending } from '../commands/byte-order.js';
@@ -28,7 +28,7 @@ import type { AppendOp, Claim } from '../commands/key-commands.js';
 import { rejected, rejectedWith } from '../commands/rejected.js';
 import { validateStreamName } from '../commands/stream-name.js';
 import { type Delays, delayBytes } from '../queues/delays.js';
-import { type RowOf, type RowsOf, StateRowError } from '../snapshot/state-rows.js';
+import { type RowOf, type RowsOf, StateRowError } from '../snapshots/state-rows.js';
 import {
   chained,
   type FrozenPart,

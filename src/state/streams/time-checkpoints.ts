@@ -9,7 +9,7 @@
 
 import { firstIndex } from '../../base/collections/search.js';
 import type { Index } from '../../raft/types.js';
-import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 
 /** The distance between old time checkpoints may be this fraction of their age. Records are deleted
  * later by the same fraction. */

@@ -12,7 +12,7 @@
  * before the first kept record.
  */
 
-import { type RowOf, StateRowError } from '../snapshot/state-rows.js';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
 import { section } from './stream-table.js';
 

@@ -5,11 +5,11 @@
  *     table · session · path  → nothing
  */
 
-import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { addToCounter, counterAt } from '../store/counters.js';
-import { firstKeyIn, noValue, type Rows, rowsIn } from '../store/rows.js';
-import { numberKey, table, withPrefix } from '../store/tables.js';
+import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.js';
+import { addToCounter, counterAt } from '../rows/counters.js';
+import { firstKeyIn, noValue, type Rows, rowsIn } from '../rows/rows.js';
+import { numberKey, table, withPrefix } from '../rows/tables.js';
 import { loadOf, type Znode } from './znode.js';
 
 /** The ephemeral nodes of one tree. */

@@ -3,7 +3,6 @@
  * codes. Source: zookeeper.jute and KeeperException.java of Apache ZooKeeper 3.8.
  */
 
-import { commandBytesMax, txnOpsMax } from '../../base/limits.js';
 import type { Format, UnionOf, ValueOf } from '../../base/encoding/format.js';
 import {
   bytes,
@@ -20,6 +19,7 @@ import {
   union,
 } from '../../base/encoding/format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { commandBytesMax, txnOpsMax } from '../../base/limits.js';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 import { caller } from '../commands/auth-commands.js';
 

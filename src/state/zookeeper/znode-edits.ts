@@ -5,6 +5,8 @@
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
+import { allows, permission } from './acl.js';
+import type { Znode } from './znode.js';
 import {
   createMode,
   type ZkError,
@@ -12,8 +14,6 @@ import {
   type ZnodeOp,
   zkError,
 } from './znode-commands.js';
-import { allows, permission } from './acl.js';
-import type { Znode } from './znode.js';
 import { applyOp, type WriteContext } from './znode-ops.js';
 import { fixedPaths, isValidPath, parentOf } from './znode-path.js';
 

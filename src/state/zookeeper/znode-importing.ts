@@ -4,15 +4,15 @@
  * Invariant: whatever it is given, the result is a sound tree, or it throws StateRowError.
  */
 
-import { utf8Text } from '../../base/text/byte-text.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { containerSetting } from '../../base/limits.js';
+import { utf8Text } from '../../base/text/byte-text.js';
 import { oneLine } from '../../base/text/one-line.js';
-import type { AclEntry } from './znode-commands.js';
-import { StateRowError } from '../snapshot/state-rows.js';
-import { type Rows, rowsIn } from '../store/rows.js';
+import { type Rows, rowsIn } from '../rows/rows.js';
+import { StateRowError } from '../snapshots/state-rows.js';
 import { isQuotaTooDeep, measureUsage } from './quotas.js';
 import { aclOf, deeperSpan, newZnode, pathOf, type Znode, type ZnodeFields } from './znode.js';
+import type { AclEntry } from './znode-commands.js';
 import { fixedPaths, isValidPath, parentOf, quotaPath } from './znode-path.js';
 import { ZnodeTree } from './znode-tree.js';
 import type { Znodes } from './znodes.js';

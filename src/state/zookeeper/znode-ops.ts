@@ -11,6 +11,9 @@ import { assert, unreachable } from '../../base/assert.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { type Need, named, toRead, toWrite } from '../commands/auth-commands.js';
 import { prefixed } from '../commands/built-commands.js';
+import { allows, permission, storedAcl } from './acl.js';
+import { countUsage, exceedsQuota, isQuotaTooDeep, measureUsage } from './quotas.js';
+import { aclOf, changed, loadOf, newZnode, type Znode } from './znode.js';
 import {
   addsData,
   type CreateZnode,
@@ -20,9 +23,6 @@ import {
   type ZnodeOp,
   zkError,
 } from './znode-commands.js';
-import { allows, permission, storedAcl } from './acl.js';
-import { countUsage, exceedsQuota, isQuotaTooDeep, measureUsage } from './quotas.js';
-import { aclOf, changed, loadOf, newZnode, type Znode } from './znode.js';
 import {
   fixedPaths,
   isValidPath,

@@ -3,9 +3,17 @@
  * A tree that was never used has no rows.
  */
 
+import {
+  leaseId,
+  list,
+  maybe,
+  record,
+  type UnionOf,
+  u32,
+  u64,
+} from '../../base/encoding/format.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
-import { leaseId, list, maybe, record, type UnionOf, u32, u64 } from '../../base/encoding/format.js';
 import type { RowTable } from '../command-format.js';
 import { type Caller, caller } from '../commands/auth-commands.js';
 import { blob, type Identity, identities } from './znode-commands.js';

@@ -6,12 +6,12 @@
  * Invariant: the sections depend only on the order of changes, so they are equal on all servers.
  */
 
-import type { ByteText } from '../../base/text/byte-text.js';
-import type { RowSpan } from '../../base/store.js';
 import { record, u64 } from '../../base/encoding/format.js';
-import type { Rows } from '../store/rows.js';
-import { overlap, type SectionOf, Sections, shortestAbove } from '../store/sections.js';
-import { table, withPrefix } from '../store/tables.js';
+import type { RowSpan } from '../../base/store.js';
+import type { ByteText } from '../../base/text/byte-text.js';
+import type { Rows } from '../rows/rows.js';
+import { overlap, type SectionOf, Sections, shortestAbove } from '../rows/sections.js';
+import { table, withPrefix } from '../rows/tables.js';
 
 /** Sums over some nodes. */
 export interface Totals {

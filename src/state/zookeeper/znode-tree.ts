@@ -6,13 +6,13 @@
  * what is cached.
  */
 
-import { type ByteText, fromUtf8Text } from '../../base/text/byte-text.js';
 import { firstIndex } from '../../base/collections/search.js';
 import type { RowSpan } from '../../base/store.js';
+import { type ByteText, fromUtf8Text } from '../../base/text/byte-text.js';
 import type { KeySpan } from '../keys/key-span.js';
-import { RecentlyUsed } from '../store/recently-used.js';
-import { type Rows, rowsIn } from '../store/rows.js';
-import { table } from '../store/tables.js';
+import { RecentlyUsed } from '../rows/recently-used.js';
+import { type Rows, rowsIn } from '../rows/rows.js';
+import { table } from '../rows/tables.js';
 import { Ephemerals } from './ephemerals.js';
 import {
   type Acl,

@@ -5,15 +5,15 @@
  * key in other tables: a new child does not rewrite them, and a list of children skips them.
  */
 
-import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.js';
-import type { LeaseId } from '../../base/lease-id.js';
-import type { RowSpan } from '../../base/store.js';
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import type { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { decode, encode } from '../../base/encoding/format.js';
-import { type AclEntry, aclFormat } from './znode-commands.js';
-import { table, withPrefix } from '../store/tables.js';
+import type { LeaseId } from '../../base/lease-id.js';
+import type { RowSpan } from '../../base/store.js';
+import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.js';
+import { table, withPrefix } from '../rows/tables.js';
 import { aclEntriesMax, permission } from './acl.js';
+import { type AclEntry, aclFormat } from './znode-commands.js';
 import type { Totals } from './znode-sections.js';
 
 /** The longest data and the longest encoded ACL in the row of a node, bytes. */

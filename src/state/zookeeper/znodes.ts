@@ -9,10 +9,10 @@
  * before its result, and both before the next write is applied.
  */
 
-import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { leasesMax, leaseTtlMillisMin } from '../../base/limits.js';
+import { type ByteText, fromUtf8Text, utf8Text } from '../../base/text/byte-text.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { Index } from '../../raft/types.js';
 import { heldBytes, type LeaseHolders } from '../auth/lease-holders.js';
@@ -20,6 +20,17 @@ import { type AuthView, anonymous, type Caller, type Need } from '../commands/au
 import type { ApplyMeta, CommandOf, Reply } from '../commands/commands.js';
 import type { Claim } from '../commands/key-commands.js';
 import { rejectedWith } from '../commands/rejected.js';
+import type { KeySpan } from '../keys/key-span.js';
+import type { Leases } from '../leases/leases.js';
+import { numbersBehind } from '../new-cluster.js';
+import { Rows } from '../rows/rows.js';
+import { StoredDeadlines } from '../rows/stored-deadlines.js';
+import { table } from '../rows/tables.js';
+import { StateRowError } from '../snapshots/state-rows.js';
+import type { FrozenPart, StatePart, Timed, Weight } from '../state-part.js';
+import { authCharsMax, charsOf, permission, withIdentities } from './acl.js';
+import { measuredPerCommandMax } from './quotas.js';
+import { aclOf, loadOf, newZnode, type Znode } from './znode.js';
 import type { ZnodeCommand } from './znode-commands.js';
 import {
   type ConnectSession,
@@ -28,17 +39,6 @@ import {
   type ZnodeWrite,
   zkError,
 } from './znode-commands.js';
-import type { KeySpan } from '../keys/key-span.js';
-import type { Leases } from '../leases/leases.js';
-import { numbersBehind } from '../new-cluster.js';
-import { StateRowError } from '../snapshot/state-rows.js';
-import type { FrozenPart, StatePart, Timed, Weight } from '../state-part.js';
-import { Rows } from '../store/rows.js';
-import { StoredDeadlines } from '../store/stored-deadlines.js';
-import { table } from '../store/tables.js';
-import { authCharsMax, charsOf, permission, withIdentities } from './acl.js';
-import { measuredPerCommandMax } from './quotas.js';
-import { aclOf, loadOf, newZnode, type Znode } from './znode.js';
 import { applyEdit } from './znode-edits.js';
 import {
   applyOp,

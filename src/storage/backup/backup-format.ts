@@ -12,12 +12,12 @@
  */
 
 import * as v from 'valibot';
-import { frameBytesMax } from '../../base/limits.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { counter, label, parseJson, withinSize } from '../../base/encoding/schemas.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { frameBytesMax } from '../../base/limits.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { decodeEntries, encodeEntry } from '../codecs/entry-codec.js';
 import type { Checksum } from '../disk/disk.js';

@@ -4,8 +4,8 @@
  * keeps.
  */
 
-import { toHex } from '../../base/text/hex.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { toHex } from '../../base/text/hex.js';
 import type { Entry } from '../../raft/types.js';
 import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
 import {

@@ -6,11 +6,11 @@
  * entries is contiguous in memory, and can be written without a copy.
  */
 
-import { commandBytesMax } from '../../base/limits.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { commandBytesMax } from '../../base/limits.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
 import type { Entry, EntryKind } from '../../raft/types.js';
 import { configurationFromJson, configurationToJson } from './configuration-codec.js';
 

@@ -7,19 +7,19 @@
  *    would leave a dead member behind.
  *  - `bootstrap.json`: what the server signed to create a cluster: the record, its own signature,
  *    and in the end all signatures, which are the certificate. A server signs only one record. So
- *    the file is on disk before the signature is sent (cluster/bootstrap/bootstrap.ts), and an
+ *    the file is on disk before the signature is sent (cluster/bootstrap/rules/bootstrap.ts), and an
  *    unreadable file is never treated as missing.
  *  - `peers.json`: the last known addresses of peers, a cache that saves a restarted server the
  *    search. They are only used for dialing. The transport verifies who answers.
  */
 
 import * as v from 'valibot';
-import type { SignedBootstrap } from '../../base/bootstrap-record.js';
-import { fromHex, toHex } from '../../base/text/hex.js';
-import type { Log } from '../../base/log.js';
 import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import { withAddressList } from '../../base/encoding/address-list.js';
 import { counter, hex, line, list } from '../../base/encoding/schemas.js';
+import type { Log } from '../../base/log.js';
+import { fromHex, toHex } from '../../base/text/hex.js';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import { signedBootstrap } from '../../proto/peer/rare-messages.js';
 import {
   type CheckedDirectory,
@@ -67,7 +67,7 @@ const identitySchema = v.object({
    * others (replica/health/state-check.ts). A start treats this as damage. */
   error: v.exactOptional(text),
   /** Set by a restore, until the server runs as a member. So a directory with it has never accepted
-   * a write. The first start needs it (cluster/bootstrap/restored-start.ts). `peers` are the
+   * a write. The first start needs it (cluster/bootstrap/rules/restored-start.ts). `peers` are the
    * other servers, `host:port`, for a start without PEERS. */
   restored: v.exactOptional(
     v.object({ clusterName: text, index: counter, peers: texts, group: texts }),

@@ -4,9 +4,9 @@
  * missing files, damaged ones and newer formats, because each needs a different action.
  */
 
-import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 import { type Schema, validated } from '../../base/encoding/schemas.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 import { readWhole, writeWhole } from '../segments/segment-files.js';
 import type { Checksum, Disk, DiskError, Done } from './disk.js';
 

@@ -10,16 +10,16 @@
 
 import { silentLog } from '../../base/log.js';
 import type { LogBase, Membership } from '../../raft/types.js';
+import type { StateChunks } from '../../state/snapshots/state-codec.js';
+import type { BackupChecksums } from '../backup/backup-format.js';
+import { readBackup } from '../backup/backup-reader.js';
 import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
-import type { StateChunks } from '../../state/snapshot/state-codec.js';
 import { type Identity, saveIdentity } from '../directory/directory-files.js';
 import type { CheckedDirectory } from '../disk/checked-file.js';
 import { type Done, inSequence, type Step } from '../disk/disk.js';
 import { foreignSegmentsFrom, saveManifest } from '../segments/manifest.js';
 import { ForeignSegments } from '../snapshots/foreign-segments.js';
 import { SnapshotFiles } from '../snapshots/snapshot-files.js';
-import type { BackupChecksums } from '../backup/backup-format.js';
-import { readBackup } from '../backup/backup-reader.js';
 
 /** Parameters of the new directory. */
 export interface NewDirectoryInput {

@@ -11,11 +11,11 @@
  * u32.
  */
 
-import { frameBytesMax } from '../../base/limits.js';
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { encode, type Format, record, u32, u64, type ValueOf } from '../../base/encoding/format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { frameBytesMax } from '../../base/limits.js';
 import type { Entry, HardState, Index, LogBase } from '../../raft/types.js';
 import { decodeEntries } from '../codecs/entry-codec.js';
 import { baseFormat } from '../codecs/snapshot-codec.js';

@@ -10,8 +10,8 @@
 
 import * as v from 'valibot';
 import { lengthOf } from '../../base/encoding/join-bytes.js';
-import { frameBytesMax } from '../../base/limits.js';
 import { counter, label, type Schema } from '../../base/encoding/schemas.js';
+import { frameBytesMax } from '../../base/limits.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { logBase } from '../codecs/configuration-codec.js';
 import {

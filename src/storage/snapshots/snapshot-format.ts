@@ -2,7 +2,7 @@
  * The format of framed files, and of the snapshot, which is one. A snapshot is a preamble, then
  * frames: the header, chunks of rows, the end. The CRC of each frame is seeded with that of the
  * frame before it, so a frame in the wrong place or of another file is invalid. A truncated file
- * has no end. The content of chunks is defined in state/snapshot/state-codec.ts. Source:
+ * has no end. The content of chunks is defined in state/snapshots/state-codec.ts. Source:
  * docs/design/storage.md.
  *
  *     preamble  magic 8 bytes · format u32 · lowest format a reader must support u32 · CRC u32
@@ -13,8 +13,8 @@
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { record, u64, type ValueOf } from '../../base/encoding/format.js';
+import { chunkBytesMax } from '../../state/snapshots/state-codec.js';
 import { snapshotHeaderBytesMax } from '../codecs/snapshot-codec.js';
-import { chunkBytesMax } from '../../state/snapshot/state-codec.js';
 import type { Checksum } from '../disk/disk.js';
 
 /** The format that this code writes and reads, for snapshots and backups. */

@@ -6,8 +6,8 @@
 
 import { decode } from '../../base/encoding/format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { decodeRows } from '../../state/snapshots/state-codec.js';
 import { decodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.js';
-import { decodeRows } from '../../state/snapshot/state-codec.js';
 import {
   type Checksum,
   type Disk,

@@ -4,8 +4,8 @@
  */
 
 import type { Entry, Index } from '../../raft/types.js';
+import type { StateChunks } from '../../state/snapshots/state-codec.js';
 import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
-import type { StateChunks } from '../../state/snapshot/state-codec.js';
 import type { Done } from '../disk/disk.js';
 
 /** How much of an incoming snapshot may wait for the disk, and so the most that is added at once,

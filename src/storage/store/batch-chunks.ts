@@ -3,10 +3,10 @@
  * without a copy.
  */
 
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import type { RowChange, RowChanges } from '../../base/store.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
+import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { PackedRows, packedLength, packRow } from '../../base/encoding/packed-rows.js';
+import type { RowChange, RowChanges } from '../../base/store.js';
 
 /** Encoding this many bytes or rows takes about 2 ms. */
 const chunkBytes = 1024 * 1024;

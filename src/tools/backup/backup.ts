@@ -13,22 +13,22 @@ import { pipe } from 'it-pipe';
 import { assert } from '../../base/assert.js';
 import { QuorateError } from '../../base/errors.js';
 import type { Store } from '../../base/store.js';
-import type { Machine } from '../../state/machine.js';
-import { machineVersions } from '../../state/versions.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { machineSink } from '../../replica/consensus/restore.js';
 import { directoryAt } from '../../server/data-directory/directory-access.js';
-import type { Done } from '../../storage/disk/disk.js';
-import { promised } from '../../storage/disk/disk-errors.js';
+import type { Machine } from '../../state/machine.js';
+import { machineVersions } from '../../state/versions.js';
 import { type BackupAbout, encodeBackup } from '../../storage/backup/backup-format.js';
 import { type ReadBackup, readBackup } from '../../storage/backup/backup-reader.js';
-import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
+import type { Done } from '../../storage/disk/disk.js';
+import { promised } from '../../storage/disk/disk-errors.js';
+import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
 import type { TransferPart } from '../../transport/messages/transfer-position.js';
-import { saveFile } from './save-file.js';
 import { temporaryPath } from '../temporary-path.js';
 import { withTemporaryStore } from '../temporary-store.js';
+import { saveFile } from './save-file.js';
 
 /** Receives the progress, bytes; a total of 0 is unknown. */
 export type Reported = (bytes: number, total: number) => void;

@@ -2,7 +2,7 @@
  * Opens the data directory of a stopped member, for an operator whose cluster has lost its
  * majority. Reports which member it is, where its log ends and which servers to ask, and rebuilds
  * the cluster: it takes a backup of the directory, restores it, and puts the result in the place of
- * the old data. The rules are in cluster/bootstrap/quorum-loss.ts, the last step in
+ * the old data. The rules are in cluster/bootstrap/rules/quorum-loss.ts, the last step in
  * storage/offline/directory-switch.ts. The directory is locked while it is open here. Opening
  * changes the log only as a start of the server does.
  *
@@ -10,17 +10,17 @@
  */
 
 import * as fs from 'node:fs';
+import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import { QuorateError } from '../../base/errors.js';
 import { silentLog } from '../../base/log.js';
-import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import {
   type AskedServer,
   rebuildError,
   rebuildLosses,
   type Survivor,
   votingMembers,
-} from '../../cluster/bootstrap/quorum-loss.js';
-import { peerIdOfKey } from '../../transport/libp2p/peer-key.js';
+} from '../../cluster/bootstrap/rules/quorum-loss.js';
+import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import {
   directoryAt,
   lockDataDirectory,
@@ -33,16 +33,20 @@ import type { DirectoryLock } from '../../storage/directory/directory-lock.js';
 import { isOutOfSpace } from '../../storage/disk/disk.js';
 import { diskErrorOf } from '../../storage/disk/disk-errors.js';
 import { newestConfiguration } from '../../storage/log/log-store.js';
-import { asideDirectory, commitSwitch, switchPaths } from '../../storage/offline/directory-switch.js';
+import {
+  asideDirectory,
+  commitSwitch,
+  switchPaths,
+} from '../../storage/offline/directory-switch.js';
 import type { VerifyOptions } from '../../storage/store/verifier.js';
-import type { ClusterStatus } from '../../proto/client/client-messages.js';
-import { type Reported, readWhole } from './backup.js';
-import { restoreFrom, sourceOf } from './restore-backup.js';
-import { saveLocked } from './stopped-backup.js';
+import { peerIdOfKey } from '../../transport/libp2p/peer-key.js';
 import { memberIdentity, openStoppedLog } from '../stopped-directory.js';
 import { temporaryPath } from '../temporary-path.js';
 import { withTemporaryStore } from '../temporary-store.js';
 import { validateStore } from '../verify/verify.js';
+import { type Reported, readWhole } from './backup.js';
+import { restoreFrom, sourceOf } from './restore-backup.js';
+import { saveLocked } from './stopped-backup.js';
 
 /** The status of another server, as the client library returns it. */
 export type AnsweredStatus = Pick<

@@ -3,7 +3,7 @@
  * cluster, which continues with the data that clients had stored in the old one. Its bootstrap
  * record is that of any server that creates a cluster alone. Its log begins at the backup's state
  * (storage/offline/new-directory.ts). Whether this cluster ever runs is decided at the first start
- * (cluster/bootstrap/restored-start.ts): the backup may be restored on other servers too.
+ * (cluster/bootstrap/rules/restored-start.ts): the backup may be restored on other servers too.
  *
  * Invariant: nothing that exists is overwritten, and a directory that could not be completed is
  * left empty.
@@ -11,9 +11,21 @@
 
 import * as fs from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
+import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
 import { QuorateError } from '../../base/errors.js';
 import { revisionSkippedMax } from '../../base/limits.js';
 import type { Store } from '../../base/store.js';
+import { restoredClusterId } from '../../cluster/bootstrap/rules/restored-start.js';
+import type { Entry, Index, ReplacedCluster } from '../../raft/types.js';
+import { bootstrapAlone, randomHex, sha256 } from '../../server/data-directory/bootstrap.js';
+import {
+  directoryAt,
+  lockStopped,
+  makeDirectory,
+} from '../../server/data-directory/directory-access.js';
+import { segmentBytesFor } from '../../server/data-directory/segment-bytes.js';
+import { readConfig } from '../../server/settings/config.js';
+import { clusterNameDefault } from '../../server/settings/settings.js';
 import type { Machine } from '../../state/machine.js';
 import {
   bumpedFloor,
@@ -22,24 +34,16 @@ import {
   replacedBy,
   rowsForNewCluster,
 } from '../../state/new-cluster.js';
-import { restoredClusterId } from '../../cluster/bootstrap/restored-start.js';
-import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.js';
-import type { Entry, Index, ReplacedCluster } from '../../raft/types.js';
-import { readConfig } from '../../server/settings/config.js';
-import { bootstrapAlone, randomHex, sha256 } from '../../server/data-directory/bootstrap.js';
-import { directoryAt, lockStopped, makeDirectory } from '../../server/data-directory/directory-access.js';
-import { segmentBytesFor } from '../../server/data-directory/segment-bytes.js';
-import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
-import { clusterNameDefault } from '../../server/settings/settings.js';
+import { StateChunks } from '../../state/snapshots/state-codec.js';
 import { isOfLock } from '../../storage/directory/directory-lock.js';
 import { diskErrorOf, promised } from '../../storage/disk/disk-errors.js';
 import { type NewDirectoryInput, writeNewDirectory } from '../../storage/offline/new-directory.js';
 import { outputAdvice } from '../../storage/offline/output-file.js';
-import { StateChunks } from '../../state/snapshot/state-codec.js';
-import { type BackupSummary, type Reported, readWhole } from './backup.js';
+import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.js';
 import { importEtcd, isEtcdSnapshot } from '../migrate/etcd/etcd-import.js';
 import { ImportRows } from '../migrate/import-rows.js';
 import { withTemporaryStore } from '../temporary-store.js';
+import { type BackupSummary, type Reported, readWhole } from './backup.js';
 
 /** What an empty data directory may contain besides our lock: a directory of the file system. */
 const nothingNames: ReadonlySet<string> = new Set(['lost+found']);

@@ -9,8 +9,6 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { silentLog } from '../../base/log.js';
-import type { Machine } from '../../state/machine.js';
-import { machineVersions } from '../../state/versions.js';
 import { nodeClock } from '../../base/node-clock.js';
 import { Applier } from '../../replica/consensus/applier.js';
 import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
@@ -22,9 +20,14 @@ import {
 import { lockDataDirectory } from '../../server/data-directory/directory-access.js';
 import { withState } from '../../server/data-directory/snapshots.js';
 import { programVersion } from '../../server/program-version.js';
-import { isLastPart, type TransferPart as Part } from '../../transport/messages/transfer-position.js';
-import { type BackupSummary, type Reported, saveBackup } from './backup.js';
+import type { Machine } from '../../state/machine.js';
+import { machineVersions } from '../../state/versions.js';
+import {
+  isLastPart,
+  type TransferPart as Part,
+} from '../../transport/messages/transfer-position.js';
 import { memberIdentity, openStoppedLog } from '../stopped-directory.js';
+import { type BackupSummary, type Reported, saveBackup } from './backup.js';
 
 /** Size of one read, bytes. */
 const partBytes = 1024 * 1024;

@@ -3,10 +3,10 @@
  * run the same version and are healthy.
  */
 
-import { expirySoonMillis } from '../../base/certificate-expiry.js';
-import { backupAlarm, secondClusterWarning } from '../../base/cluster-advice.js';
-import { programVersion } from '../../server/program-version.js';
+import { expirySoonMillis } from '../../proto/client/certificate-expiry.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
+import { programVersion } from '../../server/program-version.js';
 import { type Finding, finding } from './finding.js';
 
 /** Larger clock differences are problems, milliseconds. The servers also warn about them. */

@@ -2,12 +2,12 @@
  * `quorate doctor`: runs all checks, with the settings that `quorate start` would use.
  */
 
-import { silentLog } from '../../base/log.js';
 import { formatAddress } from '../../base/encoding/addresses.js';
+import { silentLog } from '../../base/log.js';
 import { sourceMillisMax } from '../../cluster/discovery/seeds.js';
+import { localAddress, statusOf } from '../../server/remote-status.js';
 import { type RawConfig, readConfig, type ServerConfig } from '../../server/settings/config.js';
 import { certificatesOf } from '../../server/settings/http-settings.js';
-import { localAddress, statusOf } from '../../server/remote-status.js';
 import { seedSources } from '../../server/settings/seed-sources.js';
 import { readSaslUsers } from '../../server/settings/zookeeper-settings.js';
 import { type Answer, checkCluster } from './cluster-checks.js';

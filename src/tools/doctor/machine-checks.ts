@@ -9,15 +9,19 @@ import { lookup } from 'node:dns/promises';
 import * as fs from 'node:fs/promises';
 import { isIP } from 'node:net';
 import * as path from 'node:path';
+import { formatAddress, hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
 import { silentLog } from '../../base/log.js';
 import { mebibyte } from '../../base/text/units.js';
-import { formatAddress, hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
 import { defaultQuota, largestQuota } from '../../replica/health/state-quota.js';
-import type { ServerConfig } from '../../server/settings/config.js';
-import { availableMemory, memoryBudget, memoryBytesAdvised } from '../../server/settings/memory-budget.js';
 import { socketsMax } from '../../server/process/open-files.js';
 import { checkPort } from '../../server/process/port-check.js';
 import { programVersion } from '../../server/program-version.js';
+import type { ServerConfig } from '../../server/settings/config.js';
+import {
+  availableMemory,
+  memoryBudget,
+  memoryBytesAdvised,
+} from '../../server/settings/memory-budget.js';
 import { type Finding, finding } from './finding.js';
 import { probeMulticast } from './multicast.js';
 

@@ -5,7 +5,7 @@
 
 import type { Store } from '../../base/store.js';
 import { mebibyte } from '../../base/text/units.js';
-import { Rows } from '../../state/store/rows.js';
+import { Rows } from '../../state/rows/rows.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 
 const makeSpace = 'set TMPDIR to a directory with space for the data';

@@ -7,13 +7,15 @@
  */
 
 import * as fs from 'node:fs';
-import type { SignedBootstrap } from '../../base/bootstrap-record.js';
-import { QuorateError } from '../../base/errors.js';
 import { WireError } from '../../base/encoding/wire-error.js';
-import { clusterIdOf } from '../../cluster/bootstrap/bootstrap-record.js';
+import { QuorateError } from '../../base/errors.js';
+import { clusterIdOf } from '../../cluster/bootstrap/rules/bootstrap-record.js';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import type { Entry } from '../../raft/types.js';
 import { sha256 } from '../../server/data-directory/bootstrap.js';
 import { directoryAt, lockStopped } from '../../server/data-directory/directory-access.js';
+import { decodeCommand } from '../../state/commands/command-codec.js';
+import { decodeEntries } from '../../storage/codecs/entry-codec.js';
 import { loadBootstrap } from '../../storage/directory/directory-files.js';
 import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
 import { type Checksum, type DiskError, damageError } from '../../storage/disk/disk.js';
@@ -25,8 +27,6 @@ import { decodeSegmentHeader } from '../../storage/segments/segment-header.js';
 import { type FoundBatch, scanSegment } from '../../storage/segments/segment-scan.js';
 import { type ListedSnapshot, listSnapshots } from '../../storage/snapshots/snapshot-files.js';
 import { admitAny } from '../../storage/snapshots/snapshot-reader.js';
-import { decodeCommand } from '../../state/commands/command-codec.js';
-import { decodeEntries } from '../../storage/codecs/entry-codec.js';
 
 /** One line of the output. Each has a `type`. */
 export type Row = Readonly<Record<string, unknown>>;

@@ -10,12 +10,13 @@
  */
 
 import * as fs from 'node:fs';
-import { machineVersions } from '../../state/versions.js';
 import type { Index, Membership } from '../../raft/types.js';
 import { machineIn, truncatedLogAdvice } from '../../replica/checkpoints/open-state.js';
 import { misfit, type SnapshotContext } from '../../replica/consensus/restore.js';
 import { directoryAt, lockDataDirectory } from '../../server/data-directory/directory-access.js';
 import { storeName } from '../../server/data-directory/snapshots.js';
+import { machineVersions } from '../../state/versions.js';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
 import {
   checkAddressBook,
   loadBootstrap,
@@ -42,7 +43,6 @@ import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
 import { type VerifyOptions, verifyStore } from '../../storage/store/verifier.js';
-import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
 
 export type { Finding } from '../../storage/offline/log-check.js';
 

@@ -11,8 +11,8 @@
  */
 
 import type { RPC } from '@chainsafe/libp2p-gossipsub/message';
-import { type Rate, TokenBucket } from '../../base/token-bucket.js';
 import type { WireError } from '../../base/encoding/wire-error.js';
+import { type Rate, TokenBucket } from '../../base/token-bucket.js';
 import { type Chunk, LengthPrefixedReader } from './streams/length-prefixed.js';
 
 /** Length of the prefix of each publication, bytes. It makes equal publications distinct. */

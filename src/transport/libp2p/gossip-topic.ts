@@ -33,7 +33,6 @@ import type {
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { PeerId } from '../transport.js';
-import type { CompleteOptions } from './transport-options.js';
 import {
   filterGossip,
   GossipBudget,
@@ -43,6 +42,7 @@ import {
   pruneSecondsMax,
   streamLimit,
 } from './gossip-limits.js';
+import type { CompleteOptions } from './transport-options.js';
 
 /** Protocol id of the broadcast. It tells gossipsub which features the other side supports. */
 const gossipProtocol = '/meshsub/1.2.0';

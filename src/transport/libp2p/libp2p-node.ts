@@ -16,16 +16,12 @@ import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
 import { createLibp2p } from 'libp2p';
 import type { Log } from '../../base/log.js';
-import type { ClientAcceptor } from '../port/client-acceptor.js';
 import { toMultiaddr } from '../network/addresses.js';
-import {
-  type GossipTopic,
-  type GossipTopicInit,
-  gossipServices,
-} from './gossip-topic.js';
-import type { LocalDiscovery } from './mdns.js';
+import type { ClientAcceptor } from '../port/client-acceptor.js';
+import { type GossipTopic, type GossipTopicInit, gossipServices } from './gossip-topic.js';
 import type { InboundGate } from './guards/inbound-gate.js';
 import { NegotiationGuard } from './guards/negotiation-guard.js';
+import type { LocalDiscovery } from './mdns.js';
 import { assertMuxerCanBeBounded, yamuxInit } from './patches/muxer-bounds.js';
 import { skipNeedlessWork } from './patches/needless-work.js';
 import { quietLogger } from './patches/quiet-logger.js';

@@ -18,12 +18,12 @@ import type { PeerDiscovery, PeerInfo, Startable } from '@libp2p/interface';
 import { type MulticastDNSComponents, mdns } from '@libp2p/mdns';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import { addressList } from '../../base/encoding/address-list.js';
 import { formatAddress, parseAddress, portOf } from '../../base/encoding/addresses.js';
+import type { Log } from '../../base/log.js';
+import { addressesForRemote } from '../../proto/client/remote-view.js';
 import { fromMultiaddr, toMultiaddr } from '../network/addresses.js';
 import type { PeerId } from '../transport.js';
-import { addressesForRemote } from '../../proto/client/remote-view.js';
 import { boundDnsDecoder } from './patches/dns-bounds.js';
 import type { CompleteOptions } from './transport-options.js';
 

@@ -2,10 +2,10 @@
  * The options of the libp2p transport, with units and defaults, and the rules of each channel.
  */
 
-import { frameBytesMax } from '../../base/limits.js';
 import type { Address } from '../../base/encoding/addresses.js';
-import type { Certificates } from '../port/http-access.js';
+import { frameBytesMax } from '../../base/limits.js';
 import type { NetworkSecret } from '../network/network-secret.js';
+import type { Certificates } from '../port/http-access.js';
 import type { Channel } from '../transport.js';
 import type { QueueRules } from './streams/stream-writer.js';
 

@@ -4,13 +4,13 @@
  */
 
 import * as v from 'valibot';
-import { oneLine } from '../../base/text/one-line.js';
 import { line, list, validated } from '../../base/encoding/schemas.js';
-import { Control } from '../../proto/generated/quorate/peer/v1/peer.js';
+import { oneLine } from '../../base/text/one-line.js';
 import { errorForRemote, forRemote } from '../../proto/client/remote-view.js';
+import { Control } from '../../proto/generated/quorate/peer/v1/peer.js';
+import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.js';
 import { logBase, logBaseToJson } from '../../storage/codecs/configuration-codec.js';
 import { type ControlMessage, controlSchema } from './peer-messages.js';
-import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.js';
 
 /** Largest control message, bytes. */
 export const controlBytesMax = 256 * 1024;

@@ -1,6 +1,6 @@
 /**
  * The answers to a new server that asks the servers on its network whether it should join them.
- * cluster/bootstrap/first-start.ts decides what the new server then does.
+ * cluster/bootstrap/rules/first-start.ts decides what the new server then does.
  */
 
 /** What a member reports about the server that asks. If members of one cluster disagree, the

@@ -3,10 +3,10 @@
  * body.
  */
 
-import { commandBytesMax, frameBytesMax } from '../../base/limits.js';
 import { type Format, record, rest, u64, union } from '../../base/encoding/format.js';
 import { error } from '../../base/encoding/rejection-format.js';
 import { withinSize } from '../../base/encoding/schemas.js';
+import { commandBytesMax, frameBytesMax } from '../../base/limits.js';
 import { reply } from '../../state/reply-format.js';
 import { frameCodec } from './frame-codec.js';
 import type { ForwardMessage } from './peer-messages.js';

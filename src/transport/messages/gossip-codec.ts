@@ -3,7 +3,6 @@
  * frame.
  */
 
-import { isOneLine } from '../../base/text/one-line.js';
 import {
   checked,
   type Format,
@@ -19,6 +18,7 @@ import {
   word,
 } from '../../base/encoding/format.js';
 import { peerIdBytesMax } from '../../base/encoding/text-limits.js';
+import { isOneLine } from '../../base/text/one-line.js';
 import { frameCodec } from './frame-codec.js';
 import type { DigestRow, GossipBody, GossipFrame } from './gossip-messages.js';
 import type { MembershipUpdate } from './member-record.js';

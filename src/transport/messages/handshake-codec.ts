@@ -5,10 +5,24 @@
 
 import * as v from 'valibot';
 import { addressBytesMax, withAddressList } from '../../base/encoding/address-list.js';
-import { counter, hex, line, positive, type Schema, validated } from '../../base/encoding/schemas.js';
+import {
+  counter,
+  hex,
+  line,
+  positive,
+  type Schema,
+  validated,
+} from '../../base/encoding/schemas.js';
 import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
+import {
+  addresses,
+  decodeRare,
+  encodeRare,
+  hexId,
+  name,
+  version,
+} from '../../proto/peer/rare-messages.js';
 import type { Handshake } from './handshake.js';
-import { addresses, decodeRare, encodeRare, hexId, name, version } from '../../proto/peer/rare-messages.js';
 
 /** Largest handshake, bytes. The longest addresses take a third of it. */
 export const handshakeBytesMax = 8192;

@@ -1,9 +1,9 @@
 /**
  * What gossip spreads: the signed record in which each server describes itself, and reports that a
- * member is suspect or dead. cluster/gossip/table.ts decides which records a server keeps.
+ * member is suspect or dead. cluster/gossip/rules/table.ts decides which records a server keeps.
  */
 
-import type { DiskFitness, Problem } from '../../base/problems.js';
+import type { DiskFitness, Problem } from '../../proto/client/problems.js';
 import type { Index } from '../../raft/types.js';
 
 /** What a server may be. A `follower` votes, but gives the leadership away at once. A `replica`

@@ -5,11 +5,11 @@
  * rejected: entries with gaps, terms that fall or exceed the message's.
  */
 
-import { frameBytesMax } from '../../base/limits.js';
 import type { ByteReader } from '../../base/encoding/byte-reader.js';
 import type { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { flag, record, u64, union } from '../../base/encoding/format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { frameBytesMax } from '../../base/limits.js';
 import type { Append, Message } from '../../raft/messages.js';
 import type { Entry } from '../../raft/types.js';
 import { decodeEntries, encodeEntry, entryHeaderBytes } from '../../storage/codecs/entry-codec.js';

@@ -4,7 +4,6 @@
  */
 
 import { WireError } from '../../base/encoding/wire-error.js';
-import { decode, encode, type MessageType } from '../../proto/protobuf.js';
 import { methods } from '../../proto/client/api.js';
 import {
   type LeaderMethod,
@@ -12,6 +11,7 @@ import {
   type OperatorResponse,
   validateNames,
 } from '../../proto/client/operator-methods.js';
+import { decode, encode, type MessageType } from '../../proto/protobuf.js';
 
 /** Writes a request without its `type`, which the control message has as its method. */
 export function encodeRequest<Method extends LeaderMethod>(

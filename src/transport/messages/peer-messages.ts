@@ -5,17 +5,27 @@
  */
 
 import * as v from 'valibot';
-import type { SignedBootstrap } from '../../base/bootstrap-record.js';
-import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
-import { addressBytesMax, addressesMax, type PeerAddresses } from '../../base/encoding/address-list.js';
+import {
+  addressBytesMax,
+  addressesMax,
+  type PeerAddresses,
+} from '../../base/encoding/address-list.js';
 import { messageBytesMax } from '../../base/encoding/rejection-format.js';
-import { counter, type line, type list, positive, type Schema } from '../../base/encoding/schemas.js';
+import {
+  counter,
+  type line,
+  type list,
+  positive,
+  type Schema,
+} from '../../base/encoding/schemas.js';
 import { nameBytesMax } from '../../base/encoding/text-limits.js';
-import type { Reply } from '../../state/commands/commands.js';
-import type { Index, LogBase, Term } from '../../raft/types.js';
+import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
 import { leaderMethods } from '../../proto/client/operator-methods.js';
-import { clusterRelations, startupStates } from './discovery-answers.js';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import { hexId, name, peerId, server, signedBootstrap } from '../../proto/peer/rare-messages.js';
+import type { Index, LogBase, Term } from '../../raft/types.js';
+import type { Reply } from '../../state/commands/commands.js';
+import { clusterRelations, startupStates } from './discovery-answers.js';
 
 /** Channel `forward`. `ref` is the sender's own number, which no other open request of it has. */
 export type ForwardMessage =
@@ -33,7 +43,7 @@ export type ForwardMessage =
 /** Channel `control`. */
 export type ControlMessage = Readonly<v.InferOutput<ReturnType<typeof controlSchema>>>;
 
-/** Between servers that create a cluster together (cluster/bootstrap/bootstrap.ts). */
+/** Between servers that create a cluster together (cluster/bootstrap/rules/bootstrap.ts). */
 export type BootstrapMessage = Extract<
   ControlMessage,
   { type: 'sighting' | 'bootstrapOffer' | 'bootstrapRejected' }
@@ -96,7 +106,7 @@ export function controlSchema({ line, list }: Limits, base: Schema<LogBase>) {
     // A server without a cluster asks one that it has found. `seeds` are its PEERS; a loopback
     // address there stands for the sender's machine.
     of('discoveryQuery', { ref, seeds: list(line(addressBytesMax), seedsMax) }),
-    // From a member, or a server without a cluster (cluster/bootstrap/first-start.ts).
+    // From a member, or a server without a cluster (cluster/bootstrap/rules/first-start.ts).
     of('discoveryReply', { ref, answer: v.picklist([...clusterRelations, ...startupStates]) }),
     // A server without a cluster asks to be admitted, with the newest machine version it supports.
     of('join', { ref, member: server, machineVersion: positive }),

@@ -6,11 +6,9 @@
  */
 
 import * as v from 'valibot';
-import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { diskFitnesses, problems } from '../../base/problems.js';
-import { utf8Bytes } from '../../base/text/utf8.js';
 import { withAddressList } from '../../base/encoding/address-list.js';
 import type { Format } from '../../base/encoding/format.js';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
 import {
   counter,
   hex,
@@ -20,17 +18,14 @@ import {
   type Schema,
   validated,
 } from '../../base/encoding/schemas.js';
-import { backupErrorBytesMax, settingsBytesMax, zoneBytesMax } from '../../base/encoding/text-limits.js';
-import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
-import { copyOf, encode } from '../../proto/protobuf.js';
-import { frameCodec } from './frame-codec.js';
 import {
-  localHealthMax,
-  type MemberRecord,
-  type SignedRecord,
-  serverRoles,
-  standbysMax,
-} from './member-record.js';
+  backupErrorBytesMax,
+  settingsBytesMax,
+  zoneBytesMax,
+} from '../../base/encoding/text-limits.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
+import { diskFitnesses, problems } from '../../proto/client/problems.js';
+import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
 import {
   addresses,
   decodeRare,
@@ -40,6 +35,15 @@ import {
   peerId,
   version,
 } from '../../proto/peer/rare-messages.js';
+import { copyOf, encode } from '../../proto/protobuf.js';
+import { frameCodec } from './frame-codec.js';
+import {
+  localHealthMax,
+  type MemberRecord,
+  type SignedRecord,
+  serverRoles,
+  standbysMax,
+} from './member-record.js';
 
 /** Largest payload, bytes. */
 export const recordBytesMax = 4096;

@@ -4,8 +4,8 @@
 
 import { WireError } from '../../base/encoding/wire-error.js';
 import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
-import { handshakeBytesMax } from './handshake-codec.js';
 import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.js';
+import { handshakeBytesMax } from './handshake-codec.js';
 
 /** One signal. Its texts come from an untrusted peer, and may contain anything. */
 export type Signal = NonNullable<proto.Signal['body']>;

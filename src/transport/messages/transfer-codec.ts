@@ -4,12 +4,21 @@
  * server sends are rejected: entries out of order or range.
  */
 
-import { lengthOf } from '../../base/encoding/join-bytes.js';
-import { frameBytesMax } from '../../base/limits.js';
 import type { ByteWriter } from '../../base/encoding/byte-writer.js';
-import { type Format, flag, list, record, rest, u8, u64, union } from '../../base/encoding/format.js';
+import {
+  type Format,
+  flag,
+  list,
+  record,
+  rest,
+  u8,
+  u64,
+  union,
+} from '../../base/encoding/format.js';
+import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { line } from '../../base/encoding/rejection-format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { frameBytesMax } from '../../base/limits.js';
 import type { Entry } from '../../raft/types.js';
 import { decodeEntries, encodeEntry } from '../../storage/codecs/entry-codec.js';
 import { snapshotHeader as header } from '../../storage/codecs/snapshot-codec.js';

@@ -6,8 +6,8 @@
 
 import { isIP } from 'node:net';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
-import { QuorateError } from '../../base/errors.js';
 import { formatAddress, parseAddress } from '../../base/encoding/addresses.js';
+import { QuorateError } from '../../base/errors.js';
 import { lookUp } from './names.js';
 import { plainHost } from './socket-path.js';
 

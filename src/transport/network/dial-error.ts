@@ -4,7 +4,7 @@
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
-import { tlsAdvice } from '../../base/tls-errors.js';
+import { tlsAdvice } from './tls-errors.js';
 
 const systemErrors: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused (ECONNREFUSED): nothing listens there',

@@ -2,8 +2,8 @@
  * Turns listen errors of libp2p into one line that contains the address and what to do.
  */
 
-import { QuorateError } from '../../base/errors.js';
 import { portOf } from '../../base/encoding/addresses.js';
+import { QuorateError } from '../../base/errors.js';
 
 /** Why `start` failed. @param error from libp2p; its text contains the system's error code */
 export function listenError(error: unknown, host: string, port: number): QuorateError {

@@ -6,8 +6,8 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import { asBuffer } from '../../base/as-buffer.js';
 import type { ClientStream } from '../transport.js';
+import { asBuffer } from './as-buffer.js';
 
 /** Makes both ends of a stream, the client's first. */
 export function localStreams(

@@ -12,10 +12,10 @@
 
 import { createServer as createListener, type Server as Listener, type Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import { batchProtocol } from '../../base/client-path.js';
 import type { Clock, Timer } from '../../base/clock.js';
-import type { Usage } from '../../base/metrics/usage.js';
 import type { Address } from '../../base/encoding/addresses.js';
+import type { Usage } from '../../base/metrics/usage.js';
+import { batchProtocol } from '../../proto/client/client-path.js';
 import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.js';
 import { listenError } from '../network/listen-error.js';
 import type { NetworkSecret } from '../network/network-secret.js';

@@ -8,8 +8,8 @@
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.js';
-import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import type { Usage } from '../../base/metrics/usage.js';
+import { KeyedTokenBucket } from '../../base/token-bucket.js';
 
 /** A connection is closed when it has this many more tiny reads than others. Each read costs about
  * as much as a request. */

@@ -11,7 +11,7 @@
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type Server, TLSSocket, type TlsOptions } from 'node:tls';
-import type { ClientPath } from '../../base/client-path.js';
+import type { ClientPath } from '../../proto/client/client-path.js';
 import { isOnThisHost, plainHost } from '../network/socket-path.js';
 
 /** Longest common name that can be a user. RFC 5280 allows 64 characters. */

@@ -10,7 +10,7 @@
 
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import type { ClientPath, ZooKeeperPath } from '../../base/client-path.js';
+import type { ClientPath, ZooKeeperPath } from '../../proto/client/client-path.js';
 import { remoteAddressOf } from '../network/socket-path.js';
 import { type Certificates, certificateOf } from './http-access.js';
 

@@ -12,19 +12,19 @@ import { connect as connectTls } from 'node:tls';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { hostOf, portOf } from '../../../src/base/encoding/addresses.js';
 import { connect } from '../../../src/client/connect.js';
 import type { ConnectOptions } from '../../../src/client/options.js';
-import { hostOf, portOf } from '../../../src/base/encoding/addresses.js';
+import { Authority } from '../../../src/server/auth/authority.js';
 import { type Names, rangeOfNames } from '../../../src/state/commands/permission-names.js';
 import { parseSecret } from '../../../src/transport/network/network-secret.js';
-import { Authority } from '../../../src/server/auth/authority.js';
+import { callHttp, openBatch } from '../../support/access/callers.js';
+import { password, type Stage, secret, withStage } from '../../support/access/stage.js';
 import { call } from '../../support/api/batch-line.js';
 import { failureText, GrpcClient } from '../../support/api/grpc-client.js';
 import { text } from '../../support/state/fixtures.js';
 import { digestOf } from '../../support/zookeeper/random-requests.js';
 import { askWord, ZkClient } from '../../support/zookeeper/zk-client.js';
-import { callHttp, openBatch } from '../../support/access/callers.js';
-import { password, type Stage, secret, withStage } from '../../support/access/stage.js';
 
 const may = (on: Names['on'], name: string) =>
   ({ access: 'readWrite', ...rangeOfNames({ on, name: text(name), isPrefix: true }) }) as const;

@@ -10,11 +10,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.js';
 import { storeName } from '../../../src/server/data-directory/snapshots.js';
+import { Stage } from '../../support/access/stage.js';
 import { freePort } from '../../support/process/free-port.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { withDirectory } from '../../support/server/with-directory.js';
 import { askWord, ZkClient } from '../../support/zookeeper/zk-client.js';
-import { Stage } from '../../support/access/stage.js';
 
 /** What a server answers to a client without a login. */
 async function shownBy(address: string): Promise<string> {

@@ -9,25 +9,31 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Api, Backend } from '../../../src/api/common/api.js';
 import { Logins } from '../../../src/api/auth/logins.js';
-import { quorateApi } from '../../../src/api/quorate/quorate-api.js';
-import { silentLog } from '../../../src/base/log.js';
+import type { Api, Backend } from '../../../src/api/common/api.js';
 import { etcdApi } from '../../../src/api/etcd/etcd-api.js';
-import { adminPages } from '../../../src/api/zookeeper/monitoring.js';
-import { calls as consoleCalls } from '../../../src/console/backend/console-front.js';
 import type { Method } from '../../../src/api/grpc/methods.js';
+import { quorateApi } from '../../../src/api/quorate/quorate-api.js';
+import { adminPages } from '../../../src/api/zookeeper/monitoring.js';
+import { silentLog } from '../../../src/base/log.js';
+import { nodeClock as clock } from '../../../src/base/node-clock.js';
+import { calls as consoleCalls } from '../../../src/console/backend/console-front.js';
 import { decode } from '../../../src/proto/protobuf.js';
 import { actions, type Permission, spaces } from '../../../src/state/commands/auth-commands.js';
 import { rangeOfNames } from '../../../src/state/commands/permission-names.js';
-import { nodeClock as clock } from '../../../src/base/node-clock.js';
+import {
+  callBatch,
+  callGrpc,
+  callHttp,
+  callZooKeeper,
+  requestBytes,
+} from '../../support/access/callers.js';
+import * as operations from '../../support/access/operations.js';
+import { password, type Stage, withStage } from '../../support/access/stage.js';
 import { EtcdClient } from '../../support/etcd/etcd-client.js';
 import { text } from '../../support/state/fixtures.js';
 import type { ZkClient } from '../../support/zookeeper/zk-client.js';
 import type { Request } from '../../support/zookeeper/zk-codec.js';
-import { callBatch, callGrpc, callHttp, callZooKeeper, requestBytes } from '../../support/access/callers.js';
-import * as operations from '../../support/access/operations.js';
-import { password, type Stage, withStage } from '../../support/access/stage.js';
 
 const page = 'docs/reference/permissions.md';
 const marker = '<!-- test/integration/access/table.test.ts writes the rest of this page. -->\n';

@@ -13,11 +13,11 @@ import { setTimeout } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mebibyte } from '../../../src/base/text/units.js';
+import { liveBytes } from '../../support/api/live-memory.js';
 import { AuthClient } from '../../support/etcd/auth-client.js';
 import { within } from '../../support/process/servers.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { ZkClient } from '../../support/zookeeper/zk-client.js';
-import { liveBytes } from '../../support/api/live-memory.js';
 import { type Login, type ProtocolClient, protocols } from './protocol-clients.js';
 
 const memoryBytesMax = 256 * mebibyte;

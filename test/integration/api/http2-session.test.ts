@@ -13,16 +13,23 @@ import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { Call } from '../../../src/api/grpc/methods.js';
 import { portOf } from '../../../src/base/encoding/addresses.js';
 import { PutRequest, RangeRequest } from '../../../src/proto/generated/etcdserverpb/kv.js';
 import { batchHeaders } from '../../../src/proto/grpc/batch-headers.js';
-import type { Call } from '../../../src/api/grpc/methods.js';
 import { encode } from '../../../src/proto/protobuf.js';
 import { clientProtocol } from '../../../src/transport/network/client-encryption.js';
+import {
+  frame,
+  frameFlag,
+  frameType,
+  headerBlock,
+  preface,
+  u32,
+} from '../../support/api/http2-frames.js';
 import { within } from '../../support/process/servers.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { withDirectory } from '../../support/server/with-directory.js';
-import { frame, frameFlag, frameType, headerBlock, preface, u32 } from '../../support/api/http2-frames.js';
 import { streamFront, until } from './stream-front.js';
 
 /** Runs a test with a client that has offered both versions of HTTP. */

@@ -9,8 +9,8 @@ import { hostOf, portOf } from '../../../src/base/encoding/addresses.js';
 import * as etcd from '../../../src/proto/generated/etcdserverpb/kv.js';
 import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.js';
 import { decode, encode } from '../../../src/proto/protobuf.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
 import { u32 } from '../../support/api/http2-frames.js';
+import { ZkClient } from '../../support/zookeeper/zk-client.js';
 
 /** A user. Its password is `NAME's`. */
 export interface Login {

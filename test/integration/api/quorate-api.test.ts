@@ -24,9 +24,14 @@ import {
   ReflectionResponse,
 } from '../../../src/proto/generated/grpc/reflection/v1/reflection.js';
 import type { Server } from '../../../src/server/server.js';
+import {
+  definitions,
+  failureText,
+  GrpcClient,
+  type Message,
+} from '../../support/api/grpc-client.js';
 import { EtcdClient } from '../../support/etcd/etcd-client.js';
 import { createTestServer } from '../../support/server/test-server.js';
-import { definitions, failureText, GrpcClient, type Message } from '../../support/api/grpc-client.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const texts = ({ records }: Message): string[] => records.map(({ data }: Message) => String(data));

@@ -13,11 +13,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Server } from '../../../src/server/server.js';
 import { openBatch } from '../../support/access/callers.js';
+import { call } from '../../support/api/batch-line.js';
+import { GrpcClient, type Message } from '../../support/api/grpc-client.js';
 import { freePort } from '../../support/process/free-port.js';
 import { within } from '../../support/process/servers.js';
 import { createTestServer } from '../../support/server/test-server.js';
-import { call } from '../../support/api/batch-line.js';
-import { GrpcClient, type Message } from '../../support/api/grpc-client.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const [invalid, fenced] = ['INVALID_ARGUMENT BAD_REQUEST', 'FAILED_PRECONDITION FENCED'];

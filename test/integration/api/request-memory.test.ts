@@ -16,9 +16,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mebibyte } from '../../../src/base/text/units.js';
 import { prefixOf } from '../../../src/proto/grpc/message-splitter.js';
+import { liveBytes } from '../../support/api/live-memory.js';
 import { within } from '../../support/process/servers.js';
 import { createTestServer } from '../../support/server/test-server.js';
-import { liveBytes } from '../../support/api/live-memory.js';
 
 const data = mkdtempSync(join(tmpdir(), 'quorate-request-memory-'));
 const settings = { data, mdns: false, memoryBytesMax: 256 * mebibyte };

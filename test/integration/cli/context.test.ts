@@ -12,8 +12,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { CommandContext } from '../../../src/cli/common/context.js';
 import type { CallOptions } from '../../../src/client/types/calls.js';
-import { createTestServer } from '../../support/server/test-server.js';
 import { CommandStage, closeStages } from '../../support/cli/command-stage.js';
+import { createTestServer } from '../../support/server/test-server.js';
 
 test('to take a member out waits longer than the leader takes to reject, unless told', async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-context-'));

@@ -14,13 +14,13 @@ import type { TopReport } from '../../../src/client/types/top-shapes.js';
 import { KVDefinition, WatchDefinition } from '../../../src/proto/generated/etcdserverpb/kv.js';
 import { QuorateDefinition } from '../../../src/proto/generated/quorate/v1/quorate.js';
 import { password, secret, withStage } from '../../support/access/stage.js';
+import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.js';
 import { ConsoleStage } from '../../support/console/console-stage.js';
 import { EtcdClient } from '../../support/etcd/etcd-client.js';
-import { text } from '../../support/state/fixtures.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { withDirectory } from '../../support/server/with-directory.js';
+import { text } from '../../support/state/fixtures.js';
 import { ZkClient } from '../../support/zookeeper/zk-client.js';
-import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.js';
 
 const commands = new CommandStage();
 

@@ -11,9 +11,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { onEndSignals } from '../../../src/cli/common/child-command.js';
-import { within } from '../../support/process/servers.js';
 import { closeStages, runWith } from '../../support/cli/command-stage.js';
 import { ShellStage } from '../../support/cli/shell-stage.js';
+import { within } from '../../support/process/servers.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-work-'));
 const out = join(directory, 'out');

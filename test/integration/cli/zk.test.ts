@@ -9,13 +9,13 @@ import * as net from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { buildShellProgram } from '../../../src/cli/program.js';
-import { ZooKeeperClient } from '../../../src/tools/migrate/zookeeper/zookeeper-client.js';
 import { connect } from '../../../src/client/connect.js';
+import { ZooKeeperClient } from '../../../src/tools/migrate/zookeeper/zookeeper-client.js';
+import { CommandStage, closeStages } from '../../support/cli/command-stage.js';
 import { freePort } from '../../support/process/free-port.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { withDirectory } from '../../support/server/with-directory.js';
 import { ZkClient } from '../../support/zookeeper/zk-client.js';
-import { CommandStage, closeStages } from '../../support/cli/command-stage.js';
 
 interface Stage {
   readonly address: string;

@@ -10,18 +10,18 @@ import { Slices } from '../../../src/api/quorate/slices.js';
 import { scan } from '../../../src/api/quorate/tree-methods.js';
 import type { Walk } from '../../../src/api/quorate/znode-methods.js';
 import { silentLog } from '../../../src/base/log.js';
+import { nodeClock } from '../../../src/base/node-clock.js';
 import { connect } from '../../../src/client/connect.js';
 import { calls } from '../../../src/console/backend/console-front.js';
 import { EventStreams, type Reader } from '../../../src/console/backend/event-streams.js';
 import { Tickets } from '../../../src/console/backend/tickets.js';
-import { zkError } from '../../../src/state/zookeeper/znode-commands.js';
 import { childrenSpan } from '../../../src/state/zookeeper/znode.js';
+import { zkError } from '../../../src/state/zookeeper/znode-commands.js';
 import { newSecretText } from '../../../src/transport/network/network-secret.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
+import { ConsoleStage } from '../../support/console/console-stage.js';
 import { AuthClient } from '../../support/etcd/auth-client.js';
 import { freePort } from '../../support/process/free-port.js';
 import { ZkClient } from '../../support/zookeeper/zk-client.js';
-import { ConsoleStage } from '../../support/console/console-stage.js';
 
 type Hit = { readonly key: string; readonly excerpt: string };
 

@@ -16,14 +16,14 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.js';
 import { sendFile } from '../../../src/console/backend/responses.js';
-import { newSecretText } from '../../../src/transport/network/network-secret.js';
 import { consoleFiles } from '../../../src/server/console-files.js';
-import { runWith } from '../../support/cli/command-stage.js';
-import { AuthClient } from '../../support/etcd/auth-client.js';
+import { newSecretText } from '../../../src/transport/network/network-secret.js';
 import { testWith } from '../../requirements.js';
 import { soakWith } from '../../soak.js';
-import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
+import { runWith } from '../../support/cli/command-stage.js';
 import { ConsoleStage } from '../../support/console/console-stage.js';
+import { AuthClient } from '../../support/etcd/auth-client.js';
+import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
 
 const testWithBrowser = testWith(browserProgram);
 const soak = soakWith(browserProgram);

@@ -6,16 +6,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { textBytes } from '../../../src/base/text/byte-text.js';
 import { Meters } from '../../../src/base/metrics/meters.js';
+import { nodeClock } from '../../../src/base/node-clock.js';
+import { textBytes } from '../../../src/base/text/byte-text.js';
 import { clusterLoad, LoadHistory } from '../../../src/console/backend/load-history.js';
 import type { ResponseOf } from '../../../src/console/page/server.js';
 import type { Change, Space } from '../../../src/console/page/stored.js';
 import type { Locks_Queue } from '../../../src/proto/generated/quorate/console/v1/console.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
 import { sample } from '../../soak.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
 import { ConsoleStage } from '../../support/console/console-stage.js';
+import { ZkClient } from '../../support/zookeeper/zk-client.js';
 
 // The page's own code makes the calls. This is what it needs of a browser.
 const storage = { getItem: () => null };

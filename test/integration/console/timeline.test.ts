@@ -9,6 +9,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Clock } from '../../../src/base/clock.js';
 import { type LogFields, silentLog } from '../../../src/base/log.js';
+import { nodeClock } from '../../../src/base/node-clock.js';
 import { calls } from '../../../src/console/backend/console-front.js';
 import {
   actions,
@@ -19,11 +20,10 @@ import {
   rewordings,
 } from '../../../src/console/backend/event-sentences.js';
 import { clusterEvents, Timeline } from '../../../src/console/backend/timeline.js';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { TimelineResponse } from '../../../src/proto/generated/quorate/console/v1/console.js';
 import { encode } from '../../../src/proto/protobuf.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
 import { logNote } from '../../../src/replica/consensus/core-notes.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { controlBytesMax } from '../../../src/transport/messages/control-codec.js';
 import { eventsIn, type LoggedEvent, loggedEvents } from './logged-events.js';
 
@@ -38,7 +38,7 @@ const madeElsewhere = {
   'replica/snapshots/snapshot-sender.ts': 1,
   'storage/log/log-cleaner.ts': 1,
   // Their messages are in `unfound`.
-  'cluster/discovery/catch-up.ts': 2,
+  'cluster/join/catch-up.ts': 2,
   // They log the texts of errors and warnings.
   'transport/libp2p/connections/libp2p-transport.ts': 1,
   'replica/leader-tracker.ts': 2,
@@ -50,9 +50,9 @@ const madeElsewhere = {
 
 /** Events that are logged at the level `debug` or by way of a table, and their files. */
 const unfound = {
-  'catching up': 'cluster/discovery/catch-up.ts',
-  'caught up with the cluster': 'cluster/discovery/catch-up.ts',
-  'applying the log': 'cluster/discovery/catch-up.ts',
+  'catching up': 'cluster/join/catch-up.ts',
+  'caught up with the cluster': 'cluster/join/catch-up.ts',
+  'applying the log': 'cluster/join/catch-up.ts',
   'a member is suspected to be dead': 'cluster/gossip/gossip-sender.ts',
   'a suspected member is alive': 'cluster/gossip/gossip.ts',
 };

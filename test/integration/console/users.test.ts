@@ -6,10 +6,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { AuthClient, bytes } from '../../support/etcd/auth-client.js';
 import { soakWith } from '../../soak.js';
-import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
 import { ConsoleStage } from '../../support/console/console-stage.js';
+import { AuthClient, bytes } from '../../support/etcd/auth-client.js';
+import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
 
 const path = '/console/ChangeAuth';
 

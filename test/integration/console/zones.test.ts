@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import * as assert from 'uvu/assert';
 import { testWith } from '../../requirements.js';
-import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
 import { ConsoleStage } from '../../support/console/console-stage.js';
+import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
 
 const test = testWith(browserProgram);
 

@@ -12,9 +12,16 @@ import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
 import { newSecretText } from '../../../src/transport/network/network-secret.js';
 import { testWith } from '../../requirements.js';
-import { withDirectory } from '../../support/server/with-directory.js';
-import { chartDirectory, find, helm, type Manifest, render, runHelm } from '../../support/deploy/chart.js';
+import {
+  chartDirectory,
+  find,
+  helm,
+  type Manifest,
+  render,
+  runHelm,
+} from '../../support/deploy/chart.js';
 import { type Command, configOfPod, type Placement, preparePod } from '../../support/deploy/pod.js';
+import { withDirectory } from '../../support/server/with-directory.js';
 
 const test = testWith(helm);
 

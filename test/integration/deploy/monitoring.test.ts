@@ -12,8 +12,8 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.js';
-import { GrpcClient } from '../../support/api/grpc-client.js';
 import { findPrograms, testWith, tool } from '../../requirements.js';
+import { GrpcClient } from '../../support/api/grpc-client.js';
 import { createTestServer } from '../../support/server/test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-monitoring-'));

@@ -15,11 +15,11 @@ import type { ClusterStatus } from '../../../src/proto/client/client-messages.js
 import { labRequirements } from '../../lab/lab-requirements.js';
 import { Network } from '../../lab/network.js';
 import { openssl, testWith } from '../../requirements.js';
-import { certify } from '../../support/server/certificates.js';
-import { withDirectory } from '../../support/server/with-directory.js';
 import { soakWith } from '../../soak.js';
 import { find, helm, type Manifest, render } from '../../support/deploy/chart.js';
 import { type Command, type Placement, type Pod, preparePod } from '../../support/deploy/pod.js';
+import { certify } from '../../support/server/certificates.js';
+import { withDirectory } from '../../support/server/with-directory.js';
 
 const requirements = [...labRequirements, helm, openssl];
 const test = testWith(...requirements);

@@ -7,10 +7,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { openssl, testWith } from '../../requirements.js';
+import { etcd, etcdctl, testWithEtcd } from '../../support/etcd/real-etcd.js';
 import { certify } from '../../support/server/certificates.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { withDirectory } from '../../support/server/with-directory.js';
-import { etcd, etcdctl, testWithEtcd } from '../../support/etcd/real-etcd.js';
 
 const options = { listen: '127.0.0.1:0', mdns: false, bcryptCost: 4 };
 

@@ -8,11 +8,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
 import { AuthClient, bytes, type MethodName, methods } from '../../support/etcd/auth-client.js';
 import type { Answer } from '../../support/etcd/etcd-client.js';
 import { RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.js';
+import { createTestServer } from '../../support/server/test-server.js';
+import { withDirectory } from '../../support/server/with-directory.js';
 
 const seed = Number(process.env['SEED'] ?? 1);
 const count = Number(process.env['COUNT'] ?? 600);

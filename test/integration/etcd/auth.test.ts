@@ -11,11 +11,11 @@ import * as assert from 'uvu/assert';
 import { silentLog } from '../../../src/base/log.js';
 import { connect } from '../../../src/client/connect.js';
 import type { ServerOptions } from '../../../src/server/embed.js';
-import { changeAuth } from '../../support/client/auth-changes.js';
 import { failureText, GrpcClient } from '../../support/api/grpc-client.js';
+import { changeAuth } from '../../support/client/auth-changes.js';
+import { AuthClient, bytes, methods } from '../../support/etcd/auth-client.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { withDirectory } from '../../support/server/with-directory.js';
-import { AuthClient, bytes, methods } from '../../support/etcd/auth-client.js';
 
 /** Runs a test with a server that has the users root and ann, before authentication is on. */
 function withServer(

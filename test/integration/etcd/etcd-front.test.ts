@@ -16,8 +16,8 @@ import * as electionProto from '../../../src/proto/generated/v3electionpb/electi
 import * as lockProto from '../../../src/proto/generated/v3lockpb/lock.js';
 import type { MessageType, Writable } from '../../../src/proto/protobuf.js';
 import type { Server } from '../../../src/server/server.js';
-import { createTestServer } from '../../support/server/test-server.js';
 import { EtcdClient } from '../../support/etcd/etcd-client.js';
+import { createTestServer } from '../../support/server/test-server.js';
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
 const textOf = (value: Uint8Array | undefined): string => Buffer.from(value ?? []).toString();

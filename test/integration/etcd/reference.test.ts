@@ -13,11 +13,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.js';
-import { createTestServer } from '../../support/server/test-server.js';
-import { withDirectory } from '../../support/server/with-directory.js';
 import { type Answer, EtcdClient } from '../../support/etcd/etcd-client.js';
 import { type RandomCall, RandomCalls, send } from '../../support/etcd/random-calls.js';
 import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.js';
+import { createTestServer } from '../../support/server/test-server.js';
+import { withDirectory } from '../../support/server/with-directory.js';
 import { WatchRecorder } from './watch-recorder.js';
 
 const seed = Number(process.env['SEED'] ?? 1);

@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { connect } from '../../../src/client/connect.js';
 import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
 import { type MirrorState, mirror } from '../../../src/tools/migrate/etcd/mirror.js';
-import { connect } from '../../../src/client/connect.js';
 import { AuthClient, bytes } from '../../support/etcd/auth-client.js';
 import { etcdctl, RealEtcd, testWithEtcd } from '../../support/etcd/real-etcd.js';
 import { createTestServer } from '../../support/server/test-server.js';

@@ -7,12 +7,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readerOf, type StoredState } from '../../../src/tools/migrate/zookeeper/zookeeper-files.js';
-import { StoredNodes } from '../../../src/tools/migrate/zookeeper/zookeeper-nodes.js';
-import { Replay } from '../../../src/tools/migrate/zookeeper/zookeeper-replay.js';
 import { JuteWriter } from '../../../src/api/zookeeper/jute.js';
 import { opCode } from '../../../src/api/zookeeper/requests.js';
-import { Rows } from '../../../src/state/store/rows.js';
+import { Rows } from '../../../src/state/rows/rows.js';
+import {
+  readerOf,
+  type StoredState,
+} from '../../../src/tools/migrate/zookeeper/zookeeper-files.js';
+import { StoredNodes } from '../../../src/tools/migrate/zookeeper/zookeeper-nodes.js';
+import { Replay } from '../../../src/tools/migrate/zookeeper/zookeeper-replay.js';
 
 interface Transaction {
   readonly code: number;

@@ -14,9 +14,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.js';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import { failingChecks } from '../../support/server/health-checks.js';
 import { eventually } from '../../support/process/eventually.js';
 import { recordsAt, type ServerProcess, Servers, within } from '../../support/process/servers.js';
+import { failingChecks } from '../../support/server/health-checks.js';
 
 /** Snapshots come often, and nothing is kept for who is behind. */
 const flags = ['--stabilisation', '300', '--state-check', '500'].concat([

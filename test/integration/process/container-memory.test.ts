@@ -11,10 +11,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import * as assert from 'uvu/assert';
 import { mebibyte } from '../../../src/base/text/units.js';
 import { anonymousMiB, Peak } from '../../bench/process-cost.js';
-import { AuthClient, bytes, methods } from '../../support/etcd/auth-client.js';
 import { namespaces, root, testWith } from '../../requirements.js';
-import { EtcdMember } from './etcd-member.js';
+import { AuthClient, bytes, methods } from '../../support/etcd/auth-client.js';
 import { type Host, Servers, within } from '../../support/process/servers.js';
+import { EtcdMember } from './etcd-member.js';
 
 const test = testWith(root, namespaces('--mount'));
 

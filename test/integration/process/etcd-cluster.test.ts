@@ -11,8 +11,8 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import * as kvProto from '../../../src/proto/generated/etcdserverpb/kv.js';
-import { EtcdClient } from '../../support/etcd/etcd-client.js';
 import { failureText, GrpcClient } from '../../support/api/grpc-client.js';
+import { EtcdClient } from '../../support/etcd/etcd-client.js';
 import { freePort } from '../../support/process/free-port.js';
 import { within } from '../../support/process/servers.js';
 

@@ -16,14 +16,14 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { portOf } from '../../../src/base/encoding/addresses.js';
 import { encode } from '../../../src/proto/protobuf.js';
+import { openssl, succeeds, testWith, tool } from '../../requirements.js';
+import { u32 } from '../../support/api/http2-frames.js';
 import { AuthClient, bytes, methods } from '../../support/etcd/auth-client.js';
 import { etcdProgram } from '../../support/etcd/etcd-programs.js';
-import { u32 } from '../../support/api/http2-frames.js';
-import { openssl, succeeds, testWith, tool } from '../../requirements.js';
-import { certify } from '../../support/server/certificates.js';
 import { quorate } from '../../support/process/commands.js';
-import { EtcdMember } from './etcd-member.js';
 import { Servers, within } from '../../support/process/servers.js';
+import { certify } from '../../support/server/certificates.js';
+import { EtcdMember } from './etcd-member.js';
 
 const etcdctl = tool('etcdctl', 'etcd', () => succeeds(etcdProgram('etcdctl'), 'version'));
 const key = bytes('key');

@@ -8,21 +8,27 @@ import * as http from 'node:http';
 import { basename } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Api, Backend } from '../../../src/api/common/api.js';
+import { etcdApi } from '../../../src/api/etcd/etcd-api.js';
+import type { Method } from '../../../src/api/grpc/methods.js';
 import { quorateApi } from '../../../src/api/quorate/quorate-api.js';
 import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/base/limits.js';
 import { silentLog } from '../../../src/base/log.js';
-import { etcdApi } from '../../../src/api/etcd/etcd-api.js';
-import type { Method } from '../../../src/api/grpc/methods.js';
-import { decode } from '../../../src/proto/protobuf.js';
 import { nodeClock as clock } from '../../../src/base/node-clock.js';
-import { callBatch, callGrpc, jsonOf, openBatch, requestBytes } from '../../support/access/callers.js';
-import * as operations from '../../support/access/operations.js';
-import { EtcdClient } from '../../support/etcd/etcd-client.js';
-import { call } from '../../support/api/batch-line.js';
+import { decode } from '../../../src/proto/protobuf.js';
 import { sample } from '../../soak.js';
+import {
+  callBatch,
+  callGrpc,
+  jsonOf,
+  openBatch,
+  requestBytes,
+} from '../../support/access/callers.js';
+import * as operations from '../../support/access/operations.js';
+import { call } from '../../support/api/batch-line.js';
+import { EtcdClient } from '../../support/etcd/etcd-client.js';
+import { within } from '../../support/process/servers.js';
 import { ZkClient } from '../../support/zookeeper/zk-client.js';
 import type { Request } from '../../support/zookeeper/zk-codec.js';
-import { within } from '../../support/process/servers.js';
 
 /** A little below the limits of etcd's requests and of ZooKeeper's, bytes. */
 const grpcBytes = 1_570_000;

@@ -8,10 +8,10 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createTestServer } from '../../support/server/test-server.js';
 import { soak } from '../../soak.js';
 import { assertLines, quorate } from '../../support/process/commands.js';
 import { recordsAt, type ServerProcess, Servers, statusAt } from '../../support/process/servers.js';
+import { createTestServer } from '../../support/server/test-server.js';
 
 const quick = ['--stabilisation', '300'];
 

@@ -10,18 +10,17 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../../src/base/errors.js';
+import { nodeClock } from '../../../src/base/node-clock.js';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { openDataDirectory } from '../../../src/server/data-directory/data-directory.js';
 import { lockDirectory } from '../../../src/storage/directory/directory-lock.js';
 import { attempted } from '../../../src/storage/disk/disk-errors.js';
 import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
 import { reserveName } from '../../../src/storage/log/disk-space-guard.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { namespaces, root, testWith } from '../../requirements.js';
 import { soakWith } from '../../soak.js';
-import { EventLog } from '../../support/storage/wal-fixture.js';
 import { quorate } from '../../support/process/commands.js';
 import { eventually } from '../../support/process/eventually.js';
 import {
@@ -32,6 +31,7 @@ import {
   statusAt,
   within,
 } from '../../support/process/servers.js';
+import { EventLog } from '../../support/storage/wal-fixture.js';
 
 const test = testWith(root, namespaces('--mount'));
 const soak = soakWith(root, namespaces('--mount'));

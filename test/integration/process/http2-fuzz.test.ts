@@ -8,10 +8,21 @@ import { createConnection } from 'node:net';
 import { connect as connectTls, createSecureContext } from 'node:tls';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.js';
-import { clientProtocol, clientTls, offerOf } from '../../../src/transport/network/client-encryption.js';
-import { frame, frameFlag, frameType, headerBlock, preface, u32 } from '../../support/api/http2-frames.js';
+import {
+  clientProtocol,
+  clientTls,
+  offerOf,
+} from '../../../src/transport/network/client-encryption.js';
 import { linux, testWith } from '../../requirements.js';
 import { sample } from '../../soak.js';
+import {
+  frame,
+  frameFlag,
+  frameType,
+  headerBlock,
+  preface,
+  u32,
+} from '../../support/api/http2-frames.js';
 import { Servers } from '../../support/process/servers.js';
 
 const test = testWith(linux);

@@ -11,7 +11,13 @@ import * as net from 'node:net';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { freePort } from '../../support/process/free-port.js';
-import { type LogLine, recordsAt, type ServerProcess, Servers, statusAt } from '../../support/process/servers.js';
+import {
+  type LogLine,
+  recordsAt,
+  type ServerProcess,
+  Servers,
+  statusAt,
+} from '../../support/process/servers.js';
 
 const quick = ['--stabilisation', '300'];
 const asking = 'not in a cluster yet; still looking';

@@ -13,7 +13,12 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { succeeds, terminal, tool } from '../../requirements.js';
 import { soakWith } from '../../soak.js';
-import { assertLines, type Outcome, quorate, quorateOnTerminal } from '../../support/process/commands.js';
+import {
+  assertLines,
+  type Outcome,
+  quorate,
+  quorateOnTerminal,
+} from '../../support/process/commands.js';
 import { eventually } from '../../support/process/eventually.js';
 import { Servers, within } from '../../support/process/servers.js';
 

@@ -15,12 +15,12 @@ import * as grpc from '@grpc/grpc-js';
 import zookeeper from 'node-zookeeper-client';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { PutRequest } from '../../../src/proto/generated/etcdserverpb/kv.js';
 import { encode } from '../../../src/proto/protobuf.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
+import { testWith } from '../../requirements.js';
 import { helm, render } from '../../support/deploy/chart.js';
 import { type Command, preparePod } from '../../support/deploy/pod.js';
-import { testWith } from '../../requirements.js';
 import { type Outcome, quorate } from '../../support/process/commands.js';
 import { type ServerProcess, Servers, statusAt, within } from '../../support/process/servers.js';
 

@@ -13,9 +13,9 @@ import { LeaderRequest } from '../../../src/proto/generated/v3electionpb/electio
 import { prefixOf } from '../../../src/proto/grpc/message-splitter.js';
 import { encode } from '../../../src/proto/protobuf.js';
 import { anonymousMiB, Peak } from '../../bench/process-cost.js';
-import { text } from '../../support/state/fixtures.js';
 import { linux, testWith } from '../../requirements.js';
 import { type ServerProcess, Servers, within } from '../../support/process/servers.js';
+import { text } from '../../support/state/fixtures.js';
 
 const test = testWith(linux);
 

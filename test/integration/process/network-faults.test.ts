@@ -21,13 +21,23 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { clientTls, offerOf } from '../../../src/transport/network/client-encryption.js';
-import { bulkChannels, channels, protocolOf } from '../../../src/transport/libp2p/transport-options.js';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
+import {
+  bulkChannels,
+  channels,
+  protocolOf,
+} from '../../../src/transport/libp2p/transport-options.js';
 import { encodeHandshake } from '../../../src/transport/messages/handshake-codec.js';
+import { clientTls, offerOf } from '../../../src/transport/network/client-encryption.js';
 import { sample } from '../../soak.js';
+import {
+  recordsAt,
+  type ServerProcess,
+  Servers,
+  statusAt,
+  within,
+} from '../../support/process/servers.js';
 import { hugeLength, signal } from '../../support/transport/frames.js';
-import { recordsAt, type ServerProcess, Servers, statusAt, within } from '../../support/process/servers.js';
 
 /** Three servers that bear it all, one test after the other. */
 let servers: Servers;

@@ -10,7 +10,12 @@ import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { terminal, testWith } from '../../requirements.js';
-import { assertLines, type Outcome, quorate, quorateOnTerminal } from '../../support/process/commands.js';
+import {
+  assertLines,
+  type Outcome,
+  quorate,
+  quorateOnTerminal,
+} from '../../support/process/commands.js';
 import { type ServerProcess, Servers, within } from '../../support/process/servers.js';
 
 const program = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));

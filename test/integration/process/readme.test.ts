@@ -13,11 +13,11 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import * as assert from 'uvu/assert';
 import { gitClone, namespaces, terminal, testWith, tool } from '../../requirements.js';
-import { zooKeeper, zooKeeperJar } from '../../support/zookeeper/real-zookeeper.js';
-import { blocksOf, type CodeBlock, commandsOf } from './code-blocks.js';
 import { terminalMaker } from '../../support/process/commands.js';
 import { Running } from '../../support/process/running.js';
 import { within } from '../../support/process/servers.js';
+import { zooKeeper, zooKeeperJar } from '../../support/zookeeper/real-zookeeper.js';
+import { blocksOf, type CodeBlock, commandsOf } from './code-blocks.js';
 
 const test = testWith(terminal, gitClone);
 

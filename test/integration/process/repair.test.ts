@@ -8,8 +8,8 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { changeAuth } from '../../support/client/auth-changes.js';
 import { soak } from '../../soak.js';
+import { changeAuth } from '../../support/client/auth-changes.js';
 import { recordsAt, type ServerProcess, Servers, statusAt } from '../../support/process/servers.js';
 
 const quick = ['--stabilisation', '300'];

@@ -16,10 +16,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.js';
 import { terminal, testWith } from '../../requirements.js';
-import { createTestServer } from '../../support/server/test-server.js';
 import { assertLines, quorateOnTerminal } from '../../support/process/commands.js';
 import { freePort } from '../../support/process/free-port.js';
 import { statusAt } from '../../support/process/servers.js';
+import { createTestServer } from '../../support/server/test-server.js';
 
 const program = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));
 const cwd = fs.mkdtempSync(join(tmpdir(), 'quorate-restore-'));

@@ -11,13 +11,18 @@ import * as http2 from 'node:http2';
 import * as assert from 'uvu/assert';
 import { mebibyte } from '../../../src/base/text/units.js';
 import type { Client } from '../../../src/client/client.js';
-import { encode, type MessageType, type Writable } from '../../../src/proto/protobuf.js';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
+import { encode, type MessageType, type Writable } from '../../../src/proto/protobuf.js';
 import { anonymousMiB, commandOf, Peak } from '../../bench/process-cost.js';
-import { text } from '../../support/state/fixtures.js';
 import { linux, testWith } from '../../requirements.js';
 import { sample } from '../../soak.js';
-import { type LogLine, type ServerProcess, Servers, within } from '../../support/process/servers.js';
+import {
+  type LogLine,
+  type ServerProcess,
+  Servers,
+  within,
+} from '../../support/process/servers.js';
+import { text } from '../../support/state/fixtures.js';
 
 const test = testWith(linux);
 

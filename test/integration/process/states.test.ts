@@ -7,9 +7,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { rowsIn } from '../../../src/state/store/rows.js';
-import { allTables } from '../../../src/state/store/tables.js';
 import { storeName } from '../../../src/server/data-directory/snapshots.js';
+import { rowsIn } from '../../../src/state/rows/rows.js';
+import { allTables } from '../../../src/state/rows/tables.js';
 import { openStore } from '../../../src/storage/store/lmdb-store.js';
 import { soak } from '../../soak.js';
 import { assertLines } from '../../support/process/commands.js';

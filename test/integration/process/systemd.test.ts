@@ -8,9 +8,9 @@ import * as path from 'node:path';
 import * as assert from 'uvu/assert';
 import { linux, root, testWith, tool } from '../../requirements.js';
 import { soakWith } from '../../soak.js';
-import { EtcdMember } from './etcd-member.js';
 import { Running } from '../../support/process/running.js';
 import { Servers } from '../../support/process/servers.js';
+import { EtcdMember } from './etcd-member.js';
 
 const test = testWith(linux, tool('perl', 'system'), tool('python3', 'system'));
 

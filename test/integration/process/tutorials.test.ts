@@ -10,9 +10,9 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import * as assert from 'uvu/assert';
 import { namespaces, testWith, tool } from '../../requirements.js';
-import { blocksOf } from './code-blocks.js';
 import { Running } from '../../support/process/running.js';
 import { within } from '../../support/process/servers.js';
+import { blocksOf } from './code-blocks.js';
 
 /** In a network of its own the ports are free, and all processes end with the shell. */
 const alone = ['--net', '--map-root-user', '--pid', '--fork', '--kill-child', '--mount-proc'];

@@ -17,16 +17,16 @@ import * as assert from 'uvu/assert';
 import type { QuorateError } from '../../../src/base/errors.js';
 import { idempotencyMillisMax } from '../../../src/base/limits.js';
 import { connect } from '../../../src/client/connect.js';
-import { secret } from '../../support/access/stage.js';
 import { anonymousMiB, Peak } from '../../bench/process-cost.js';
+import { linux, testWith } from '../../requirements.js';
+import { secret } from '../../support/access/stage.js';
+import { u32 } from '../../support/api/http2-frames.js';
 import { changeAuth } from '../../support/client/auth-changes.js';
 import { AuthClient } from '../../support/etcd/auth-client.js';
-import { u32 } from '../../support/api/http2-frames.js';
-import { linux, testWith } from '../../requirements.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
 import { quorate } from '../../support/process/commands.js';
-import { sendHttp } from './every-request.js';
 import { type ServerProcess, Servers, within } from '../../support/process/servers.js';
+import { ZkClient } from '../../support/zookeeper/zk-client.js';
+import { sendHttp } from './every-request.js';
 
 const test = testWith(linux);
 

@@ -12,10 +12,10 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.js';
-import { ZkClient } from '../../support/zookeeper/zk-client.js';
-import type { Request } from '../../support/zookeeper/zk-codec.js';
 import { quorate } from '../../support/process/commands.js';
 import { Servers, statusAt, within } from '../../support/process/servers.js';
+import { ZkClient } from '../../support/zookeeper/zk-client.js';
+import type { Request } from '../../support/zookeeper/zk-codec.js';
 
 test('a client reads 80 MB between two writes, without waiting, and gets every reply', async () => {
   const servers = await Servers.cluster(1);

@@ -14,8 +14,8 @@ import * as assert from 'uvu/assert';
 import type { ServerOptions } from '../../../src/server/embed.js';
 import type { Server } from '../../../src/server/server.js';
 import { testWith } from '../../requirements.js';
-import { within } from '../../support/transport/transport-world.js';
 import { createTestServer } from '../../support/server/test-server.js';
+import { within } from '../../support/transport/transport-world.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-addresses-'));
 test.after(() => fs.rmSync(directory, { recursive: true, force: true }));

@@ -10,14 +10,14 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type BackupSummary, saveBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
-import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
-import { saveFile } from '../../../src/tools/backup/save-file.js';
-import { verifyDirectory } from '../../../src/tools/verify/verify.js';
 import { QuorateError } from '../../../src/base/errors.js';
 import { Rng } from '../../../src/base/rng.js';
 import { type Client, connect } from '../../../src/client/connect.js';
 import type { Server } from '../../../src/server/server.js';
+import { type BackupSummary, saveBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
+import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
+import { saveFile } from '../../../src/tools/backup/save-file.js';
+import { verifyDirectory } from '../../../src/tools/verify/verify.js';
 import { createTestServer } from '../../support/server/test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backup-'));

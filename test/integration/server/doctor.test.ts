@@ -11,12 +11,12 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
+import { programVersion } from '../../../src/server/program-version.js';
 import { type Answer, checkCluster } from '../../../src/tools/doctor/cluster-checks.js';
 import { examine } from '../../../src/tools/doctor/doctor.js';
 import type { Finding } from '../../../src/tools/doctor/finding.js';
 import { checkNames, judgeWrites } from '../../../src/tools/doctor/machine-checks.js';
-import { programVersion } from '../../../src/server/program-version.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { createTestServer } from '../../support/server/test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-doctor-'));

@@ -13,9 +13,9 @@ import { connect } from '../../../src/client/connect.js';
 import { currentFile } from '../../../src/storage/store/store-files.js';
 import { eventually } from '../../support/process/eventually.js';
 import { within } from '../../support/process/servers.js';
-import { CollectedLog } from '../../support/transport/transport-world.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { withDirectory } from '../../support/server/with-directory.js';
+import { CollectedLog } from '../../support/transport/transport-world.js';
 
 test('a client in the same process reads a damaged value', () =>
   withDirectory(async (data) => {

@@ -14,10 +14,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
-import { newSecretText } from '../../../src/transport/network/network-secret.js';
+import type { Consistency } from '../../../src/proto/client/client-messages.js';
 import { createServer, type ServerOptions } from '../../../src/server/embed.js';
 import type { Server } from '../../../src/server/server.js';
-import type { Consistency } from '../../../src/proto/client/client-messages.js';
+import { newSecretText } from '../../../src/transport/network/network-secret.js';
 import { freePort } from '../../support/process/free-port.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-embedded-'));

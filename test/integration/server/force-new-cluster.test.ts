@@ -10,15 +10,15 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { connect } from '../../../src/client/connect.js';
+import { switchPaths } from '../../../src/storage/offline/directory-switch.js';
 import type { Reported } from '../../../src/tools/backup/backup.js';
 import { openSurvivor } from '../../../src/tools/backup/force-new-cluster.js';
 import { memberIdentity, openStoppedLog } from '../../../src/tools/stopped-directory.js';
 import { verifyDirectory } from '../../../src/tools/verify/verify.js';
-import { connect } from '../../../src/client/connect.js';
-import { switchPaths } from '../../../src/storage/offline/directory-switch.js';
+import { createTestServer } from '../../support/server/test-server.js';
 import { configurationOf } from '../../unit/raft/lone-core.js';
 import { makeSmallDirectory } from './small-directory.js';
-import { createTestServer } from '../../support/server/test-server.js';
 
 const root = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-rebuild-'));
 const template = path.join(root, 'template');

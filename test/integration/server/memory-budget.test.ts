@@ -10,9 +10,9 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { checkMemory, checkSpace } from '../../../src/tools/doctor/machine-checks.js';
 import { connect } from '../../../src/client/connect.js';
 import { memoryBudget } from '../../../src/server/settings/memory-budget.js';
+import { checkMemory, checkSpace } from '../../../src/tools/doctor/machine-checks.js';
 import { createTestServer } from '../../support/server/test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-state-bounds-'));

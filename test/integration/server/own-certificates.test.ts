@@ -14,10 +14,10 @@ import * as assert from 'uvu/assert';
 import { silentLog } from '../../../src/base/log.js';
 import { statusText } from '../../../src/cli/cluster/status-text.js';
 import { connect } from '../../../src/client/connect.js';
-import { newSecretText, parseSecret } from '../../../src/transport/network/network-secret.js';
 import { ownCertificates, writeClientFiles } from '../../../src/server/auth/own-certificates.js';
-import { etcdctl, testWithEtcd } from '../../support/etcd/real-etcd.js';
+import { newSecretText, parseSecret } from '../../../src/transport/network/network-secret.js';
 import { openssl, testWith } from '../../requirements.js';
+import { etcdctl, testWithEtcd } from '../../support/etcd/real-etcd.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { withDirectory } from '../../support/server/with-directory.js';
 

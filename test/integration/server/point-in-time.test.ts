@@ -10,15 +10,18 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { runAgent } from '../../../src/tools/backup/continuous/agent.js';
-import { BackupFolder, restorableSpans } from '../../../src/tools/backup/continuous/backup-folder.js';
-import { restoreToPoint } from '../../../src/tools/backup/continuous/recovery.js';
-import { restoreOnce } from '../../../src/tools/backup/continuous/restore-order.js';
 import { Rng } from '../../../src/base/rng.js';
 import { generateBackupKey, readBackupKeys } from '../../../src/server/backup/backup-keys.js';
 import { temporaryNameFor } from '../../../src/server/backup/commands.js';
-import { HandClock } from '../../support/replica/hand-clock.js';
+import { runAgent } from '../../../src/tools/backup/continuous/agent.js';
+import {
+  BackupFolder,
+  restorableSpans,
+} from '../../../src/tools/backup/continuous/backup-folder.js';
+import { restoreToPoint } from '../../../src/tools/backup/continuous/recovery.js';
+import { restoreOnce } from '../../../src/tools/backup/continuous/restore-order.js';
 import { sample } from '../../soak.js';
+import { HandClock } from '../../support/replica/hand-clock.js';
 import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.js';
 
 function errorOf(work: Promise<unknown>): Promise<string> {

@@ -12,13 +12,13 @@ import * as path from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { type Client, connect } from '../../../src/client/connect.js';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
+import type { Server } from '../../../src/server/server.js';
 import { saveBackup } from '../../../src/tools/backup/backup.js';
 import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
-import { type Client, connect } from '../../../src/client/connect.js';
-import type { Server } from '../../../src/server/server.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import { freePort } from '../../support/process/free-port.js';
 import { soak } from '../../soak.js';
+import { freePort } from '../../support/process/free-port.js';
 import { createTestServer } from '../../support/server/test-server.js';
 
 const root = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-restored-'));

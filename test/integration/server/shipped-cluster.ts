@@ -6,15 +6,18 @@
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { saveBackup } from '../../../src/tools/backup/backup.js';
-import { BackupFolder } from '../../../src/tools/backup/continuous/backup-folder.js';
-import { DirectoryStore } from '../../../src/tools/backup/continuous/object-store.js';
-import { type RecoveryTarget, restoreToPoint } from '../../../src/tools/backup/continuous/recovery.js';
-import { Shipper } from '../../../src/tools/backup/continuous/shipper.js';
 import { QuorateError } from '../../../src/base/errors.js';
 import { type Client, connect } from '../../../src/client/connect.js';
 import type { BackupKeys } from '../../../src/server/backup/backup-keys.js';
 import type { Server } from '../../../src/server/server.js';
+import { saveBackup } from '../../../src/tools/backup/backup.js';
+import { BackupFolder } from '../../../src/tools/backup/continuous/backup-folder.js';
+import { DirectoryStore } from '../../../src/tools/backup/continuous/object-store.js';
+import {
+  type RecoveryTarget,
+  restoreToPoint,
+} from '../../../src/tools/backup/continuous/recovery.js';
+import { Shipper } from '../../../src/tools/backup/continuous/shipper.js';
 import { createTestServer } from '../../support/server/test-server.js';
 
 export const hourMillis = 3_600_000;

@@ -5,15 +5,15 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { saveBackup } from '../../../src/tools/backup/backup.js';
-import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
-import { connect } from '../../../src/client/connect.js';
-import type { Command } from '../../../src/state/commands/commands.js';
-import type { Machine } from '../../../src/state/machine.js';
-import { machineVersions } from '../../../src/state/versions.js';
 import { nodeClock } from '../../../src/base/node-clock.js';
+import { connect } from '../../../src/client/connect.js';
 import type { Entry, LogBase, Membership } from '../../../src/raft/types.js';
 import { restoreMachine } from '../../../src/replica/consensus/restore.js';
+import { encodeCommand } from '../../../src/state/commands/command-codec.js';
+import type { Command } from '../../../src/state/commands/commands.js';
+import type { Machine } from '../../../src/state/machine.js';
+import { StateChunks } from '../../../src/state/snapshots/state-codec.js';
+import { machineVersions } from '../../../src/state/versions.js';
 import {
   type Identity,
   loadIdentity,
@@ -27,12 +27,12 @@ import { reserveName } from '../../../src/storage/log/disk-space-guard.js';
 import { type OpenedWal, openWal } from '../../../src/storage/log/open-wal.js';
 import { writeWhole } from '../../../src/storage/segments/segment-files.js';
 import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
-import { StateChunks } from '../../../src/state/snapshot/state-codec.js';
-import { text } from '../../support/state/fixtures.js';
+import { saveBackup } from '../../../src/tools/backup/backup.js';
+import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
 import { MemoryStore } from '../../sim/env/memory-store.js';
-import { EventLog } from '../../support/storage/wal-fixture.js';
 import { createTestServer } from '../../support/server/test-server.js';
+import { text } from '../../support/state/fixtures.js';
+import { EventLog } from '../../support/storage/wal-fixture.js';
 
 const segmentBytesMax = 8192;
 const disk = new NodeDisk();

@@ -16,17 +16,17 @@ import { pipeline } from 'node:stream';
 import { connect as connectTls, createServer as listenTls } from 'node:tls';
 import { credentials } from '@grpc/grpc-js';
 import * as assert from 'uvu/assert';
-import { batchProtocol } from '../../../src/base/client-path.js';
 import { connect } from '../../../src/client/connect.js';
-import { clientPathOf, validateAccess } from '../../../src/transport/port/http-access.js';
+import { batchProtocol } from '../../../src/proto/client/client-path.js';
 import type { ServerOptions } from '../../../src/server/embed.js';
+import { clientPathOf, validateAccess } from '../../../src/transport/port/http-access.js';
+import { openssl, testWith } from '../../requirements.js';
 import { GrpcClient } from '../../support/api/grpc-client.js';
 import { eventually } from '../../support/process/eventually.js';
 import { freePort } from '../../support/process/free-port.js';
-import { openssl, testWith } from '../../requirements.js';
-import { CollectedLog } from '../../support/transport/transport-world.js';
 import { certify } from '../../support/server/certificates.js';
 import { createTestServer } from '../../support/server/test-server.js';
+import { CollectedLog } from '../../support/transport/transport-world.js';
 
 const test = testWith(openssl);
 

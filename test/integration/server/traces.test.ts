@@ -12,10 +12,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Meters } from '../../../src/base/metrics/meters.js';
 import { wantsTraces } from '../../../src/server/traces/trace-settings.js';
+import { soak } from '../../soak.js';
 import { ConsoleStage } from '../../support/console/console-stage.js';
 import { AuthClient, bytes } from '../../support/etcd/auth-client.js';
 import { Servers } from '../../support/process/servers.js';
-import { soak } from '../../soak.js';
 import { ZkClient } from '../../support/zookeeper/zk-client.js';
 
 type Attributes = readonly { key: string; value: object }[];

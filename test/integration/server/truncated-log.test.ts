@@ -9,9 +9,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { connect } from '../../../src/client/connect.js';
 import { openSurvivor } from '../../../src/tools/backup/force-new-cluster.js';
 import { verifyDirectory } from '../../../src/tools/verify/verify.js';
-import { connect } from '../../../src/client/connect.js';
 import { createTestServer } from '../../support/server/test-server.js';
 
 const data = fs.mkdtempSync(join(tmpdir(), 'quorate-truncated-log-'));

@@ -13,7 +13,6 @@ import * as path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Finding, type VerifiedDirectory, verifyDirectory } from '../../../src/tools/verify/verify.js';
 import { Rng } from '../../../src/base/rng.js';
 import {
   type Identity,
@@ -22,6 +21,11 @@ import {
 } from '../../../src/storage/directory/directory-files.js';
 import { promised } from '../../../src/storage/disk/disk-errors.js';
 import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
+import {
+  type Finding,
+  type VerifiedDirectory,
+  verifyDirectory,
+} from '../../../src/tools/verify/verify.js';
 import { sample } from '../../soak.js';
 import { makeSmallDirectory } from './small-directory.js';
 

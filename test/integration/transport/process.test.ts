@@ -12,11 +12,17 @@ import { fileURLToPath } from 'node:url';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createClientDialer } from '../../../src/client/connection/client-dialer.js';
-import type { Transport } from '../../../src/transport/transport.js';
-import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.js';
 import { createTransport } from '../../../src/transport/libp2p/connections/libp2p-transport.js';
+import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.js';
+import type { Transport } from '../../../src/transport/transport.js';
 import { nextText } from '../../support/transport/batch-server.js';
-import { bytes, CollectedLog, Owner, realClock, within } from '../../support/transport/transport-world.js';
+import {
+  bytes,
+  CollectedLog,
+  Owner,
+  realClock,
+  within,
+} from '../../support/transport/transport-world.js';
 
 const test = suite('transports in processes');
 

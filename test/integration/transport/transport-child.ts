@@ -4,8 +4,8 @@
  * the end of its standard input; then it must end by itself.
  */
 
-import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.js';
 import { createTransport } from '../../../src/transport/libp2p/connections/libp2p-transport.js';
+import { generatePeerKey } from '../../../src/transport/libp2p/peer-key.js';
 import { CollectedLog, Owner, realClock } from '../../support/transport/transport-world.js';
 
 const owner = new Owner('child');

@@ -12,17 +12,14 @@ import { connect as connectTls } from 'node:tls';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { connect } from '../../../src/client/connect.js';
 import { portOf } from '../../../src/base/encoding/addresses.js';
-import { protocolOf } from '../../../src/transport/port/new-connection.js';
-import {
-  javaName,
-  validateZooKeeperAccess,
-} from '../../../src/transport/port/zookeeper-access.js';
+import { connect } from '../../../src/client/connect.js';
 import type { ServerOptions } from '../../../src/server/embed.js';
 import { adminServerOf, usersOf } from '../../../src/server/settings/zookeeper-settings.js';
-import { freePort } from '../../support/process/free-port.js';
+import { protocolOf } from '../../../src/transport/port/new-connection.js';
+import { javaName, validateZooKeeperAccess } from '../../../src/transport/port/zookeeper-access.js';
 import { findPython, openssl, testWith, tool } from '../../requirements.js';
+import { freePort } from '../../support/process/free-port.js';
 import { createTestServer } from '../../support/server/test-server.js';
 import { withDirectory } from '../../support/server/with-directory.js';
 import { askWord, helloFrame, ZkClient } from '../../support/zookeeper/zk-client.js';

@@ -3,8 +3,8 @@
  * of changes of leader and wall clocks. After the end of all faults, old ones are trimmed soon.
  */
 
-import type { ApplyMeta, Command } from '../../../src/state/commands/commands.js';
 import type { Index } from '../../../src/raft/types.js';
+import type { ApplyMeta, Command } from '../../../src/state/commands/commands.js';
 import type { Marks } from '../marks.js';
 import type { MachineModel } from '../models/machine-model.js';
 import type { AppendTime } from './append-times.js';

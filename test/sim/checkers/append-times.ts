@@ -2,8 +2,8 @@
  * Records when leaders append entries, in true time, for the checkers of time.
  */
 
-import type { ApplyMeta } from '../../../src/state/commands/commands.js';
 import type { Entry, Index, Term } from '../../../src/raft/types.js';
+import type { ApplyMeta } from '../../../src/state/commands/commands.js';
 import type { FastestClock } from './fastest-clock.js';
 
 /** When a leader appended an entry. */

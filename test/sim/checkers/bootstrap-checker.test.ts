@@ -4,17 +4,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type {
-  BootstrapMember,
-  BootstrapRecord,
-  SignedBootstrap,
-} from '../../../src/base/bootstrap-record.js';
 import {
   bootstrapBase,
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../src/cluster/bootstrap/bootstrap-record.js';
+} from '../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import type {
+  BootstrapMember,
+  BootstrapRecord,
+  SignedBootstrap,
+} from '../../../src/proto/peer/bootstrap-record.js';
 import type { Membership } from '../../../src/raft/types.js';
 import { simSigner } from '../env/sim-signer.js';
 import { BootstrapChecker, sha256 } from './bootstrap-checker.js';

@@ -8,12 +8,12 @@
 
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import type { BootstrapRecord, SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import {
   bootstrapBase,
   clusterIdOf,
   type Hash,
-} from '../../../src/cluster/bootstrap/bootstrap-record.js';
+} from '../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import type { BootstrapRecord, SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
 import type { ControlMessage } from '../../../src/transport/messages/peer-messages.js';
 import { demand } from './violation.js';

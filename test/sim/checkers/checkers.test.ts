@@ -5,8 +5,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ApplyMeta } from '../../../src/state/commands/commands.js';
 import type { Configuration, Entry, LogBase } from '../../../src/raft/types.js';
+import type { ApplyMeta } from '../../../src/state/commands/commands.js';
 import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
 import { Marks } from '../marks.js';
 import { MachineModel } from '../models/machine-model.js';

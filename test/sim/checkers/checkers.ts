@@ -4,13 +4,13 @@
  * as its own. The world tests for it after every event.
  */
 
-import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
-import type { Machine } from '../../../src/state/machine.js';
-import type { MachineVersions } from '../../../src/state/versions.js';
 import type { Effect } from '../../../src/raft/effects.js';
 import type { Input } from '../../../src/raft/inputs.js';
 import type { Entry, Index, LogBase, MemberId, Term } from '../../../src/raft/types.js';
 import type { Driver } from '../../../src/replica/consensus/driver.js';
+import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
+import type { Machine } from '../../../src/state/machine.js';
+import type { MachineVersions } from '../../../src/state/versions.js';
 import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
 import { decodeMessage } from '../../../src/transport/messages/message-codec.js';
 import type { Observation } from '../faults/observation.js';

@@ -10,7 +10,7 @@ import { moreThanHalf } from './majorities.js';
 import type { TrackedMember } from './tracked-member.js';
 import { demand } from './violation.js';
 
-/** Reasons for which votes move, in the words of src/cluster/planner/voter-reasons.ts. */
+/** Reasons for which votes move, in the words of src/cluster/membership/planner/voter-reasons.ts. */
 const marksOfReasons: readonly (readonly [RegExp, Mark])[] = [
   [/replaces .*: dead for/, 'dead voter replaced'],
   [/replaces .*: it has had a full disk/, 'voter with a full disk replaced'],

@@ -4,21 +4,21 @@
  * Between runs the wrappers have no effect.
  */
 
-import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
-import { KeyHistory } from '../../../src/state/keys/key-history.js';
-import { KeyIndex } from '../../../src/state/keys/key-index.js';
-import { KeyValues } from '../../../src/state/keys/key-values.js';
-import { Machine } from '../../../src/state/machine.js';
-import { MachineRestoring } from '../../../src/state/restoring.js';
-import type { FrozenState } from '../../../src/state/snapshot/state-rows.js';
+import { MembershipRunner } from '../../../src/cluster/membership/membership-runner.js';
 import { RaftCore } from '../../../src/raft/core.js';
 import type { Effect } from '../../../src/raft/effects.js';
 import type { Input } from '../../../src/raft/inputs.js';
 import type { MemberId } from '../../../src/raft/types.js';
 import { Checkpointer } from '../../../src/replica/checkpoints/checkpointer.js';
 import { Driver } from '../../../src/replica/consensus/driver.js';
-import { MembershipRunner } from '../../../src/cluster/planner/membership-runner.js';
 import { SnapshotSender } from '../../../src/replica/snapshots/snapshot-sender.js';
+import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
+import { KeyHistory } from '../../../src/state/keys/key-history.js';
+import { KeyIndex } from '../../../src/state/keys/key-index.js';
+import { KeyValues } from '../../../src/state/keys/key-values.js';
+import { Machine } from '../../../src/state/machine.js';
+import { MachineRestoring } from '../../../src/state/restoring.js';
+import type { FrozenState } from '../../../src/state/snapshots/state-rows.js';
 import type { Mark } from '../marks.js';
 
 /** Receives the events. */

@@ -3,10 +3,10 @@
  * the model, and applies only committed entries. Whole states are compared by hash at intervals.
  */
 
+import type { Index } from '../../../src/raft/types.js';
 import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
 import type { Machine } from '../../../src/state/machine.js';
 import type { MachineVersions } from '../../../src/state/versions.js';
-import type { Index } from '../../../src/raft/types.js';
 import { stateHash } from '../../support/state/state-hash.js';
 import type { Marks } from '../marks.js';
 import { type MachineModel, replyWord } from '../models/machine-model.js';

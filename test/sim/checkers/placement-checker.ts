@@ -1,10 +1,10 @@
 /**
  * Judges the voters and the leader of a cluster that has had time to heal. It tries every set of
  * members, and every combination of lost zones, hosts and servers. It shares no code with
- * src/cluster/planner, and it knows the true places.
+ * src/cluster/membership/planner, and it knows the true places.
  */
 
-import type { MembershipPolicy } from '../../../src/cluster/planner/policy.js';
+import type { MembershipPolicy } from '../../../src/cluster/membership/planner/policy.js';
 import type { Place } from '../zones.js';
 import { moreThanHalf } from './majorities.js';
 

@@ -4,8 +4,8 @@
  * and of clocks. Who gets which record is checked by comparing replies with the model.
  */
 
-import type { ApplyMeta, Command } from '../../../src/state/commands/commands.js';
 import type { Index } from '../../../src/raft/types.js';
+import type { ApplyMeta, Command } from '../../../src/state/commands/commands.js';
 import type { Marks } from '../marks.js';
 import { type MachineModel, textOf } from '../models/machine-model.js';
 import type { AppendTime } from './append-times.js';

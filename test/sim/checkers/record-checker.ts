@@ -4,10 +4,10 @@
  * what a compaction, the cleaner or a transfer has lost.
  */
 
-import type { Machine } from '../../../src/state/machine.js';
-import type { RetainedEntry } from '../../../src/state/streams/retained-records.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { recordsIn } from '../../../src/state/commands/command-codec.js';
+import type { Machine } from '../../../src/state/machine.js';
+import type { RetainedEntry } from '../../../src/state/streams/retained-records.js';
 import type { World } from '../world.js';
 import { demand } from './violation.js';
 

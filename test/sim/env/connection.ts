@@ -4,8 +4,8 @@
  * time.
  */
 
-import type { Channel } from '../../../src/transport/transport.js';
 import type { Handshake } from '../../../src/transport/messages/handshake.js';
+import type { Channel } from '../../../src/transport/transport.js';
 import type { SimProcess } from './sim-process.js';
 
 /** A packet: frames of one channel, or a step of the handshake. */

@@ -7,8 +7,8 @@
 
 import { QuorateError } from '../../../src/base/errors.js';
 import type { Rng } from '../../../src/base/rng.js';
-import type { Channel } from '../../../src/transport/transport.js';
 import { bulkChannels } from '../../../src/transport/libp2p/transport-options.js';
+import type { Channel } from '../../../src/transport/transport.js';
 import type { Trace } from '../trace.js';
 import { Connection, type ConnectionEnd, type Packet, type Party } from './connection.js';
 import type { Scheduler } from './scheduler.js';

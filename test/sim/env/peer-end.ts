@@ -5,14 +5,17 @@
  */
 
 import type {
+  CopyDetector,
+  RunConnection,
+} from '../../../src/transport/libp2p/connections/copy-detector.js';
+import { channels } from '../../../src/transport/libp2p/transport-options.js';
+import type {
   Channel,
   Handshake,
   LinkPath,
   PeerId,
   TransportHandlers,
 } from '../../../src/transport/transport.js';
-import type { CopyDetector, RunConnection } from '../../../src/transport/libp2p/connections/copy-detector.js';
-import { channels } from '../../../src/transport/libp2p/transport-options.js';
 import { Violation } from '../checkers/violation.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';
 import type { Network } from './network.js';

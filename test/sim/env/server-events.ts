@@ -3,7 +3,7 @@
  * sent.
  */
 
-import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
+import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { Index, Membership } from '../../../src/raft/types.js';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';

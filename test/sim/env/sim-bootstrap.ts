@@ -4,13 +4,13 @@
  * data directory (src/server/data-directory/data-directory.ts).
  */
 
-import type { BootstrapMember, SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import {
   bootstrapBase,
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../src/cluster/bootstrap/bootstrap-record.js';
+} from '../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import type { BootstrapMember, SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { LogBase } from '../../../src/raft/types.js';
 import { sha256 } from '../checkers/bootstrap-checker.js';
 import { simSigner } from './sim-signer.js';

@@ -4,8 +4,8 @@
  * those in transit are lost when the connection breaks.
  */
 
-import { Queue } from '../../../src/base/collections/queue.js';
 import type { ClientPath } from '../../../src/api/grpc/methods.js';
+import { Queue } from '../../../src/base/collections/queue.js';
 import type { ClientStream } from '../../../src/transport/transport.js';
 import { guest } from '../models/auth-model.js';
 import type { ConnectionEnd, EndEvents, Packet } from './connection.js';

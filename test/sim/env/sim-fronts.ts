@@ -7,18 +7,18 @@
  */
 
 import { createHash } from 'node:crypto';
+import { ClientMemory } from '../../../src/api/admission/client-memory.js';
 import type { Authorizer } from '../../../src/api/auth/authorizer.js';
 import type { Front } from '../../../src/api/common/front.js';
-import { ClientMemory } from '../../../src/api/admission/client-memory.js';
+import { etcdApi } from '../../../src/api/etcd/etcd-api.js';
+import { etcdStorage } from '../../../src/api/etcd/files/etcd-storage.js';
+import { GrpcFront } from '../../../src/api/http/grpc-front.js';
+import { ZooKeeperFront } from '../../../src/api/zookeeper/zookeeper-front.js';
 import type { Log } from '../../../src/base/log.js';
 import { Meters } from '../../../src/base/metrics/meters.js';
 import { Rng } from '../../../src/base/rng.js';
-import { etcdApi } from '../../../src/api/etcd/etcd-api.js';
-import { ZooKeeperFront } from '../../../src/api/zookeeper/zookeeper-front.js';
-import { GrpcFront } from '../../../src/api/http/grpc-front.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
 import { nodeLogins } from '../../../src/server/auth/node-logins.js';
-import { etcdStorage } from '../../../src/api/etcd/files/etcd-storage.js';
 import { testGate } from '../../support/api/test-gate.js';
 import { checkUnused } from '../checkers/memory-checker.js';
 import { demand } from '../checkers/violation.js';

@@ -4,7 +4,7 @@
  * explain. Any other end is a violation.
  */
 
-import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
+import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { Membership } from '../../../src/raft/types.js';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';

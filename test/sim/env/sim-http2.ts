@@ -3,13 +3,9 @@
  * on: streams, a window for each response, resets and GOAWAY. Its frames are lines of JSON.
  */
 
-import type { Headers, Http2Stream, StreamListener } from '../../../src/proto/grpc/http2-stream.js';
 import type { ClientPath } from '../../../src/api/grpc/methods.js';
-import type {
-  CallServer,
-  GrpcFront,
-  Http2Connection,
-} from '../../../src/api/http/grpc-front.js';
+import type { CallServer, GrpcFront, Http2Connection } from '../../../src/api/http/grpc-front.js';
+import type { Headers, Http2Stream, StreamListener } from '../../../src/proto/grpc/http2-stream.js';
 import { checkIdle } from '../checkers/memory-checker.js';
 import type { SimProcess } from './sim-process.js';
 import type { SimSocket } from './sim-socket.js';

@@ -7,17 +7,19 @@
 
 import { crc32 } from 'node:zlib';
 import type { Front } from '../../../src/api/common/front.js';
-import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
+import type { PeerAddresses } from '../../../src/base/encoding/address-list.js';
 import type { Log } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
-import type { PeerAddresses } from '../../../src/base/encoding/address-list.js';
-import type { MachineVersions } from '../../../src/state/versions.js';
-import type { Channel } from '../../../src/transport/transport.js';
+import type {
+  BootstrapPlan,
+  BootstrapStore,
+} from '../../../src/cluster/bootstrap/bootstrap-runner.js';
+import { Replica } from '../../../src/cluster/wiring/replica.js';
+import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
 import type { DataDirectory, OpenedLog } from '../../../src/replica/data-directory.js';
-import type { BootstrapPlan, BootstrapStore } from '../../../src/cluster/bootstrap/bootstrap-runner.js';
-import { Replica } from '../../../src/cluster/member/replica.js';
+import type { MachineVersions } from '../../../src/state/versions.js';
 import {
   type Identity,
   loadAddressBook,
@@ -34,6 +36,7 @@ import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.j
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
 import { decodeControl } from '../../../src/transport/messages/control-codec.js';
+import type { Channel } from '../../../src/transport/transport.js';
 import { ApiFront } from '../../support/api/api-front.js';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';

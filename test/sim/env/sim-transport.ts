@@ -6,6 +6,7 @@
 
 import type { Timer } from '../../../src/base/clock.js';
 import { QuorateError } from '../../../src/base/errors.js';
+import { CopyDetector } from '../../../src/transport/libp2p/connections/copy-detector.js';
 import {
   type Channel,
   type GossipSent,
@@ -16,7 +17,6 @@ import {
   type Transport,
   type TransportHandlers,
 } from '../../../src/transport/transport.js';
-import { CopyDetector } from '../../../src/transport/libp2p/connections/copy-detector.js';
 import { GossipCount } from '../../support/transport/gossip-count.js';
 import type { ConnectionEnd, Party } from './connection.js';
 import type { Announcer, Listener, Network, Protocol, Purpose } from './network.js';

@@ -5,9 +5,9 @@
 
 import { silentLog } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
-import { machineVersions } from '../../../src/state/versions.js';
-import type { ReplicaApi } from '../../../src/replica/api.js';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
+import type { ReplicaApi } from '../../../src/replica/api.js';
+import { machineVersions } from '../../../src/state/versions.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
 import { demand } from '../checkers/violation.js';
 import { calmSwarm } from '../scenarios/many-servers.js';

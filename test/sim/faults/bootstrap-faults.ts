@@ -7,12 +7,12 @@
  * It has its own random stream. A world that one server creates is unaffected.
  */
 
-import type { BootstrapRecord } from '../../../src/base/bootstrap-record.js';
 import type { Rng } from '../../../src/base/rng.js';
 import {
   bootstrapBase,
   bootstrapMemberId,
-} from '../../../src/cluster/bootstrap/bootstrap-record.js';
+} from '../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import type { BootstrapRecord } from '../../../src/proto/peer/bootstrap-record.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
 import type { SimHost } from '../env/sim-host.js';
 import type { BlindClass } from '../swarm.js';

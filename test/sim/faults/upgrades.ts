@@ -8,9 +8,9 @@
  */
 
 import type { Rng } from '../../../src/base/rng.js';
-import { type MachineVersions, machineVersions } from '../../../src/state/versions.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
 import { decodeCommand } from '../../../src/state/commands/command-codec.js';
+import { type MachineVersions, machineVersions } from '../../../src/state/versions.js';
 import type { SimHost } from '../env/sim-host.js';
 import { upgradesClass } from '../swarm.js';
 import type { World } from '../world.js';

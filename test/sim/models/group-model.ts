@@ -5,9 +5,9 @@
  */
 
 import type { GroupName } from '../../../src/base/data.js';
+import type { Index } from '../../../src/raft/types.js';
 import type { Consume } from '../../../src/state/commands/group-commands.js';
 import type { AcknowledgeOp } from '../../../src/state/commands/key-commands.js';
-import type { Index } from '../../../src/raft/types.js';
 import { DeadlineModel } from './deadline-model.js';
 import type { StreamModel } from './stream-model.js';
 

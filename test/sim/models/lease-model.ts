@@ -5,9 +5,9 @@
 
 import type { LeaseId } from '../../../src/base/lease-id.js';
 import { leaseTtlMillisMax, leaseTtlMillisMin } from '../../../src/base/limits.js';
+import type { Index, Term } from '../../../src/raft/types.js';
 import type { CommandOf } from '../../../src/state/commands/commands.js';
 import type { LeaseCommand } from '../../../src/state/commands/lease-commands.js';
-import type { Index, Term } from '../../../src/raft/types.js';
 
 /** Maximum number of leases that one entry ends, and of deleted keys after which it ends no more
  * (state/leases/leases). */

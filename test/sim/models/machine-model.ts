@@ -5,6 +5,7 @@
  */
 
 import type { LeaseId } from '../../../src/base/lease-id.js';
+import type { Index } from '../../../src/raft/types.js';
 import type { ChangeAuth } from '../../../src/state/commands/auth-commands.js';
 import type { SetPolicy } from '../../../src/state/commands/cluster-commands.js';
 import type {
@@ -28,7 +29,6 @@ import type {
 } from '../../../src/state/commands/key-commands.js';
 import type { LeaseCommand } from '../../../src/state/commands/lease-commands.js';
 import { firstVersion } from '../../../src/state/versions.js';
-import type { Index } from '../../../src/raft/types.js';
 import { KeyModel, type ModelChange } from '../../support/state/key-model.js';
 import { AuthModel, guest } from './auth-model.js';
 import { DeadlineModel } from './deadline-model.js';

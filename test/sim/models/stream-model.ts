@@ -4,9 +4,9 @@
  */
 
 import type { Retention, StreamState } from '../../../src/base/data.js';
+import type { Index } from '../../../src/raft/types.js';
 import type { StreamChange } from '../../../src/state/commands/commands.js';
 import type { AppendConditions, AppendOp } from '../../../src/state/commands/key-commands.js';
-import type { Index } from '../../../src/raft/types.js';
 
 /** A record, trimmed or not. */
 export interface ModelRecord {

@@ -6,8 +6,8 @@
  */
 
 import type { KeyResult } from '../../../src/base/data.js';
-import type { AddOp, AppendOp, KeyOp, PutOp } from '../../../src/state/commands/key-commands.js';
 import type { Index } from '../../../src/raft/types.js';
+import type { AddOp, AppendOp, KeyOp, PutOp } from '../../../src/state/commands/key-commands.js';
 import {
   type KeyModel,
   type ModelPair,

@@ -5,12 +5,12 @@
  */
 
 import type { LeaseId } from '../../../src/base/lease-id.js';
+import type { Index } from '../../../src/raft/types.js';
 import type {
   ConnectSession,
   ZnodeOp,
   ZnodeWrite,
 } from '../../../src/state/zookeeper/znode-commands.js';
-import type { Index } from '../../../src/raft/types.js';
 import { demand } from '../checkers/violation.js';
 import { type AuthModel, guest } from './auth-model.js';
 import type { LeaseModel } from './lease-model.js';

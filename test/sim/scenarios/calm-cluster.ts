@@ -3,9 +3,9 @@
  * waits for conditions. It has no clients and no random faults. The checkers run as in any world.
  */
 
-import type { Outcome, ReplicaApi } from '../../../src/replica/api.js';
 import type { MemberStatus } from '../../../src/proto/client/client-messages.js';
 import type { OperatorRequest } from '../../../src/proto/client/operator-methods.js';
+import type { Outcome, ReplicaApi } from '../../../src/replica/api.js';
 import { encodeCommand } from '../../../src/state/commands/command-codec.js';
 import type { ServerRole } from '../../../src/transport/messages/member-record.js';
 import { range } from '../../support/state/key-ops.js';

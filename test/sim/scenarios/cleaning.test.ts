@@ -7,8 +7,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.js';
-import { text } from '../../support/state/fixtures.js';
 import { sample } from '../../soak.js';
+import { text } from '../../support/state/fixtures.js';
 import { watch } from '../checkers/hooks.js';
 import { checkRecords } from '../checkers/record-checker.js';
 import { inMacroTask } from '../env/scheduler.js';

@@ -7,8 +7,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { range } from '../../support/state/key-ops.js';
 import { sample } from '../../soak.js';
+import { range } from '../../support/state/key-ops.js';
 import { watch } from '../checkers/hooks.js';
 import { inMacroTask } from '../env/scheduler.js';
 import type { SimHost } from '../env/sim-host.js';

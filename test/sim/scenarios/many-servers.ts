@@ -6,7 +6,7 @@
  * There are no other disturbances. The checkers run as in any world.
  */
 
-import { defaultPolicy } from '../../../src/cluster/planner/policy.js';
+import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.js';
 import { raftOptionsDefault } from '../../../src/raft/options.js';
 import type { Index } from '../../../src/raft/types.js';
 import { checkpointDefaults } from '../../../src/replica/checkpoints/checkpointer.js';

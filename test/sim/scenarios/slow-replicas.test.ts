@@ -6,7 +6,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { defaultPolicy } from '../../../src/cluster/planner/policy.js';
+import { defaultPolicy } from '../../../src/cluster/membership/planner/policy.js';
 import { inMacroTask } from '../env/scheduler.js';
 import type { SimHost } from '../env/sim-host.js';
 import type { Swarm } from '../swarm.js';

@@ -8,7 +8,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { MembershipPolicy } from '../../../src/cluster/planner/policy.js';
+import type { MembershipPolicy } from '../../../src/cluster/membership/planner/policy.js';
 import type { ServerRole } from '../../../src/transport/messages/member-record.js';
 import { sample } from '../../soak.js';
 import { inMacroTask } from '../env/scheduler.js';

@@ -10,7 +10,11 @@
  */
 
 import * as authProto from '../../../src/proto/generated/etcdserverpb/auth.js';
-import { Empty, HeaderOnly, type WatchResponse } from '../../../src/proto/generated/etcdserverpb/kv.js';
+import {
+  Empty,
+  HeaderOnly,
+  type WatchResponse,
+} from '../../../src/proto/generated/etcdserverpb/kv.js';
 import type { MessageType, Writable } from '../../../src/proto/protobuf.js';
 import type { Index } from '../../../src/raft/types.js';
 import { text } from '../../support/state/fixtures.js';

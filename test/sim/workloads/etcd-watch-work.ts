@@ -9,7 +9,11 @@
  */
 
 import type { KeyEvent } from '../../../src/client/types/key-shapes.js';
-import type { Event, WatchRequest, WatchResponse } from '../../../src/proto/generated/etcdserverpb/kv.js';
+import type {
+  Event,
+  WatchRequest,
+  WatchResponse,
+} from '../../../src/proto/generated/etcdserverpb/kv.js';
 import { text } from '../../support/state/fixtures.js';
 import { KeyWorld } from '../../support/state/key-world.js';
 import type { HeaderCheck } from '../checkers/etcd-checker.js';

@@ -6,8 +6,8 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { RangeRead } from '../../../src/client/types/key-shapes.js';
-import type { TxnOp } from '../../../src/state/commands/key-commands.js';
 import type { Index } from '../../../src/raft/types.js';
+import type { TxnOp } from '../../../src/state/commands/key-commands.js';
 import { keysOf, rangeWordsOf, transactionOf } from '../../support/client/transaction-words.js';
 import { text } from '../../support/state/fixtures.js';
 import { KeyWorld } from '../../support/state/key-world.js';

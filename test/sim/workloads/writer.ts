@@ -3,9 +3,9 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { Command, Reply } from '../../../src/state/commands/commands.js';
 import type { Outcome } from '../../../src/replica/api.js';
 import { encodeCommand } from '../../../src/state/commands/command-codec.js';
+import type { Command, Reply } from '../../../src/state/commands/commands.js';
 import type { SimHost } from '../env/sim-host.js';
 import type { World } from '../world.js';
 

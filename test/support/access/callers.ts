@@ -5,13 +5,13 @@
 
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
-import { createClientDialer } from '../../../src/client/connection/client-dialer.js';
-import { descriptors } from '../../../src/proto/descriptors.js';
 import type { Method } from '../../../src/api/grpc/methods.js';
 import { bytesOf } from '../../../src/api/http/json-messages.js';
 import { nodeClock } from '../../../src/base/node-clock.js';
-import type { EtcdClient } from '../etcd/etcd-client.js';
+import { createClientDialer } from '../../../src/client/connection/client-dialer.js';
+import { descriptors } from '../../../src/proto/descriptors.js';
 import { BatchLine, call as batched } from '../api/batch-line.js';
+import type { EtcdClient } from '../etcd/etcd-client.js';
 import type { ZkClient } from '../zookeeper/zk-client.js';
 import type { Request } from '../zookeeper/zk-codec.js';
 

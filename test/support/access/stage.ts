@@ -4,8 +4,8 @@
 
 import { hashSync } from 'bcryptjs';
 import { type Client, connect } from '../../../src/client/connect.js';
-import type { Permission } from '../../../src/state/commands/auth-commands.js';
 import type { ServerOptions } from '../../../src/server/embed.js';
+import type { Permission } from '../../../src/state/commands/auth-commands.js';
 import { type Change, changeAuth } from '../client/auth-changes.js';
 import { createTestServer } from '../server/test-server.js';
 import { withDirectory } from '../server/with-directory.js';

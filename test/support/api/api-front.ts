@@ -2,19 +2,19 @@
  * Serves `quorate.v1` to clients on a `ClientStream`, for tests without HTTP/2.
  */
 
-import type { Api } from '../../../src/api/common/api.js';
+import { ClientMemory } from '../../../src/api/admission/client-memory.js';
 import type { Authorizer } from '../../../src/api/auth/authorizer.js';
+import type { Api } from '../../../src/api/common/api.js';
 import type { Front } from '../../../src/api/common/front.js';
 import { ServerSession } from '../../../src/api/common/server-session.js';
+import type { ClientPath } from '../../../src/api/grpc/methods.js';
 import { type QuorateOptions, quorateApi } from '../../../src/api/quorate/quorate-api.js';
 import { serveStream } from '../../../src/api/quorate/stream-call.js';
-import { ClientMemory } from '../../../src/api/admission/client-memory.js';
 import type { Clock } from '../../../src/base/clock.js';
 import { silentLog } from '../../../src/base/log.js';
 import type { Usage } from '../../../src/base/metrics/usage.js';
-import type { ClientPath } from '../../../src/api/grpc/methods.js';
-import type { ClientStream } from '../../../src/transport/transport.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
+import type { ClientStream } from '../../../src/transport/transport.js';
 
 /** A client with the secret. */
 export const rootClient: ClientPath = { isOnThisHost: true, usesTls: true, isRoot: true };

@@ -2,10 +2,15 @@
  * The client's end of a Batch for tests: it sends single calls, and keeps all that comes back.
  */
 
+import {
+  type ApiMethod,
+  batchResponseOf,
+  methods,
+  responseOf,
+} from '../../../src/proto/client/api.js';
 import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.js';
 import { type Decoded, encode, type Writable } from '../../../src/proto/protobuf.js';
 import type { ClientStream } from '../../../src/transport/transport.js';
-import { type ApiMethod, batchResponseOf, methods, responseOf } from '../../../src/proto/client/api.js';
 import type { Message } from './grpc-client.js';
 
 export type BatchCall = Writable<v1.BatchCall>;

@@ -3,8 +3,8 @@
  */
 
 import { Authorizer } from '../../../src/api/auth/authorizer.js';
-import { LocalState } from '../../../src/api/common/local-state.js';
 import type { LoginOptions } from '../../../src/api/auth/logins.js';
+import { LocalState } from '../../../src/api/common/local-state.js';
 import { ServerSession } from '../../../src/api/common/server-session.js';
 import type { Clock } from '../../../src/base/clock.js';
 import { silentLog as log } from '../../../src/base/log.js';

@@ -2,12 +2,12 @@
  * A command of the command line against a cluster in memory, and what it prints.
  */
 
+import { nodeClock } from '../../../src/base/node-clock.js';
 import { CommandContext } from '../../../src/cli/common/context.js';
 import { describeError } from '../../../src/cli/common/error-text.js';
 import { runCommandLine } from '../../../src/cli/common/usage.js';
 import { buildShellProgram } from '../../../src/cli/program.js';
 import type { Client } from '../../../src/client/client.js';
-import { nodeClock } from '../../../src/base/node-clock.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
 
 /** To be ended: a server looks for its leader as long as it has clients, and at its leases as long

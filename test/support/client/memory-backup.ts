@@ -3,12 +3,12 @@
  * goes on as `quorate snapshot restore` makes it.
  */
 
+import type { ReplacedCluster, StreamRecord } from '../../../src/proto/client/client-messages.js';
+import type { Entry } from '../../../src/raft/types.js';
 import type { Machine } from '../../../src/state/machine.js';
 import { floorAt, numbersBehind, rowsForNewCluster } from '../../../src/state/new-cluster.js';
 import { MachineRestoring } from '../../../src/state/restoring.js';
-import type { FrozenState, StateRow } from '../../../src/state/snapshot/state-rows.js';
-import type { Entry } from '../../../src/raft/types.js';
-import type { ReplacedCluster, StreamRecord } from '../../../src/proto/client/client-messages.js';
+import type { FrozenState, StateRow } from '../../../src/state/snapshots/state-rows.js';
 import type { MemoryCluster } from './memory-cluster.js';
 
 /** What a backup is taken of. */

@@ -12,25 +12,28 @@ import { Rng } from '../../../src/base/rng.js';
 import { type Client, createClient } from '../../../src/client/client.js';
 import { ClientCore, type ClientDeps } from '../../../src/client/core.js';
 import { type ConnectOptions, resolveOptions } from '../../../src/client/options.js';
-import type { Command, Reply } from '../../../src/state/commands/commands.js';
-import { Machine } from '../../../src/state/machine.js';
-import type { ClientDialer, ClientStream } from '../../../src/transport/transport.js';
-import type { Entry } from '../../../src/raft/types.js';
-import type { CommandOutcome, Outcome, ReplicaApi } from '../../../src/replica/api.js';
-import { RecordReader } from '../../../src/replica/reads/record-reader.js';
-import { StreamChanges } from '../../../src/replica/reads/stream-changes.js';
-import { LeaseManager } from '../../../src/replica/leases/lease-manager.js';
 import type {
   ClusterStatus,
   MemberStatus,
   ReplacedCluster,
   StreamRecord,
 } from '../../../src/proto/client/client-messages.js';
-import type { OperatorRequest, OperatorResponse } from '../../../src/proto/client/operator-methods.js';
+import type {
+  OperatorRequest,
+  OperatorResponse,
+} from '../../../src/proto/client/operator-methods.js';
+import type { Entry } from '../../../src/raft/types.js';
+import type { CommandOutcome, Outcome, ReplicaApi } from '../../../src/replica/api.js';
+import { LeaseManager } from '../../../src/replica/leases/lease-manager.js';
+import { RecordReader } from '../../../src/replica/reads/record-reader.js';
+import { StreamChanges } from '../../../src/replica/reads/stream-changes.js';
 import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.js';
+import type { Command, Reply } from '../../../src/state/commands/commands.js';
+import { Machine } from '../../../src/state/machine.js';
+import type { ClientDialer, ClientStream } from '../../../src/transport/transport.js';
+import { entry } from '../../unit/raft/lone-core.js';
 import { ApiFront } from '../api/api-front.js';
 import { testGate } from '../api/test-gate.js';
-import { entry } from '../../unit/raft/lone-core.js';
 import type { MemoryBackup } from './memory-backup.js';
 import { type MemoryStream, streamPair } from './memory-stream.js';
 import { memoryBase, WatchedServer } from './watched-server.js';

@@ -13,10 +13,10 @@ import type {
   Transaction,
   ValueCondition,
 } from '../../../src/client/types/key-shapes.js';
+import { responseOf } from '../../../src/proto/client/api.js';
 import * as v1 from '../../../src/proto/generated/quorate/v1/quorate.js';
 import { encode, type MessageType, type Writable } from '../../../src/proto/protobuf.js';
 import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.js';
-import { responseOf } from '../../../src/proto/client/api.js';
 
 const operations = new Operations(Number.POSITIVE_INFINITY);
 

@@ -5,10 +5,10 @@
 
 import type { Clock } from '../../../src/base/clock.js';
 import type { ErrorInfo } from '../../../src/base/errors.js';
-import { Machine } from '../../../src/state/machine.js';
 import type { Entry, LogBase } from '../../../src/raft/types.js';
 import { KeyWatches } from '../../../src/replica/watches/key-watches.js';
 import { decodeCommand } from '../../../src/state/commands/command-codec.js';
+import { Machine } from '../../../src/state/machine.js';
 
 /** What the log of the cluster begins from. */
 export const memoryBase: LogBase = {

@@ -3,16 +3,22 @@
  */
 
 import * as fc from 'fast-check';
-import type { SignedBootstrap } from '../../../src/base/bootstrap-record.js';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../../src/base/errors.js';
-import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.js';
 import type { SessionTag } from '../../../src/base/session-tag.js';
+import { leaderMethods } from '../../../src/proto/client/operator-methods.js';
+import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { Message } from '../../../src/raft/messages.js';
 import type { Configuration, Entry, LogBase, MemberInfo } from '../../../src/raft/types.js';
-import { leaderMethods } from '../../../src/proto/client/operator-methods.js';
-import { clusterRelations, startupStates } from '../../../src/transport/messages/discovery-answers.js';
+import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.js';
+import {
+  clusterRelations,
+  startupStates,
+} from '../../../src/transport/messages/discovery-answers.js';
 import type { Handshake } from '../../../src/transport/messages/handshake.js';
-import type { ControlMessage, ForwardMessage } from '../../../src/transport/messages/peer-messages.js';
+import type {
+  ControlMessage,
+  ForwardMessage,
+} from '../../../src/transport/messages/peer-messages.js';
 import { authCommand, authReply } from './auth-arbitraries.js';
 import { addresses, bytes, counter, hexId, label, line, positive } from './basic-arbitraries.js';
 import { clusterCommand, clusterReply } from './cluster-arbitraries.js';

@@ -3,6 +3,7 @@
  */
 
 import * as fc from 'fast-check';
+import type { SessionTag } from '../../../src/base/session-tag.js';
 import {
   type AuthChange,
   type AuthError,
@@ -10,8 +11,7 @@ import {
   spaces,
 } from '../../../src/state/commands/auth-commands.js';
 import type { Command, Reply } from '../../../src/state/commands/commands.js';
-import type { SessionTag } from '../../../src/base/session-tag.js';
-import type { StateRow } from '../../../src/state/snapshot/state-rows.js';
+import type { StateRow } from '../../../src/state/snapshots/state-rows.js';
 import { counter, line } from './basic-arbitraries.js';
 
 const is = <const Word>(...words: Word[]) => fc.constantFrom(...words);

@@ -3,14 +3,14 @@
  */
 
 import fc from 'fast-check';
+import type { SessionTag } from '../../../src/base/session-tag.js';
 import type {
   ClusterReply,
   GiveUp,
   SetAlarm,
   SetListings,
 } from '../../../src/state/commands/cluster-commands.js';
-import type { SessionTag } from '../../../src/base/session-tag.js';
-import type { RowOf } from '../../../src/state/snapshot/state-rows.js';
+import type { RowOf } from '../../../src/state/snapshots/state-rows.js';
 import { counter, label } from './basic-arbitraries.js';
 
 const id = fc.bigInt(0n, 2n ** 64n - 1n);

@@ -6,8 +6,8 @@
 
 import * as fc from 'fast-check';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../src/base/rng.js';
 import { WireError } from '../../../src/base/encoding/wire-error.js';
+import { Rng } from '../../../src/base/rng.js';
 import { sample } from '../../soak.js';
 
 /** How many inputs each fuzzer tries. */

@@ -3,9 +3,9 @@
  */
 
 import * as fc from 'fast-check';
-import type { GroupCommand, GroupReply } from '../../../src/state/commands/group-commands.js';
 import type { SessionTag } from '../../../src/base/session-tag.js';
-import type { StateRow } from '../../../src/state/snapshot/state-rows.js';
+import type { GroupCommand, GroupReply } from '../../../src/state/commands/group-commands.js';
+import type { StateRow } from '../../../src/state/snapshots/state-rows.js';
 import { counter, line, positive } from './basic-arbitraries.js';
 
 const is = <const Word>(word: Word) => fc.constant(word);

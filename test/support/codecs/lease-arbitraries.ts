@@ -3,9 +3,9 @@
  */
 
 import * as fc from 'fast-check';
-import type { LeaseCommand, LeaseReply } from '../../../src/state/commands/lease-commands.js';
 import type { SessionTag } from '../../../src/base/session-tag.js';
-import type { StateRow } from '../../../src/state/snapshot/state-rows.js';
+import type { LeaseCommand, LeaseReply } from '../../../src/state/commands/lease-commands.js';
+import type { StateRow } from '../../../src/state/snapshots/state-rows.js';
 import { counter, leaseId, positive } from './basic-arbitraries.js';
 
 /** Often one behind the other, as leases are that one client holds. */

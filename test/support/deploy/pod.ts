@@ -6,9 +6,9 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { newSecretText } from '../../../src/transport/network/network-secret.js';
 import { readConfig, type ServerConfig } from '../../../src/server/settings/config.js';
 import { settingName, settings } from '../../../src/server/settings/settings.js';
+import { newSecretText } from '../../../src/transport/network/network-secret.js';
 import { find, type Manifest } from './chart.js';
 
 type Texts = Readonly<Record<string, string>>;

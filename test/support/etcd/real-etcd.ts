@@ -5,8 +5,8 @@
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { freePort } from '../process/free-port.js';
 import { succeeds, testWith, tool } from '../../requirements.js';
+import { freePort } from '../process/free-port.js';
 import { etcdProgram } from './etcd-programs.js';
 
 /** The server, and `etcdctl`. */

@@ -6,10 +6,10 @@
 
 import type { Log, LogFields } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
-import { probeTopology } from '../../../src/replica/links/probe-topology.js';
-import type { Configuration } from '../../../src/raft/types.js';
 import { Gossip } from '../../../src/cluster/gossip/gossip.js';
 import { OtherClusters } from '../../../src/cluster/gossip/other-clusters.js';
+import type { Configuration } from '../../../src/raft/types.js';
+import { probeTopology } from '../../../src/replica/links/probe-topology.js';
 import { Scheduler } from '../../sim/env/scheduler.js';
 import { SimProcess } from '../../sim/env/sim-process.js';
 import { simSigner } from '../../sim/env/sim-signer.js';

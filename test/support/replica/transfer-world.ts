@@ -13,9 +13,13 @@ import type {
   TransferSources,
   WantedRecords,
 } from '../../../src/replica/snapshots/outgoing-snapshot.js';
-import { type Declined, SnapshotReceiver } from '../../../src/replica/snapshots/snapshot-receiver.js';
+import {
+  type Declined,
+  SnapshotReceiver,
+} from '../../../src/replica/snapshots/snapshot-receiver.js';
 import { SnapshotSenders } from '../../../src/replica/snapshots/snapshot-senders.js';
 import type { EncodedState } from '../../../src/replica/snapshots/state-bytes.js';
+import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.js';
 import type { DiskError, Done } from '../../../src/storage/disk/disk.js';
 import type { LogStore, RecordsDone } from '../../../src/storage/log/log-store.js';
 import type {
@@ -23,7 +27,6 @@ import type {
   SnapshotOffer,
   Spool,
 } from '../../../src/storage/snapshots/snapshot-store.js';
-import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.js';
 import { decodeTransfer, encodeTransfer } from '../../../src/transport/messages/transfer-codec.js';
 import type { TransferMessage } from '../../../src/transport/messages/transfer-messages.js';
 import { entry } from '../../unit/raft/lone-core.js';

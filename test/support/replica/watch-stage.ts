@@ -6,17 +6,17 @@
 import * as assert from 'uvu/assert';
 import type { KeyValue } from '../../../src/base/data.js';
 import type { ErrorInfo } from '../../../src/base/errors.js';
-import type { WriteOp } from '../../../src/state/commands/key-commands.js';
-import { liveOf } from '../../../src/state/keys/key-index.js';
-import type { Machine } from '../../../src/state/machine.js';
-import type { ClientWatches, WatchListener } from '../../../src/replica/api.js';
-import { ReadHolds } from '../../../src/replica/reads/read-holds.js';
-import { KeyWatches } from '../../../src/replica/watches/key-watches.js';
 import {
   type WatchRequest,
   type WatchRow,
   watchedBytes,
 } from '../../../src/proto/client/client-messages.js';
+import type { ClientWatches, WatchListener } from '../../../src/replica/api.js';
+import { ReadHolds } from '../../../src/replica/reads/read-holds.js';
+import { KeyWatches } from '../../../src/replica/watches/key-watches.js';
+import type { WriteOp } from '../../../src/state/commands/key-commands.js';
+import { liveOf } from '../../../src/state/keys/key-index.js';
+import type { Machine } from '../../../src/state/machine.js';
 import { Bench, text } from '../state/fixtures.js';
 import { HandClock } from './hand-clock.js';
 

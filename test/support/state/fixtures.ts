@@ -3,10 +3,10 @@
  */
 
 import { PackedRows } from '../../../src/base/encoding/packed-rows.js';
-import type { Command, Reply } from '../../../src/state/commands/commands.js';
 import type { SessionTag } from '../../../src/base/session-tag.js';
-import { Machine } from '../../../src/state/machine.js';
 import type { Configuration, LogBase, MemberId } from '../../../src/raft/types.js';
+import type { Command, Reply } from '../../../src/state/commands/commands.js';
+import { Machine } from '../../../src/state/machine.js';
 
 /** A configuration of these voters and learners. */
 export function configurationOf(

@@ -3,9 +3,9 @@
  * among them. The same seed gives the same operations.
  */
 
-import { textBytes } from '../../../src/base/text/byte-text.js';
 import type { KeyRange, SortTarget } from '../../../src/base/data.js';
 import type { Rng } from '../../../src/base/rng.js';
+import { textBytes } from '../../../src/base/text/byte-text.js';
 import type { Compare, KeyOp, RangeOp, TxnOp } from '../../../src/state/commands/key-commands.js';
 import { text } from './fixtures.js';
 

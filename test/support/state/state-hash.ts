@@ -4,9 +4,9 @@
  */
 
 import type { Clock } from '../../../src/base/clock.js';
-import { Machine } from '../../../src/state/machine.js';
-import type { FrozenState, StateRow } from '../../../src/state/snapshot/state-rows.js';
 import { StateHashing } from '../../../src/replica/health/state-check.js';
+import { Machine } from '../../../src/state/machine.js';
+import type { FrozenState, StateRow } from '../../../src/state/snapshots/state-rows.js';
 import { base } from './fixtures.js';
 
 // As it is before the simulator watches it: a comparison is no snapshot.

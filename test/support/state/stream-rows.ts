@@ -3,7 +3,7 @@
  */
 
 import type { Machine } from '../../../src/state/machine.js';
-import { Rows } from '../../../src/state/store/rows.js';
+import { Rows } from '../../../src/state/rows/rows.js';
 import type { StreamRowsAt } from '../../../src/state/streams/chunked-list.js';
 import { StreamTable } from '../../../src/state/streams/stream-table.js';
 import { storedKeys } from './fixtures.js';

@@ -4,8 +4,8 @@
 
 import type { UntaggedCommand } from '../../../src/state/commands/built-commands.js';
 import type { Command, StreamChange } from '../../../src/state/commands/commands.js';
-import type { ZnodeRequest } from '../../../src/state/zookeeper/znode-commands.js';
 import type { Machine } from '../../../src/state/machine.js';
+import type { ZnodeRequest } from '../../../src/state/zookeeper/znode-commands.js';
 import { text } from './fixtures.js';
 import { put, remove, txn } from './key-ops.js';
 

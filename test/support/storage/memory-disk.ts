@@ -5,7 +5,13 @@
  * operation can be made to fail, and everything stops at `crashAt`.
  */
 
-import type { Disk, DiskError, DiskFile, Done, OpenOptions } from '../../../src/storage/disk/disk.js';
+import type {
+  Disk,
+  DiskError,
+  DiskFile,
+  Done,
+  OpenOptions,
+} from '../../../src/storage/disk/disk.js';
 import { Content, type Fate } from '../../sim/env/disk-contents.js';
 
 export type { Fate };

@@ -4,9 +4,9 @@
 
 import { createHash } from 'node:crypto';
 import type { LogBase } from '../../../src/raft/types.js';
+import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.js';
 import type { DiskError } from '../../../src/storage/disk/disk.js';
 import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
-import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.js';
 import type { MemoryDisk } from './memory-disk.js';
 import { base, checksum, EventLog } from './wal-fixture.js';
 

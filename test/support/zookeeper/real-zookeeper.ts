@@ -7,8 +7,8 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { freePort } from '../process/free-port.js';
 import { findPrograms, testWith, tool } from '../../requirements.js';
+import { freePort } from '../process/free-port.js';
 import { askWord } from './zk-client.js';
 
 /** Debian's ZooKeeper, with its client. */

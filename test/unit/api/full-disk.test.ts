@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { three } from '../../support/client/world.js';
 import { call } from '../../support/api/batch-line.js';
 import { goAwayOf, Talker } from '../../support/api/talker.js';
+import { three } from '../../support/client/world.js';
 
 const reader = call(1, 'follow', { fromSeq: 1 });
 

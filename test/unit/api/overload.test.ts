@@ -9,10 +9,10 @@ import { ClientMemory } from '../../../src/api/admission/client-memory.js';
 import { GrpcCalls, type GrpcOptions } from '../../../src/api/grpc/grpc-calls.js';
 import type { Headers, Http2Stream } from '../../../src/proto/grpc/http2-stream.js';
 import { prefixOf } from '../../../src/proto/grpc/message-splitter.js';
-import { FrontStage } from './front-stage.js';
 import { rootClient } from '../../support/api/api-front.js';
 import { type BatchCall, call } from '../../support/api/batch-line.js';
 import { Talker } from '../../support/api/talker.js';
+import { FrontStage } from './front-stage.js';
 
 const key = Buffer.from('k');
 

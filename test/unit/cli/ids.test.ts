@@ -15,10 +15,10 @@ import {
   leaseIdOf,
   leaseIdsMeantBy,
 } from '../../../src/base/lease-id.js';
-import { membersMeantBy } from '../../../src/base/member-reference.js';
-import { ConsoleStage } from '../../support/console/console-stage.js';
+import { membersMeantBy } from '../../../src/proto/client/member-reference.js';
 import { closeStages } from '../../support/cli/command-stage.js';
 import { ShellStage } from '../../support/cli/shell-stage.js';
+import { ConsoleStage } from '../../support/console/console-stage.js';
 
 test.after(closeStages);
 

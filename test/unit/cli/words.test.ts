@@ -5,9 +5,19 @@
 import type { Command } from 'commander';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CommandError, type ErrorCode, errorTable, QuorateError } from '../../../src/base/errors.js';
+import {
+  CommandError,
+  type ErrorCode,
+  errorTable,
+  QuorateError,
+} from '../../../src/base/errors.js';
 import { printable } from '../../../src/base/text/one-line.js';
-import { readCount, readDuration, readTargets, readWhole } from '../../../src/cli/common/arguments.js';
+import {
+  readCount,
+  readDuration,
+  readTargets,
+  readWhole,
+} from '../../../src/cli/common/arguments.js';
 import { describeError, exitCodeOf, UsageError } from '../../../src/cli/common/error-text.js';
 import { buildProgram } from '../../../src/cli/program.js';
 import { jsonBytes } from '../../../src/cli/text/printable.js';

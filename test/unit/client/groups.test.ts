@@ -5,8 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ConsumeOptions, DeadLetter, Job } from '../../../src/client/types/group-shapes.js';
-import { storedSections } from '../../support/state/stream-rows.js';
 import { errorOf, world } from '../../support/client/world.js';
+import { storedSections } from '../../support/state/stream-rows.js';
 
 const stream = 'jobs';
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();

@@ -14,9 +14,15 @@ import type {
   Keys,
   Transaction,
 } from '../../../src/client/types/key-shapes.js';
-import { etcdQuestion } from '../../support/codecs/key-arbitraries.js';
-import { keysOf, questionOf, rangeWordsOf, transactionOf, txnOf } from '../../support/client/transaction-words.js';
+import {
+  keysOf,
+  questionOf,
+  rangeWordsOf,
+  transactionOf,
+  txnOf,
+} from '../../support/client/transaction-words.js';
 import { errorOf, world } from '../../support/client/world.js';
+import { etcdQuestion } from '../../support/codecs/key-arbitraries.js';
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 

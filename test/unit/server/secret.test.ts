@@ -10,9 +10,13 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type RawConfig, readConfig, type ServerConfig } from '../../../src/server/settings/config.js';
-import { exposureWarning } from '../../../src/server/process/exposure.js';
 import { readSecretFile, secretIds, writeNewSecret } from '../../../src/server/auth/secret-file.js';
+import { exposureWarning } from '../../../src/server/process/exposure.js';
+import {
+  type RawConfig,
+  readConfig,
+  type ServerConfig,
+} from '../../../src/server/settings/config.js';
 import { settingName } from '../../../src/server/settings/settings.js';
 import { root, testWith } from '../../requirements.js';
 

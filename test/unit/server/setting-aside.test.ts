@@ -10,15 +10,15 @@ import type { Clock } from '../../../src/base/clock.js';
 import { QuorateError } from '../../../src/base/errors.js';
 import type { Usage } from '../../../src/base/metrics/usage.js';
 import { nodeClock } from '../../../src/base/node-clock.js';
+import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import type { Membership } from '../../../src/raft/types.js';
 import {
   type OpenDirectory,
   openDataDirectory,
 } from '../../../src/server/data-directory/data-directory.js';
 import { type ServerRun, type ServerRunEnd, Supervisor } from '../../../src/server/supervisor.js';
-import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import { EventLog } from '../../support/storage/wal-fixture.js';
 import { withDirectory } from '../../support/server/with-directory.js';
+import { EventLog } from '../../support/storage/wal-fixture.js';
 
 const place: Membership = { clusterName: 'test', clusterId: 'c1', memberId: 1, joinIndex: 0 };
 

@@ -11,9 +11,9 @@ import { FrozenKeys } from '../../../src/state/keys/frozen-keys.js';
 import { liveOf } from '../../../src/state/keys/key-index.js';
 import { KeyTransactions, type TransactionParts } from '../../../src/state/keys/key-transaction.js';
 import { type KeySizes, KeyValues } from '../../../src/state/keys/key-values.js';
-import { StateDigest } from '../../../src/state/snapshot/state-digest.js';
-import type { RowsOf } from '../../../src/state/snapshot/state-rows.js';
-import { Rows } from '../../../src/state/store/rows.js';
+import { Rows } from '../../../src/state/rows/rows.js';
+import { StateDigest } from '../../../src/state/snapshots/state-digest.js';
+import type { RowsOf } from '../../../src/state/snapshots/state-rows.js';
 import { MemoryStore } from '../../sim/env/memory-store.js';
 import {
   type KeyModel,

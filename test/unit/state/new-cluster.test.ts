@@ -13,8 +13,15 @@ import {
   rowsForNewCluster,
 } from '../../../src/state/new-cluster.js';
 import { MachineRestoring } from '../../../src/state/restoring.js';
-import { table } from '../../../src/state/store/tables.js';
-import { Bench, base, configurationOf, countRows, outcome, text } from '../../support/state/fixtures.js';
+import { table } from '../../../src/state/rows/tables.js';
+import {
+  Bench,
+  base,
+  configurationOf,
+  countRows,
+  outcome,
+  text,
+} from '../../support/state/fixtures.js';
 import { put, range } from '../../support/state/key-ops.js';
 import { timeCheckpoint } from '../../support/state/time-checkpoint.js';
 

@@ -4,11 +4,11 @@
  */
 
 import type { Rng } from '../../../src/base/rng.js';
+import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { Configuration } from '../../../src/raft/types.js';
 import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.js';
 import type { DeleteRangeOp, WriteOp } from '../../../src/state/commands/key-commands.js';
-import type { SessionTag } from '../../../src/base/session-tag.js';
 import { Machine } from '../../../src/state/machine.js';
-import type { Configuration } from '../../../src/raft/types.js';
 import { base, configurationOf, text } from '../../support/state/fixtures.js';
 import { KeyWorld } from '../../support/state/key-world.js';
 import { timeCheckpoint } from '../../support/state/time-checkpoint.js';

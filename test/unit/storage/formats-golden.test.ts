@@ -8,18 +8,28 @@ import { Readable } from 'node:stream';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Entry, LogBase } from '../../../src/raft/types.js';
-import type { Done } from '../../../src/storage/disk/disk.js';
 import { encodeBackup } from '../../../src/storage/backup/backup-format.js';
 import { type ReadBackup, readBackup } from '../../../src/storage/backup/backup-reader.js';
+import type { Done } from '../../../src/storage/disk/disk.js';
 import { writeOutput } from '../../../src/storage/offline/output-file.js';
-import { type Manifest, readManifest, saveManifest } from '../../../src/storage/segments/manifest.js';
-import { configurationOf, entry } from '../raft/lone-core.js';
-import { goldenBackup, goldenManifest, goldenSegment } from './golden-files.js';
+import {
+  type Manifest,
+  readManifest,
+  saveManifest,
+} from '../../../src/storage/segments/manifest.js';
 import { MemoryDisk } from '../../support/storage/memory-disk.js';
 import { headerAt, newHash } from '../../support/storage/snapshot-fixture.js';
-import { goldenSnapshot } from './snapshot-golden.js';
 import { untilIdle } from '../../support/storage/until-idle.js';
-import { base, checksum, command, commands, WalFixture } from '../../support/storage/wal-fixture.js';
+import {
+  base,
+  checksum,
+  command,
+  commands,
+  WalFixture,
+} from '../../support/storage/wal-fixture.js';
+import { configurationOf, entry } from '../raft/lone-core.js';
+import { goldenBackup, goldenManifest, goldenSegment } from './golden-files.js';
+import { goldenSnapshot } from './snapshot-golden.js';
 
 const rowBytes = 32;
 

@@ -5,6 +5,7 @@
 
 import { joinBytes } from '../../../src/base/encoding/join-bytes.js';
 import type { Entry, Index, LogBase } from '../../../src/raft/types.js';
+import { StateChunks } from '../../../src/state/snapshots/state-codec.js';
 import type { DiskError } from '../../../src/storage/disk/disk.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
@@ -14,7 +15,6 @@ import type {
   SnapshotOffer,
 } from '../../../src/storage/snapshots/snapshot-store.js';
 import { encodeSnapshot } from '../../../src/storage/snapshots/snapshot-writer.js';
-import { StateChunks } from '../../../src/state/snapshot/state-codec.js';
 import { Bench } from '../../support/state/fixtures.js';
 import { MemoryDisk } from '../../support/storage/memory-disk.js';
 import { base, checksum, commands, WalFixture } from '../../support/storage/wal-fixture.js';

@@ -11,8 +11,8 @@
  * numbers are big-endian, so positions sort by age.
  */
 
-import { revisionSkippedMax } from '../../../base/limits.js';
 import { WireError } from '../../../base/encoding/wire-error.js';
+import { revisionSkippedMax } from '../../../base/limits.js';
 import type { Machine } from '../../../state/machine.js';
 
 /** The entries of `meta` with the revision of the last compaction, begun and completed. */

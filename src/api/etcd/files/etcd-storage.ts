@@ -5,17 +5,17 @@
  */
 
 import { createHash } from 'node:crypto';
-import { textBytes } from '../../../base/text/byte-text.js';
 import { QuorateError } from '../../../base/errors.js';
 import type { LeaseId } from '../../../base/lease-id.js';
-import type { EtcdStorage, Steps } from '../etcd-context.js';
+import { textBytes } from '../../../base/text/byte-text.js';
 import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.js';
 import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.js';
 import { encode } from '../../../proto/protobuf.js';
+import type { StateView } from '../../../replica/api.js';
 import type { FrozenKeys } from '../../../state/keys/frozen-keys.js';
 import type { KeyVersion } from '../../../state/keys/key-version.js';
-import type { StateRow } from '../../../state/snapshot/state-rows.js';
-import type { StateView } from '../../../replica/api.js';
+import type { StateRow } from '../../../state/snapshots/state-rows.js';
+import type { EtcdStorage, Steps } from '../etcd-context.js';
 import type { BoltEntry } from './bolt-format.js';
 import { type Buckets, boltPages, type FilePart } from './bolt-writer.js';
 import { compactionNames, positionOf } from './etcd-file.js';

@@ -12,7 +12,6 @@
 import { randomBytes } from 'node:crypto';
 import { QuorateError } from '../../../base/errors.js';
 import { tokenKeyBytes } from '../../../base/limits.js';
-import { etcdPermission, storedPermission } from '../permissions.js';
 import { StoredRole, StoredUser } from '../../../proto/generated/etcdstoragepb/storage.js';
 import { decode, encode } from '../../../proto/protobuf.js';
 import {
@@ -23,7 +22,8 @@ import {
   isValidRange,
   permissionKeyBytesMax,
 } from '../../../state/commands/auth-commands.js';
-import type { RowsOf } from '../../../state/snapshot/state-rows.js';
+import type { RowsOf } from '../../../state/snapshots/state-rows.js';
+import { etcdPermission, storedPermission } from '../permissions.js';
 import type { BoltEntry } from './bolt-format.js';
 import type { BoltReader } from './bolt-reader.js';
 

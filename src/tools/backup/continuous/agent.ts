@@ -10,11 +10,11 @@ import * as path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../../base/clock.js';
 import { hasCode, QuorateError } from '../../../base/errors.js';
-import { formatSize, mebibyte } from '../../../base/text/units.js';
 import { nodeClock } from '../../../base/node-clock.js';
+import { formatSize, mebibyte } from '../../../base/text/units.js';
 import { type AgentReport, saveByCommand } from '../../../server/backup/commands.js';
-import type { BackupSummary } from '../backup.js';
 import { temporaryPath } from '../../temporary-path.js';
+import type { BackupSummary } from '../backup.js';
 import { Shipper, type ShipperDeps, type ShippingPlan } from './shipper.js';
 
 /** The time between files of the log, milliseconds. It leaves 3 of the promised 5 seconds for the

@@ -12,12 +12,14 @@ import * as path from 'node:path';
 import { hasCode, QuorateError } from '../../../base/errors.js';
 import type { Store } from '../../../base/store.js';
 import { mebibyte } from '../../../base/text/units.js';
-import type { Machine } from '../../../state/machine.js';
-import { machineVersions } from '../../../state/versions.js';
 import type { Entry, Index } from '../../../raft/types.js';
 import { temporaryNameFor } from '../../../server/backup/commands.js';
-import { promised } from '../../../storage/disk/disk-errors.js';
 import { decodeCommand } from '../../../state/commands/command-codec.js';
+import type { Machine } from '../../../state/machine.js';
+import { machineVersions } from '../../../state/versions.js';
+import { promised } from '../../../storage/disk/disk-errors.js';
+import { temporaryPath } from '../../temporary-path.js';
+import { withStoreIn } from '../../temporary-store.js';
 import { type BackupSummary, countsOf, readWhole } from '../backup.js';
 import {
   checkArguments,
@@ -26,8 +28,6 @@ import {
   restoreFrom,
   sourceOf,
 } from '../restore-backup.js';
-import { temporaryPath } from '../../temporary-path.js';
-import { withStoreIn } from '../../temporary-store.js';
 import {
   type BackupFolder,
   continues,

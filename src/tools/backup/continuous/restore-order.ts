@@ -9,8 +9,8 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as v from 'valibot';
-import { QuorateError } from '../../../base/errors.js';
 import { parseJson } from '../../../base/encoding/schemas.js';
+import { QuorateError } from '../../../base/errors.js';
 import { randomHex } from '../../../server/data-directory/bootstrap.js';
 import { directoryAt, lockStopped } from '../../../server/data-directory/directory-access.js';
 import { type Identity, loadIdentity } from '../../../storage/directory/directory-files.js';

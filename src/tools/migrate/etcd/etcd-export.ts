@@ -5,9 +5,9 @@
 
 import * as fs from 'node:fs';
 import * as path from 'node:path';
-import { toHex } from '../../../base/text/hex.js';
 import { type EtcdSummary, etcdSummary } from '../../../api/etcd/files/etcd-file.js';
 import { etcdStorage } from '../../../api/etcd/files/etcd-storage.js';
+import { toHex } from '../../../base/text/hex.js';
 import { type Reported, withSavedState } from '../../backup/backup.js';
 import { saveFile } from '../../backup/save-file.js';
 

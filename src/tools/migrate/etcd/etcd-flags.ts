@@ -9,10 +9,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
 import { QuorateError } from '../../../base/errors.js';
 import { commandBytesMax, txnOpsMax } from '../../../base/limits.js';
 import { parseDuration, parseSize } from '../../../base/text/units.js';
-import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
 import type { RawConfig } from '../../../server/settings/config.js';
 
 /** Quorate's settings, and warnings for the log. */

@@ -7,18 +7,6 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { QuorateError } from '../../../base/errors.js';
-import { leaseIdOf64 } from '../../../base/lease-id.js';
-import { commandBytesMax, keyBytesMax } from '../../../base/limits.js';
-import { oneLine } from '../../../base/text/one-line.js';
-import { WireError } from '../../../base/encoding/wire-error.js';
-import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.js';
-import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.js';
-import { decode, ProtobufError } from '../../../proto/protobuf.js';
-import { MachineImporting } from '../../../state/importing.js';
-import type { Machine } from '../../../state/machine.js';
-import { bumpedFloor, floorAt } from '../../../state/new-cluster.js';
-import { StateRowError } from '../../../state/snapshot/state-rows.js';
 import type { BoltEntry } from '../../../api/etcd/files/bolt-format.js';
 import { BoltReader, isBoltFile } from '../../../api/etcd/files/bolt-reader.js';
 import {
@@ -30,9 +18,21 @@ import {
   subRevisionOf,
 } from '../../../api/etcd/files/etcd-file.js';
 import { authBucketNames, authRowsOf } from '../../../api/etcd/files/etcd-users.js';
+import { WireError } from '../../../base/encoding/wire-error.js';
+import { QuorateError } from '../../../base/errors.js';
+import { leaseIdOf64 } from '../../../base/lease-id.js';
+import { commandBytesMax, keyBytesMax } from '../../../base/limits.js';
+import { oneLine } from '../../../base/text/one-line.js';
+import { KeyValue } from '../../../proto/generated/etcdserverpb/kv.js';
+import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.js';
+import { decode, ProtobufError } from '../../../proto/protobuf.js';
+import { MachineImporting } from '../../../state/importing.js';
+import type { Machine } from '../../../state/machine.js';
+import { bumpedFloor, floorAt } from '../../../state/new-cluster.js';
+import { StateRowError } from '../../../state/snapshots/state-rows.js';
 import type { Reported } from '../../backup/backup.js';
-import { ImportRows } from '../import-rows.js';
 import { withTemporaryStore } from '../../temporary-store.js';
+import { ImportRows } from '../import-rows.js';
 
 const hashBytes = 32;
 

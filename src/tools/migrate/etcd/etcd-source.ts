@@ -6,12 +6,15 @@
 
 import * as http2 from 'node:http2';
 import { type LeaseId, leaseIdOf64 } from '../../../base/lease-id.js';
-import { readableMessage } from '../../../base/tls-errors.js';
-import { AuthenticateRequest, AuthenticateResponse } from '../../../proto/generated/etcdserverpb/auth.js';
+import {
+  AuthenticateRequest,
+  AuthenticateResponse,
+} from '../../../proto/generated/etcdserverpb/auth.js';
 import * as kv from '../../../proto/generated/etcdserverpb/kv.js';
 import * as lease from '../../../proto/generated/etcdserverpb/lease.js';
 import { MessageSplitter, prefixOf } from '../../../proto/grpc/message-splitter.js';
 import { decode, encode, type MessageType, type Writable } from '../../../proto/protobuf.js';
+import { readableMessage } from '../../../transport/network/tls-errors.js';
 
 /** Time limit of a call. etcd itself gives up after about 7 s, but a large page takes longer. */
 const answerMillis = 30_000;

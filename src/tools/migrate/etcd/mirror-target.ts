@@ -7,13 +7,13 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { SourceKey } from './etcd-source.js';
 import { CommandError, hasCode } from '../../../base/errors.js';
 import type { LeaseId } from '../../../base/lease-id.js';
 import { commandBytesMax, keyBytesMax, leasesPerCommandMax } from '../../../base/limits.js';
 import { printable } from '../../../base/text/one-line.js';
 import type { Client } from '../../../client/client.js';
 import type { KeyAction } from '../../../client/types/key-shapes.js';
+import type { SourceKey } from './etcd-source.js';
 
 /** Most operations that are sent together. */
 const batchOpsMax = 128;

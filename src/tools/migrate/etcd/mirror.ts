@@ -8,6 +8,8 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { CommandError } from '../../../base/errors.js';
+import type { Client } from '../../../client/client.js';
 import {
   EtcdSource,
   firstKey,
@@ -15,8 +17,6 @@ import {
   SourceError,
   type SourceKey,
 } from './etcd-source.js';
-import { CommandError } from '../../../base/errors.js';
-import type { Client } from '../../../client/client.js';
 import { MirrorTarget } from './mirror-target.js';
 
 /** Time between two rounds, or two attempts to connect. */

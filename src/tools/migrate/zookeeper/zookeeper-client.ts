@@ -5,16 +5,16 @@
 
 import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
-import { QuorateError } from '../../../base/errors.js';
-import type { LeaseId } from '../../../base/lease-id.js';
-import { readableMessage } from '../../../base/tls-errors.js';
 import { JuteReader, JuteWriter } from '../../../api/zookeeper/jute.js';
 import { opCode } from '../../../api/zookeeper/requests.js';
 import { hostOf, portOf } from '../../../base/encoding/addresses.js';
-import { zkError } from '../../../state/zookeeper/znode-commands.js';
+import { QuorateError } from '../../../base/errors.js';
+import type { LeaseId } from '../../../base/lease-id.js';
 import { permission } from '../../../state/zookeeper/acl.js';
+import { zkError } from '../../../state/zookeeper/znode-commands.js';
 import { eventType } from '../../../state/zookeeper/znode-ops.js';
 import { passwordBytes } from '../../../state/zookeeper/znodes.js';
+import { readableMessage } from '../../../transport/network/tls-errors.js';
 import { ZnodeError } from './znode-error.js';
 
 const sessionMillis = 10_000;

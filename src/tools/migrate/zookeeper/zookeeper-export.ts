@@ -8,8 +8,8 @@
 import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { QuorateError } from '../../../base/errors.js';
 import { JuteWriter } from '../../../api/zookeeper/jute.js';
+import { QuorateError } from '../../../base/errors.js';
 import type { Machine } from '../../../state/machine.js';
 import { floorAt, numbersBehind } from '../../../state/new-cluster.js';
 import type { Acl, Znode } from '../../../state/zookeeper/znode.js';

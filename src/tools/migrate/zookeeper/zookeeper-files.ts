@@ -10,14 +10,14 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { QuorateError } from '../../../base/errors.js';
-import type { LeaseId } from '../../../base/lease-id.js';
-import { mebibyte } from '../../../base/text/units.js';
 import { JuteReader } from '../../../api/zookeeper/jute.js';
 import { readAcl } from '../../../api/zookeeper/requests.js';
 import { WireError } from '../../../base/encoding/wire-error.js';
-import type { AclEntry } from '../../../state/zookeeper/znode-commands.js';
+import { QuorateError } from '../../../base/errors.js';
+import type { LeaseId } from '../../../base/lease-id.js';
+import { mebibyte } from '../../../base/text/units.js';
 import { permission } from '../../../state/zookeeper/acl.js';
+import type { AclEntry } from '../../../state/zookeeper/znode-commands.js';
 import type { StoredNode, StoredNodes } from './zookeeper-nodes.js';
 
 /** The directory below `dataDir` and `dataLogDir`. */

@@ -7,15 +7,15 @@
  */
 
 import { existsSync } from 'node:fs';
+import { WireError } from '../../../base/encoding/wire-error.js';
 import { hasCode, QuorateError } from '../../../base/errors.js';
 import type { LeaseId } from '../../../base/lease-id.js';
 import { commandBytesMax } from '../../../base/limits.js';
 import { oneLine } from '../../../base/text/one-line.js';
-import { WireError } from '../../../base/encoding/wire-error.js';
 import { MachineImporting } from '../../../state/importing.js';
 import type { Machine } from '../../../state/machine.js';
 import { floorAt, numbersBehind } from '../../../state/new-cluster.js';
-import { StateRowError } from '../../../state/snapshot/state-rows.js';
+import { StateRowError } from '../../../state/snapshots/state-rows.js';
 import { permission } from '../../../state/zookeeper/acl.js';
 import type { ImportedZnode } from '../../../state/zookeeper/znode-importing.js';
 import { ttlMillisMax } from '../../../state/zookeeper/znode-ops.js';

@@ -4,12 +4,12 @@
  */
 
 import { deserialize, serialize } from 'node:v8';
-import { fromUtf8Text, utf8Text } from '../../../base/text/byte-text.js';
 import type { LeaseId } from '../../../base/lease-id.js';
-import type { AclEntry } from '../../../state/zookeeper/znode-commands.js';
-import { noValue, type Rows, rowsIn } from '../../../state/store/rows.js';
-import { numberKey, withPrefix } from '../../../state/store/tables.js';
+import { fromUtf8Text, utf8Text } from '../../../base/text/byte-text.js';
+import { noValue, type Rows, rowsIn } from '../../../state/rows/rows.js';
+import { numberKey, withPrefix } from '../../../state/rows/tables.js';
 import type { ZnodeFields } from '../../../state/zookeeper/znode.js';
+import type { AclEntry } from '../../../state/zookeeper/znode-commands.js';
 
 /** A node as ZooKeeper stores it. Its owner may be one of `specialOwner`. */
 export interface StoredNode extends Readonly<Omit<ZnodeFields, 'isContainer' | 'ttlMillis'>> {

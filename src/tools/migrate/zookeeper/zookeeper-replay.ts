@@ -7,10 +7,10 @@
  * Invariant: the result does not depend on which of these transactions the snapshot had.
  */
 
-import type { LeaseId } from '../../../base/lease-id.js';
 import type { JuteReader } from '../../../api/zookeeper/jute.js';
 import { opCode, readAcl } from '../../../api/zookeeper/requests.js';
 import { WireError } from '../../../base/encoding/wire-error.js';
+import type { LeaseId } from '../../../base/lease-id.js';
 import { parentOf } from '../../../state/zookeeper/znode-path.js';
 import { readerOf, type StoredState, specialOwner } from './zookeeper-files.js';
 

@@ -13,7 +13,7 @@
  * Then the new process is rejected. If it reported that it never had a link, it is certainly the
  * later one and has promised nothing to anyone, so the old process continues. Otherwise nobody can
  * tell whose votes and acknowledgements count, and both are rejected for `rejectedMillis`. A
- * rejected process ends itself (server/copies).
+ * rejected process ends itself (server/data-directory).
  *
  * Invariant: admitted connections with one incarnation and known runs belong to one run. Only a
  * holder of the peer's key gets this far (Noise), so nobody else can cause its rejection.

@@ -15,21 +15,22 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Clock, Timer } from '../../../base/clock.js';
-import { QuorateError } from '../../../base/errors.js';
+import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
 import { lengthOf } from '../../../base/encoding/join-bytes.js';
+import { QuorateError } from '../../../base/errors.js';
 import type { Log } from '../../../base/log.js';
 import { Meters } from '../../../base/metrics/meters.js';
-import { Rng } from '../../../base/rng.js';
 import type { Usage, UsageSource } from '../../../base/metrics/usage.js';
-import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
-import { ClientAcceptor } from '../../port/client-acceptor.js';
-import type { HttpHandler } from '../../port/http-access.js';
-import type { ZooKeeperService } from '../../port/zookeeper-access.js';
+import { Rng } from '../../../base/rng.js';
+import { addressesForRemote } from '../../../proto/client/remote-view.js';
 import { fromMultiaddr, resolveAddresses, resolveHost } from '../../network/addresses.js';
 import { dialError } from '../../network/dial-error.js';
 import { hiddenListener, listenError } from '../../network/listen-error.js';
 import { OwnAddresses, routedHosts } from '../../network/own-addresses.js';
 import { isOnThisHost, ownHostOf } from '../../network/socket-path.js';
+import { ClientAcceptor } from '../../port/client-acceptor.js';
+import type { HttpHandler } from '../../port/http-access.js';
+import type { ZooKeeperService } from '../../port/zookeeper-access.js';
 import type {
   Channel,
   GossipSent,
@@ -39,11 +40,10 @@ import type {
   Transport,
   TransportHandlers,
 } from '../../transport.js';
-import { addressesForRemote } from '../../../proto/client/remote-view.js';
 import type { GossipTopic, GossipTopicInit } from '../gossip-topic.js';
-import type { LocalDiscovery } from '../mdns.js';
 import { InboundGate } from '../guards/inbound-gate.js';
 import { createServerNode, stopServerNode } from '../libp2p-node.js';
+import type { LocalDiscovery } from '../mdns.js';
 import { corkConnection, socketOf } from '../patches/cork.js';
 import { peerIdOfKey } from '../peer-key.js';
 import {

@@ -27,16 +27,10 @@ import type { Clock } from '../../../base/clock.js';
 import { lengthOf } from '../../../base/encoding/join-bytes.js';
 import type { Meters } from '../../../base/metrics/meters.js';
 import { oneLine } from '../../../base/text/one-line.js';
-import { dialError } from '../../network/dial-error.js';
-import type {
-  Channel,
-  Handshake,
-  LinkPath,
-  PeerId,
-  TransportHandlers,
-} from '../../transport.js';
 import { decodeHandshake, encodeHandshake } from '../../messages/handshake-codec.js';
 import type { Signal } from '../../messages/signal-codec.js';
+import { dialError } from '../../network/dial-error.js';
+import type { Channel, Handshake, LinkPath, PeerId, TransportHandlers } from '../../transport.js';
 import { FrameReader } from '../streams/framing.js';
 import { StreamWriter } from '../streams/stream-writer.js';
 import {

@@ -16,8 +16,8 @@ import type {
   MultiaddrConnection,
 } from '@libp2p/interface';
 import type { Log } from '../../../base/log.js';
-import { KeyedTokenBucket, type Rate } from '../../../base/token-bucket.js';
 import type { Usage } from '../../../base/metrics/usage.js';
+import { KeyedTokenBucket, type Rate } from '../../../base/token-bucket.js';
 import { fromMultiaddr } from '../../network/addresses.js';
 import type { PeerId } from '../../transport.js';
 import type { CompleteOptions } from '../transport-options.js';

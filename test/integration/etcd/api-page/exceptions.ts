@@ -33,9 +33,15 @@ export const neverSet: readonly string[] = [
 ];
 
 const front = 'test/integration/etcd/etcd-front.test.ts';
-const cluster = ['test/integration/process/etcd-cluster.test.ts', 'remove, add, start, promote'] as const;
+const cluster = [
+  'test/integration/process/etcd-cluster.test.ts',
+  'remove, add, start, promote',
+] as const;
 const cancel = [front, 'a watch sends each revision as a whole'] as const;
-const fragments = ['test/integration/etcd/reference.test.ts', 'revisions that need fragments'] as const;
+const fragments = [
+  'test/integration/etcd/reference.test.ts',
+  'revisions that need fragments',
+] as const;
 const merged = [front, 'the messages of RangeStream together'] as const;
 const ofStream = 'key range_end limit revision serializable keys_only count_only'.split(' ');
 

@@ -9,12 +9,13 @@ import { Authorizer, type Credentials, Principal } from '../../../../src/api/aut
 import { serviceOf } from '../../../../src/api/auth/guarded-calls.js';
 import { LocalState } from '../../../../src/api/common/local-state.js';
 import { ServerSession } from '../../../../src/api/common/server-session.js';
+import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
+import { watchService } from '../../../../src/api/etcd/watch-service.js';
+import type { Call, Method, StreamMethod, UnaryMethod } from '../../../../src/api/grpc/methods.js';
 import { browsing } from '../../../../src/api/quorate/browsing.js';
 import type { Clock } from '../../../../src/base/clock.js';
 import { silentLog } from '../../../../src/base/log.js';
 import { StoreClosedError } from '../../../../src/base/store.js';
-import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
-import { watchService } from '../../../../src/api/etcd/watch-service.js';
 import {
   Empty,
   WatchDefinition,
@@ -22,17 +23,16 @@ import {
   type WatchResponse,
 } from '../../../../src/proto/generated/etcdserverpb/kv.js';
 import { statusCode } from '../../../../src/proto/grpc/grpc-status.js';
-import type { Call, Method, StreamMethod, UnaryMethod } from '../../../../src/api/grpc/methods.js';
 import { decodeRequest, encode } from '../../../../src/proto/protobuf.js';
-import type { AuthChange } from '../../../../src/state/commands/auth-commands.js';
 import type { ReplicaApi } from '../../../../src/replica/api.js';
 import { nodeLogins } from '../../../../src/server/auth/node-logins.js';
+import type { AuthChange } from '../../../../src/state/commands/auth-commands.js';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
+import { ApiFront } from '../../../support/api/api-front.js';
+import { type BatchCall, BatchLine, call as batched } from '../../../support/api/batch-line.js';
 import { streamPair } from '../../../support/client/memory-stream.js';
 import { VirtualClock } from '../../../support/client/virtual-clock.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
-import { ApiFront } from '../../../support/api/api-front.js';
-import { type BatchCall, BatchLine, call as batched } from '../../../support/api/batch-line.js';
 
 const ttlMillis = 10_000;
 const grant = { kind: 'grantRole', user: 'ann', role: 'root' } as const;

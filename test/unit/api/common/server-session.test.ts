@@ -6,19 +6,19 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { ServerSession } from '../../../../src/api/common/server-session.js';
 import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
+import { ServerSession } from '../../../../src/api/common/server-session.js';
 import type { ErrorCode } from '../../../../src/base/errors.js';
 import { Rng } from '../../../../src/base/rng.js';
+import type { CommandOutcome, Outcome } from '../../../../src/replica/api.js';
 import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
+import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { Reply } from '../../../../src/state/commands/commands.js';
 import { Machine } from '../../../../src/state/machine.js';
-import type { CommandOutcome, Outcome } from '../../../../src/replica/api.js';
-import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
+import { sample } from '../../../soak.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
 import { text } from '../../../support/state/fixtures.js';
 import { bootstrapMembers } from '../../raft/checker.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
-import { sample } from '../../../soak.js';
 
 /** What the replica may do with a command, besides applying and answering it. */
 const faults = {

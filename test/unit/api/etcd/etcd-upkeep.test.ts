@@ -4,13 +4,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ReplicaApi } from '../../../../src/replica/api.js';
 import { EtcdUpkeep, type UpkeepSettings } from '../../../../src/api/etcd/etcd-upkeep.js';
-import { hashText } from '../../../../src/server/settings/http-settings.js';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
+import type { ReplicaApi } from '../../../../src/replica/api.js';
+import { hashText } from '../../../../src/server/settings/http-settings.js';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { Bench } from '../../../support/state/fixtures.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { Bench } from '../../../support/state/fixtures.js';
 
 const defaults: UpkeepSettings = {
   advertiseClientUrls: [],

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { WriteAnswer } from '../../../../src/api/common/server-session.js';
 import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
+import type { WriteAnswer } from '../../../../src/api/common/server-session.js';
 import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
 import { leaseService } from '../../../../src/api/etcd/lease-service.js';
 import { LongRanges } from '../../../../src/api/etcd/long-ranges.js';

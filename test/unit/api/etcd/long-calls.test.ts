@@ -7,8 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Steps } from '../../../../src/api/etcd/etcd-context.js';
 import { LongCalls } from '../../../../src/api/etcd/long-calls.js';
-import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
 import type { Call } from '../../../../src/api/grpc/methods.js';
+import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 
 /** A call of 100 parts of 100,000 bytes. Its client reads only when it is told to. */

@@ -4,18 +4,21 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type Guard, serviceOf } from '../../../../src/api/auth/guarded-calls.js';
 import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import { mebibyte } from '../../../../src/base/text/units.js';
+import { type Guard, serviceOf } from '../../../../src/api/auth/guarded-calls.js';
 import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
 import { watchService } from '../../../../src/api/etcd/watch-service.js';
-import { WatchDefinition, type WatchResponse } from '../../../../src/proto/generated/etcdserverpb/kv.js';
-import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
 import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.js';
+import { mebibyte } from '../../../../src/base/text/units.js';
+import {
+  WatchDefinition,
+  type WatchResponse,
+} from '../../../../src/proto/generated/etcdserverpb/kv.js';
+import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
 import type { Writable } from '../../../../src/proto/protobuf.js';
 import type { WatchListener } from '../../../../src/replica/api.js';
-import { put, txn } from '../../../support/state/key-ops.js';
 import { WatchStage } from '../../../support/replica/watch-stage.js';
+import { put, txn } from '../../../support/state/key-ops.js';
 
 type Response = Writable<WatchResponse>;
 

@@ -5,17 +5,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { replyOf } from '../../../../src/api/common/api.js';
 import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
-import type { ErrorInfo } from '../../../../src/base/errors.js';
-import { mebibyte } from '../../../../src/base/text/units.js';
+import { replyOf } from '../../../../src/api/common/api.js';
 import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
 import { WholeRanges, withWholeRanges } from '../../../../src/api/etcd/whole-ranges.js';
-import type { Member } from '../../../../src/cluster/member/member.js';
+import type { ErrorInfo } from '../../../../src/base/errors.js';
+import { mebibyte } from '../../../../src/base/text/units.js';
+import type { Member } from '../../../../src/cluster/wiring/member.js';
 import { localReads } from '../../../../src/replica/reads/local-reads.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
 import { put, range, remove, txn } from '../../../support/state/key-ops.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
 
 const op = txn([], [put('x', 'new'), remove('a'), range('a', { end: text('z') })]);
 

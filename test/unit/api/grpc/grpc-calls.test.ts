@@ -7,11 +7,15 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
 import { GrpcCalls, isGrpc } from '../../../../src/api/grpc/grpc-calls.js';
-import { GrpcFailure, percentEncoded } from '../../../../src/proto/grpc/grpc-status.js';
-import type { Headers, Http2Stream, StreamListener } from '../../../../src/proto/grpc/http2-stream.js';
 import type { Call, MessageReceiver, Method } from '../../../../src/api/grpc/methods.js';
-import { decode, encode, type MessageType } from '../../../../src/proto/protobuf.js';
 import { ReplyRoom } from '../../../../src/api/grpc/reply-room.js';
+import { GrpcFailure, percentEncoded } from '../../../../src/proto/grpc/grpc-status.js';
+import type {
+  Headers,
+  Http2Stream,
+  StreamListener,
+} from '../../../../src/proto/grpc/http2-stream.js';
+import { decode, encode, type MessageType } from '../../../../src/proto/protobuf.js';
 import { u32 } from '../../../support/api/http2-frames.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 

@@ -5,10 +5,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { RangeOp } from '../../../../src/state/commands/key-commands.js';
-import { noLeader } from '../../../support/client/memory-cluster.js';
 import { rootClient } from '../../../support/api/api-front.js';
 import { type BatchCall, call } from '../../../support/api/batch-line.js';
 import { goAwayOf, Talker } from '../../../support/api/talker.js';
+import { noLeader } from '../../../support/client/memory-cluster.js';
 
 const key = Buffer.from('k');
 const idsOf = ({ results }: Pick<Talker, 'results'>): number[] => results.map(({ id }) => id);

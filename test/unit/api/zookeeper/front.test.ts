@@ -8,10 +8,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
 import { sample } from '../../../soak.js';
-import { FrontStage, type MemorySocket } from '../front-stage.js';
 import { digestOf, RandomRequests } from '../../../support/zookeeper/random-requests.js';
 import { type Answer, helloFrame, type ZkClient } from '../../../support/zookeeper/zk-client.js';
 import { encodeRequest, int, type Request } from '../../../support/zookeeper/zk-codec.js';
+import { FrontStage, type MemorySocket } from '../front-stage.js';
 
 const create = (path: string, more: Partial<Request> = {}): Request => {
   return { op: 'create', path, ...more };

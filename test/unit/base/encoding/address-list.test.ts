@@ -8,7 +8,10 @@ import * as assert from 'uvu/assert';
 import { addressesMax } from '../../../../src/base/encoding/address-list.js';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
 import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.js';
-import { decodeHandshake, encodeHandshake } from '../../../../src/transport/messages/handshake-codec.js';
+import {
+  decodeHandshake,
+  encodeHandshake,
+} from '../../../../src/transport/messages/handshake-codec.js';
 import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
 import { decodeRecord, encodeRecord } from '../../../../src/transport/messages/record-codec.js';
 import { plainFacts } from '../../../support/cluster/plain-facts.js';

@@ -6,7 +6,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { mostSpecific, prefixesOf } from '../../../../src/api/quorate/prefixes.js';
 import { topReport } from '../../../../src/api/quorate/top-report.js';
-import { Activity, type ClientMeter, type EndedRequest } from '../../../../src/base/metrics/activity.js';
+import {
+  Activity,
+  type ClientMeter,
+  type EndedRequest,
+} from '../../../../src/base/metrics/activity.js';
 import { byteText, textBytes } from '../../../../src/base/text/byte-text.js';
 import { TopResponse } from '../../../../src/proto/generated/quorate/v1/quorate.js';
 import { encode } from '../../../../src/proto/protobuf.js';

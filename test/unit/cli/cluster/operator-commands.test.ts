@@ -5,8 +5,6 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { toleranceText } from '../../../../src/base/tolerance-text.js';
-import { describeError, exitCodeOf, exitCodes } from '../../../../src/cli/common/error-text.js';
 import {
   historyText,
   planText,
@@ -16,11 +14,13 @@ import {
 } from '../../../../src/cli/cluster/operator-commands.js';
 import { membersText, statusText } from '../../../../src/cli/cluster/status-text.js';
 import { type Watched, watchedMembers, watchedStatus } from '../../../../src/cli/cluster/watch.js';
+import { describeError, exitCodeOf, exitCodes } from '../../../../src/cli/common/error-text.js';
 import type {
   ClusterStatus,
   MemberStatus,
   PlanReport,
 } from '../../../../src/proto/client/client-messages.js';
+import { toleranceText } from '../../../../src/proto/client/tolerance-text.js';
 
 function linesOf(watched: Watched, before: ClusterStatus | null, status: ClusterStatus) {
   return watched.changes(before, status).map(({ line }) => line);

@@ -6,8 +6,11 @@
 
 import { createHash } from 'node:crypto';
 import * as assert from 'uvu/assert';
-import type { BootstrapRecord, SignedBootstrap } from '../../../../src/base/bootstrap-record.js';
-import { clusterIdOf } from '../../../../src/cluster/bootstrap/bootstrap-record.js';
+import { clusterIdOf } from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import type {
+  BootstrapRecord,
+  SignedBootstrap,
+} from '../../../../src/proto/peer/bootstrap-record.js';
 
 /** SHA-256, hex. */
 export const hash = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');

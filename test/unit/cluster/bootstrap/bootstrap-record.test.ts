@@ -5,12 +5,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { BootstrapMember } from '../../../../src/base/bootstrap-record.js';
 import {
   type Candidate,
   chosenBootstrapMembers,
   keyOf,
-} from '../../../../src/cluster/bootstrap/bootstrap-candidates.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-candidates.js';
 import {
   bootstrapBase,
   bootstrapMemberId,
@@ -21,7 +20,8 @@ import {
   recordBytes,
   signRecord,
   validateRecord,
-} from '../../../../src/cluster/bootstrap/bootstrap-record.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import type { BootstrapMember } from '../../../../src/proto/peer/bootstrap-record.js';
 import { hash } from './bootstrap-judge.js';
 import { falseSigner } from './bootstrap-world.js';
 

@@ -6,27 +6,33 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { SignedBootstrap } from '../../../../src/base/bootstrap-record.js';
-import { Rng } from '../../../../src/base/rng.js';
 import type { PeerAddresses } from '../../../../src/base/encoding/address-list.js';
-import { bootstrapRecord, signRecord } from '../../../../src/cluster/bootstrap/bootstrap-record.js';
-import type { Transport } from '../../../../src/transport/transport.js';
+import { Rng } from '../../../../src/base/rng.js';
+import {
+  BootstrapRunner,
+  type BootstrapStore,
+} from '../../../../src/cluster/bootstrap/bootstrap-runner.js';
+import { ClusterFormation } from '../../../../src/cluster/bootstrap/cluster-formation.js';
+import {
+  bootstrapRecord,
+  signRecord,
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
+import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
+import { ControlRequests } from '../../../../src/cluster/operator/control-requests.js';
+import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.js';
 import type { Membership } from '../../../../src/raft/types.js';
 import { Refs } from '../../../../src/replica/consensus/driver.js';
-import { ControlRequests } from '../../../../src/cluster/operator/control-requests.js';
 import type { DataDirectory, OpenedLog } from '../../../../src/replica/data-directory.js';
-import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
-import { BootstrapRunner, type BootstrapStore } from '../../../../src/cluster/bootstrap/bootstrap-runner.js';
-import { ClusterFormation } from '../../../../src/cluster/bootstrap/cluster-formation.js';
-import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
 import { Peers } from '../../../../src/replica/links/peers.js';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.js';
+import type { Transport } from '../../../../src/transport/transport.js';
+import { FaultlessNetwork } from '../../../sim/env/faultless-network.js';
+import { ListedSource } from '../../../support/replica/listed-source.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { hash } from './bootstrap-judge.js';
 import { falseSigner } from './bootstrap-world.js';
-import { FaultlessNetwork } from '../../../sim/env/faultless-network.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
-import { ListedSource } from '../../../support/replica/listed-source.js';
 
 const diskMillis = 5;
 const logOpened = {} as OpenedLog;

@@ -5,24 +5,24 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type {
-  BootstrapMember,
-  BootstrapRecord,
-  SignedBootstrap,
-} from '../../../../src/base/bootstrap-record.js';
-import { Bootstrap } from '../../../../src/cluster/bootstrap/bootstrap.js';
+import { Bootstrap } from '../../../../src/cluster/bootstrap/rules/bootstrap.js';
 import type {
   BootstrapInput,
   BootstrapOptions,
   BootstrapOutput,
   SeenServer,
   Sighting,
-} from '../../../../src/cluster/bootstrap/bootstrap-io.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-io.js';
 import {
   bootstrapRecord,
   clusterIdOf,
   signRecord,
-} from '../../../../src/cluster/bootstrap/bootstrap-record.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import type {
+  BootstrapMember,
+  BootstrapRecord,
+  SignedBootstrap,
+} from '../../../../src/proto/peer/bootstrap-record.js';
 import { hash } from './bootstrap-judge.js';
 import { falseSigner } from './bootstrap-world.js';
 

@@ -9,11 +9,11 @@ import { createHash } from 'node:crypto';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
 import type { Signer } from '../../../../src/base/signer.js';
-import { Bootstrap } from '../../../../src/cluster/bootstrap/bootstrap.js';
+import { Bootstrap } from '../../../../src/cluster/bootstrap/rules/bootstrap.js';
 import type {
   BootstrapInput,
   BootstrapOutput,
-} from '../../../../src/cluster/bootstrap/bootstrap-io.js';
+} from '../../../../src/cluster/bootstrap/rules/bootstrap-io.js';
 import { BootstrapChecker, type Directory, hash } from './bootstrap-judge.js';
 
 /** Signatures that only tests believe in. */

@@ -9,8 +9,11 @@ import {
   type FoundCluster,
   firstStep,
   type Survey,
-} from '../../../../src/cluster/bootstrap/first-start.js';
-import type { ClusterRelation, StartupState } from '../../../../src/transport/messages/discovery-answers.js';
+} from '../../../../src/cluster/bootstrap/rules/first-start.js';
+import type {
+  ClusterRelation,
+  StartupState,
+} from '../../../../src/transport/messages/discovery-answers.js';
 
 function clusterOf(text: string): FoundCluster {
   const [clusterId = '', relation] = text.split(':');

@@ -10,7 +10,7 @@ import {
   rebuildLosses,
   type Survivor,
   votingMembers,
-} from '../../../../src/cluster/bootstrap/quorum-loss.js';
+} from '../../../../src/cluster/bootstrap/rules/quorum-loss.js';
 import type { Configuration, MemberId } from '../../../../src/raft/types.js';
 
 function configuration(

@@ -11,7 +11,7 @@ import {
   type RestoredView,
   restoredClusterId,
   restoredStep,
-} from '../../../../src/cluster/bootstrap/restored-start.js';
+} from '../../../../src/cluster/bootstrap/rules/restored-start.js';
 import type { RestoredReport } from '../../../../src/transport/messages/handshake.js';
 import { sample } from '../../../soak.js';
 

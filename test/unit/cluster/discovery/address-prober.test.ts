@@ -5,8 +5,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../../src/base/errors.js';
+import {
+  AddressProber,
+  type AddressProberDeps,
+} from '../../../../src/cluster/discovery/address-prober.js';
 import { HandshakeRejectedError } from '../../../../src/transport/transport.js';
-import { AddressProber, type AddressProberDeps } from '../../../../src/cluster/discovery/address-prober.js';
 import { VirtualClock } from '../../../support/client/virtual-clock.js';
 import { handshake } from './strangers.js';
 

@@ -7,18 +7,21 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
-import type { Transport } from '../../../../src/transport/transport.js';
-import { Refs } from '../../../../src/replica/consensus/driver.js';
-import { ControlRequests } from '../../../../src/cluster/operator/control-requests.js';
-import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
 } from '../../../../src/cluster/bootstrap/cluster-formation.js';
+import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
+import { ControlRequests } from '../../../../src/cluster/operator/control-requests.js';
+import { Refs } from '../../../../src/replica/consensus/driver.js';
 import { Peers } from '../../../../src/replica/links/peers.js';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
-import type { ControlMessage, DiscoveryReply } from '../../../../src/transport/messages/peer-messages.js';
+import type {
+  ControlMessage,
+  DiscoveryReply,
+} from '../../../../src/transport/messages/peer-messages.js';
+import type { Transport } from '../../../../src/transport/transport.js';
 import { FaultlessNetwork } from '../../../sim/env/faultless-network.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { deaf, handshake } from './strangers.js';

@@ -5,18 +5,18 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Tombstone } from '../../../../src/state/snapshot/state-rows.js';
-import type { Transport } from '../../../../src/transport/transport.js';
-import type { MemberInfo } from '../../../../src/raft/types.js';
 import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
 import { LostMembers } from '../../../../src/cluster/discovery/lost-members.js';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import type { Member } from '../../../../src/cluster/member/member.js';
+import type { Member } from '../../../../src/cluster/wiring/member.js';
+import type { MemberInfo } from '../../../../src/raft/types.js';
 import { Peers } from '../../../../src/replica/links/peers.js';
+import type { Tombstone } from '../../../../src/state/snapshots/state-rows.js';
 import type { ClusterRelation } from '../../../../src/transport/messages/discovery-answers.js';
+import type { Transport } from '../../../../src/transport/transport.js';
 import { FaultlessNetwork } from '../../../sim/env/faultless-network.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { ListedSource } from '../../../support/replica/listed-source.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { noGossip } from '../no-gossip.js';
 import { deaf, handshake } from './strangers.js';
 

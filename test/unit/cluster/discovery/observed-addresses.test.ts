@@ -4,10 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.js';
 import { Peers, peerProtocol } from '../../../../src/replica/links/peers.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const handshake: Handshake = {
   protocol: peerProtocol,

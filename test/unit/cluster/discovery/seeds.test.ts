@@ -6,12 +6,15 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Log } from '../../../../src/base/log.js';
-import { AddressProber, type AddressProberDeps } from '../../../../src/cluster/discovery/address-prober.js';
 import {
   ClusterFormation,
   type ClusterFormationDeps,
   type ClusterFormationOptions,
 } from '../../../../src/cluster/bootstrap/cluster-formation.js';
+import {
+  AddressProber,
+  type AddressProberDeps,
+} from '../../../../src/cluster/discovery/address-prober.js';
 import { PeerSearch, type PeerSearchDeps } from '../../../../src/cluster/discovery/peer-search.js';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
 import { VirtualClock } from '../../../support/client/virtual-clock.js';

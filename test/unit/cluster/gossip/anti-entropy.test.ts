@@ -5,14 +5,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Liveness } from '../../../../src/cluster/gossip/liveness.js';
-import { RecordTable } from '../../../../src/cluster/gossip/table.js';
 import { AntiEntropy, type GossipSender } from '../../../../src/cluster/gossip/gossip-sender.js';
 import { OwnRecord } from '../../../../src/cluster/gossip/record-verifier.js';
+import { Liveness } from '../../../../src/cluster/gossip/rules/liveness.js';
+import { RecordTable } from '../../../../src/cluster/gossip/rules/table.js';
 import type { GossipBody } from '../../../../src/transport/messages/gossip-messages.js';
-import type { MemberRecord, MembershipUpdate } from '../../../../src/transport/messages/member-record.js';
-import { plainFacts } from '../../../support/cluster/plain-facts.js';
+import type {
+  MemberRecord,
+  MembershipUpdate,
+} from '../../../../src/transport/messages/member-record.js';
 import { simSigner } from '../../../sim/env/sim-signer.js';
+import { plainFacts } from '../../../support/cluster/plain-facts.js';
 
 const facts = {
   incarnation: 'aa'.repeat(8),

@@ -8,7 +8,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { encodeRecord, encodeSignedRecord, signedBytes } from '../../../../src/transport/messages/record-codec.js';
+import {
+  encodeRecord,
+  encodeSignedRecord,
+  signedBytes,
+} from '../../../../src/transport/messages/record-codec.js';
 import { inMacroTask } from '../../../sim/env/scheduler.js';
 import { simSigner } from '../../../sim/env/sim-signer.js';
 import { GossipWorld } from '../../../support/replica/gossip-world.js';

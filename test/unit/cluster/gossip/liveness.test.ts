@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Liveness } from '../../../../src/cluster/gossip/liveness.js';
+import { Liveness } from '../../../../src/cluster/gossip/rules/liveness.js';
 import type { MembershipUpdate } from '../../../../src/transport/messages/member-record.js';
 
 const options = { suspicionMillisMin: 1000, suspicionMillisMax: 4000 };

@@ -4,7 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { LocalHealth, type ProbeOutcome } from '../../../../src/cluster/gossip/local-health.js';
+import {
+  LocalHealth,
+  type ProbeOutcome,
+} from '../../../../src/cluster/gossip/rules/local-health.js';
 
 const answered: ProbeOutcome = { answered: true, relaysAsked: 0, relaysReceived: 0 };
 const alone: ProbeOutcome = { answered: false, relaysAsked: 3, relaysReceived: 0 };

@@ -5,8 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { OtherClusters } from '../../../../src/cluster/gossip/other-clusters.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const foreign = { clusterName: 'main', clusterId: 'c2', name: 'x', addresses: ['a:1'] };
 

@@ -9,8 +9,8 @@ import type { VoterLinks } from '../../../../src/replica/consensus/round-trip-tr
 import type { WriteTimes } from '../../../../src/storage/log/log-store.js';
 import { WriteTimer } from '../../../../src/storage/log/write-timer.js';
 import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 /** A member whose disk, and whose standbys, a test moves. */
 class Stage {

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { RecordTable, unknownPeersMax } from '../../../../src/cluster/gossip/table.js';
+import { RecordTable, unknownPeersMax } from '../../../../src/cluster/gossip/rules/table.js';
 import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
 import { plainFacts } from '../../../support/cluster/plain-facts.js';
 

@@ -8,8 +8,11 @@ import {
   frameUpdatesMax,
   timesMaxFor,
   UpdateQueue,
-} from '../../../../src/cluster/gossip/update-queue.js';
-import type { MemberRecord, MembershipUpdate } from '../../../../src/transport/messages/member-record.js';
+} from '../../../../src/cluster/gossip/rules/update-queue.js';
+import type {
+  MemberRecord,
+  MembershipUpdate,
+} from '../../../../src/transport/messages/member-record.js';
 
 function update(subject: string, given: Partial<MembershipUpdate> = {}): MembershipUpdate {
   return { kind: 'suspect', subject, sequence: 1, reporter: 'a', ...given };

@@ -6,17 +6,20 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
 import type { PeerAddresses } from '../../../../src/base/encoding/address-list.js';
-import { givenUpError } from '../../../../src/state/cluster/lifecycle.js';
-import { Refs } from '../../../../src/replica/consensus/driver.js';
+import { Rng } from '../../../../src/base/rng.js';
 import { Control, type ControlDeps } from '../../../../src/cluster/operator/control.js';
-import type { Member } from '../../../../src/cluster/member/member.js';
-import type { LeaderMethod, OperatorRequest } from '../../../../src/proto/client/operator-methods.js';
+import type { Member } from '../../../../src/cluster/wiring/member.js';
+import type {
+  LeaderMethod,
+  OperatorRequest,
+} from '../../../../src/proto/client/operator-methods.js';
+import { Refs } from '../../../../src/replica/consensus/driver.js';
+import { givenUpError } from '../../../../src/state/cluster/lifecycle.js';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { configurationOf } from '../../../support/state/fixtures.js';
 
 const book = [{ peerId: 'q1', addresses: ['10.0.0.1:5', '127.0.0.1:5'] }];
 

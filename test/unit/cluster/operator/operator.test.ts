@@ -6,14 +6,17 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { defaultPolicy } from '../../../../src/cluster/planner/policy.js';
-import type { Outcome } from '../../../../src/replica/api.js';
+import { ActivePolicy } from '../../../../src/cluster/membership/active-policy.js';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
 import type { Control } from '../../../../src/cluster/operator/control.js';
-import type { Member } from '../../../../src/cluster/member/member.js';
-import { ActivePolicy } from '../../../../src/cluster/planner/active-policy.js';
 import { Operator } from '../../../../src/cluster/operator/operator.js';
+import type { Member } from '../../../../src/cluster/wiring/member.js';
 import type { ClusterStatus, MemberStatus } from '../../../../src/proto/client/client-messages.js';
-import type { OperatorRequest, OperatorResponse } from '../../../../src/proto/client/operator-methods.js';
+import type {
+  OperatorRequest,
+  OperatorResponse,
+} from '../../../../src/proto/client/operator-methods.js';
+import type { Outcome } from '../../../../src/replica/api.js';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
 import { Bench, configurationOf } from '../../../support/state/fixtures.js';
 

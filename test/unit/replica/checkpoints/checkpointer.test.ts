@@ -5,27 +5,33 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type RowChanges, StoreDamageError, type StoreError } from '../../../../src/base/store.js';
-import { Machine, MachineParts } from '../../../../src/state/machine.js';
-import { Rows, rowsIn } from '../../../../src/state/store/rows.js';
-import { numberKey, table, withPrefix } from '../../../../src/state/store/tables.js';
 import type { CoreStatus } from '../../../../src/raft/status.js';
-import { checkpointHeader, restoreCheckpoint } from '../../../../src/replica/checkpoints/checkpoint.js';
-import { Checkpointer, checkpointDefaults } from '../../../../src/replica/checkpoints/checkpointer.js';
+import {
+  checkpointHeader,
+  restoreCheckpoint,
+} from '../../../../src/replica/checkpoints/checkpoint.js';
+import {
+  Checkpointer,
+  checkpointDefaults,
+} from '../../../../src/replica/checkpoints/checkpointer.js';
 import {
   GuardedStore,
   guardedClock,
   guardedDisk,
 } from '../../../../src/replica/checkpoints/guarded-store.js';
 import { machineSink } from '../../../../src/replica/consensus/restore.js';
+import { Machine, MachineParts } from '../../../../src/state/machine.js';
+import { Rows, rowsIn } from '../../../../src/state/rows/rows.js';
+import { numberKey, table, withPrefix } from '../../../../src/state/rows/tables.js';
+import { StateChunks } from '../../../../src/state/snapshots/state-codec.js';
 import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { StateChunks } from '../../../../src/state/snapshot/state-codec.js';
+import { MemoryStore } from '../../../sim/env/memory-store.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
 import { Bench as MachineBench, text } from '../../../support/state/fixtures.js';
 import { range, txn } from '../../../support/state/key-ops.js';
 import { stateHash } from '../../../support/state/state-hash.js';
-import { MemoryStore } from '../../../sim/env/memory-store.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { base, EventLog } from '../../../support/storage/wal-fixture.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
 import { applyPuts } from '../puts.js';
 
 class FailingStore extends MemoryStore {

@@ -5,15 +5,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Machine } from '../../../../src/state/machine.js';
 import type { RaftCore } from '../../../../src/raft/core.js';
 import type { Entry } from '../../../../src/raft/types.js';
 import { Applier } from '../../../../src/replica/consensus/applier.js';
-import type { LogStore } from '../../../../src/storage/log/log-store.js';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { entry } from '../../raft/lone-core.js';
-import { base } from '../../../support/storage/wal-fixture.js';
+import { Machine } from '../../../../src/state/machine.js';
+import type { LogStore } from '../../../../src/storage/log/log-store.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { base } from '../../../support/storage/wal-fixture.js';
+import { entry } from '../../raft/lone-core.js';
 
 const append = encodeCommand({
   op: 'append',

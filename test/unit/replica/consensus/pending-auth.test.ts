@@ -4,9 +4,12 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { AuthChange } from '../../../../src/state/commands/auth-commands.js';
 import type { Entry } from '../../../../src/raft/types.js';
-import { PendingAuth, type PendingAuthDeps } from '../../../../src/replica/consensus/pending-auth.js';
+import {
+  PendingAuth,
+  type PendingAuthDeps,
+} from '../../../../src/replica/consensus/pending-auth.js';
+import type { AuthChange } from '../../../../src/state/commands/auth-commands.js';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
 
 const enable = { kind: 'enable', tokenKey: Uint8Array.of(1) } as const;

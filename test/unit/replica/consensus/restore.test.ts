@@ -5,14 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Machine } from '../../../../src/state/machine.js';
 import type { LogBase } from '../../../../src/raft/types.js';
 import { misfit, restoreMachine } from '../../../../src/replica/consensus/restore.js';
+import { Machine } from '../../../../src/state/machine.js';
+import { StateChunks } from '../../../../src/state/snapshots/state-codec.js';
 import type { RecoveredLog } from '../../../../src/storage/log/log-store.js';
-import { StateChunks } from '../../../../src/state/snapshot/state-codec.js';
+import { MemoryStore } from '../../../sim/env/memory-store.js';
 import { configurationOf } from '../../../support/state/fixtures.js';
 import { stateHash } from '../../../support/state/state-hash.js';
-import { MemoryStore } from '../../../sim/env/memory-store.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { headerAt, SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
 import { base } from '../../../support/storage/wal-fixture.js';

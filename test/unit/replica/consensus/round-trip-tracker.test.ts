@@ -9,8 +9,8 @@ import {
   RoundTripTracker,
   type RoundTripTrackerDeps,
 } from '../../../../src/replica/consensus/round-trip-tracker.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { configurationOf } from '../../../support/state/fixtures.js';
 
 /** The round trips from p1, milliseconds. It has no link to other peers. */
 type Times = Readonly<Record<string, number>>;

@@ -3,14 +3,14 @@
  */
 
 import type { ErrorInfo } from '../../../../src/base/errors.js';
-import type { DiskFitness } from '../../../../src/base/problems.js';
+import type { DiskFitness } from '../../../../src/proto/client/problems.js';
 import type { RaftCore } from '../../../../src/raft/core.js';
 import type { Configuration, MemberId } from '../../../../src/raft/types.js';
 import { DiskAlarm } from '../../../../src/replica/health/disk-alarm.js';
-import type { Shortage } from '../../../../src/storage/log/log-store.js';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { configurationOf } from '../../raft/lone-core.js';
+import type { Shortage } from '../../../../src/storage/log/log-store.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { configurationOf } from '../../raft/lone-core.js';
 
 /** A disk without space. */
 export const shortage: Shortage = {

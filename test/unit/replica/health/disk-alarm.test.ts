@@ -12,11 +12,11 @@ import type { Input } from '../../../../src/raft/inputs.js';
 import type { Message } from '../../../../src/raft/messages.js';
 import type { MemberId } from '../../../../src/raft/types.js';
 import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.js';
-import { configurationOf, entry, loneCore } from '../../raft/lone-core.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { WalFixture } from '../../../support/storage/wal-fixture.js';
+import { configurationOf, entry, loneCore } from '../../raft/lone-core.js';
 import { peerOf, Stage, shortage } from './alarm-stage.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
 
 test('it is said once when it begins and once when it ends, with what to do', () => {
   const stage = new Stage();

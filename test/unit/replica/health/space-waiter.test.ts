@@ -8,8 +8,8 @@ import type { LogBase, Membership } from '../../../../src/raft/types.js';
 import type { DataDirectory, OpenedLog } from '../../../../src/replica/data-directory.js';
 import { SpaceWaiter } from '../../../../src/replica/health/space-waiter.js';
 import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const [own, base, opened] = [{} as Membership, {} as LogBase, {} as OpenedLog];
 const full = { code: 'ENOSPC', message: 'write: ENOSPC' };

@@ -4,7 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { comparedMembersOf, compareStates } from '../../../../src/replica/health/state-comparison.js';
+import {
+  comparedMembersOf,
+  compareStates,
+} from '../../../../src/replica/health/state-comparison.js';
 import { configurationOf } from '../../../support/state/fixtures.js';
 
 type Row = readonly [what: string, reported: string, verdict: string, names?: string];

@@ -7,16 +7,22 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
-import type { Command } from '../../../../src/state/commands/commands.js';
 import { type StateBounds, StateQuota } from '../../../../src/replica/health/state-quota.js';
 import type { DiskSpace } from '../../../../src/replica/part-deps.js';
+import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
+import type { Command } from '../../../../src/state/commands/commands.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
 import { remove, txn } from '../../../support/state/key-ops.js';
-import { consume, replyOf, untagged, type Way, waysToStore } from '../../../support/state/ways-to-store.js';
+import {
+  consume,
+  replyOf,
+  untagged,
+  type Way,
+  waysToStore,
+} from '../../../support/state/ways-to-store.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
 
 const mebibyte = 1024 * 1024;
 

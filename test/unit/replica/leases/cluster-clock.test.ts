@@ -6,11 +6,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClusterClock } from '../../../../src/replica/leases/cluster-clock.js';
-import { configurationOf } from '../../../support/state/fixtures.js';
 import { inMacroTask } from '../../../sim/env/scheduler.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { GossipWorld } from '../../../support/replica/gossip-world.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { configurationOf } from '../../../support/state/fixtures.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const day = 86_400_000;
 

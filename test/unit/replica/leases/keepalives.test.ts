@@ -6,11 +6,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LeaseId } from '../../../../src/base/lease-id.js';
 import { leasesPerCommandMax } from '../../../../src/base/limits.js';
-import type { Reply } from '../../../../src/state/commands/commands.js';
 import type { CommandOutcome } from '../../../../src/replica/api.js';
 import { isKeepalive } from '../../../../src/replica/consensus/requests.js';
 import { Keepalives } from '../../../../src/replica/leases/lease-manager.js';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
+import type { Reply } from '../../../../src/state/commands/commands.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 
 const error = { code: 'NO_LEADER', message: 'none' } as const;

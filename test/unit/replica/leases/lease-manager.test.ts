@@ -7,16 +7,16 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
-import type { Reply } from '../../../../src/state/commands/commands.js';
-import type { LeaseCommand } from '../../../../src/state/commands/lease-commands.js';
-import { Leases } from '../../../../src/state/leases/leases.js';
-import { MachineParts } from '../../../../src/state/machine.js';
 import { noMember } from '../../../../src/raft/types.js';
 import type { CommandOutcome } from '../../../../src/replica/api.js';
 import { LeaseManager } from '../../../../src/replica/leases/lease-manager.js';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { entry } from '../../raft/lone-core.js';
+import type { Reply } from '../../../../src/state/commands/commands.js';
+import type { LeaseCommand } from '../../../../src/state/commands/lease-commands.js';
+import { Leases } from '../../../../src/state/leases/leases.js';
+import { MachineParts } from '../../../../src/state/machine.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { entry } from '../../raft/lone-core.js';
 
 const noKeys = new MachineParts().store;
 

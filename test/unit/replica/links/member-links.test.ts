@@ -6,8 +6,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Append } from '../../../../src/raft/messages.js';
 import type { Entry, Membership } from '../../../../src/raft/types.js';
-import { MemberLinks, type MemberLinksDeps } from '../../../../src/replica/links/member-links.js';
 import type { Requests } from '../../../../src/replica/consensus/requests.js';
+import { MemberLinks, type MemberLinksDeps } from '../../../../src/replica/links/member-links.js';
 import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.js';
 import { encodeMessage } from '../../../../src/transport/messages/message-codec.js';
 

@@ -5,11 +5,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.js';
 import type { Configuration } from '../../../../src/raft/types.js';
-import { Peers, type PeersDeps, peerProtocol, type SelfIdentity } from '../../../../src/replica/links/peers.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import {
+  Peers,
+  type PeersDeps,
+  peerProtocol,
+  type SelfIdentity,
+} from '../../../../src/replica/links/peers.js';
+import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const configuration: Configuration = {
   voters: [1, 2, 3],

@@ -6,13 +6,13 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../../../src/base/errors.js';
-import type { RangeOp, TxnOp } from '../../../../src/state/commands/key-commands.js';
-import type { Member } from '../../../../src/cluster/member/member.js';
-import { localReads } from '../../../../src/replica/reads/local-reads.js';
+import type { Member } from '../../../../src/cluster/wiring/member.js';
 import type { Consistency } from '../../../../src/proto/client/client-messages.js';
+import { localReads } from '../../../../src/replica/reads/local-reads.js';
+import type { RangeOp, TxnOp } from '../../../../src/state/commands/key-commands.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
 import { Bench } from '../../../support/state/fixtures.js';
 import { range, txn } from '../../../support/state/key-ops.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
 
 /** A server that has applied one put, and a barrier that opens by hand. */
 class Stage {

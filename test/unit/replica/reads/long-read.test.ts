@@ -7,8 +7,8 @@ import * as assert from 'uvu/assert';
 import { StoreClosedError } from '../../../../src/base/store.js';
 import { guardedClock } from '../../../../src/replica/checkpoints/guarded-store.js';
 import { type LongRead, LongReads } from '../../../../src/replica/reads/long-read.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 /** Begins 30 reads of two steps. @param isWanted after all have begun */
 function run(secondStep: (read: LongRead<string>) => void, isWanted = true) {

@@ -6,8 +6,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PrefixSource } from '../../../../src/replica/reads/prefix-reader.js';
 import { StreamChanges } from '../../../../src/replica/reads/stream-changes.js';
-import { Bench, base, text } from '../../../support/state/fixtures.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { Bench, base, text } from '../../../support/state/fixtures.js';
 
 /** The position of the follow is the record of the fourth entry. */
 const entries: readonly ((bench: Bench) => unknown)[] = [

@@ -4,22 +4,22 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { etcdStorage } from '../../../../src/api/etcd/files/etcd-storage.js';
 import { QuorateError } from '../../../../src/base/errors.js';
 import { ViewEndedError } from '../../../../src/base/store.js';
-import type { RangeOp } from '../../../../src/state/commands/key-commands.js';
-import { Machine, MachineParts } from '../../../../src/state/machine.js';
-import { Rows } from '../../../../src/state/store/rows.js';
+import type { Member } from '../../../../src/cluster/wiring/member.js';
 import { GuardedStore } from '../../../../src/replica/checkpoints/guarded-store.js';
 import { StateHashing } from '../../../../src/replica/health/state-check.js';
-import type { Member } from '../../../../src/cluster/member/member.js';
 import { localReads } from '../../../../src/replica/reads/local-reads.js';
 import { ReadHolds } from '../../../../src/replica/reads/read-holds.js';
-import { etcdStorage } from '../../../../src/api/etcd/files/etcd-storage.js';
+import type { RangeOp } from '../../../../src/state/commands/key-commands.js';
+import { Machine, MachineParts } from '../../../../src/state/machine.js';
+import { Rows } from '../../../../src/state/rows/rows.js';
+import { MemoryStore } from '../../../sim/env/memory-store.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
 import { Bench } from '../../../support/state/fixtures.js';
 import { range, remove } from '../../../support/state/key-ops.js';
-import { MemoryStore } from '../../../sim/env/memory-store.js';
 import { base } from '../../../support/storage/wal-fixture.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
 
 const noViews = { endViews: () => {} };
 

@@ -4,17 +4,17 @@
  */
 
 import * as assert from 'uvu/assert';
-import type { Command } from '../../../../src/state/commands/commands.js';
-import { Machine } from '../../../../src/state/machine.js';
+import type { ReadRange } from '../../../../src/proto/client/client-messages.js';
 import type { Entry } from '../../../../src/raft/types.js';
 import type { Outcome, RecordsRead } from '../../../../src/replica/api.js';
 import { RecordReader } from '../../../../src/replica/reads/record-reader.js';
-import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import type { ReadRange } from '../../../../src/proto/client/client-messages.js';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { entry } from '../../raft/lone-core.js';
-import { base } from '../../../support/storage/wal-fixture.js';
+import type { Command } from '../../../../src/state/commands/commands.js';
+import { Machine } from '../../../../src/state/machine.js';
+import type { DiskError } from '../../../../src/storage/disk/disk.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
+import { base } from '../../../support/storage/wal-fixture.js';
+import { entry } from '../../raft/lone-core.js';
 
 /** Index of the first entry. */
 export const firstIndex = base.index + 1;

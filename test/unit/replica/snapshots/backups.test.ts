@@ -13,10 +13,10 @@ import {
   positionAfter,
   type TransferPosition,
 } from '../../../../src/transport/messages/transfer-position.js';
-import { base } from '../../../support/storage/wal-fixture.js';
-import { CollectedLog } from '../../../support/transport/transport-world.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 import { Source } from '../../../support/replica/transfer-world.js';
+import { base } from '../../../support/storage/wal-fixture.js';
+import { CollectedLog } from '../../../support/transport/transport-world.js';
 
 const last = 100;
 const beginning: TransferPosition = { entriesAfter: 0, fileOffset: 0 };

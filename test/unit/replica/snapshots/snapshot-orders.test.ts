@@ -7,7 +7,10 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { CoreStatus } from '../../../../src/raft/core.js';
 import type { MemberId } from '../../../../src/raft/types.js';
-import { type SenderReport, SnapshotOrders } from '../../../../src/replica/snapshots/snapshot-orders.js';
+import {
+  type SenderReport,
+  SnapshotOrders,
+} from '../../../../src/replica/snapshots/snapshot-orders.js';
 import type { TransferMessage } from '../../../../src/transport/messages/transfer-messages.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 

@@ -7,8 +7,14 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Index } from '../../../../src/raft/types.js';
 import type { TransferPosition } from '../../../../src/transport/messages/transfer-position.js';
+import {
+  Directory,
+  type Follower,
+  frameBytes,
+  Source,
+  TransferWorld,
+} from '../../../support/replica/transfer-world.js';
 import { base } from '../../../support/storage/wal-fixture.js';
-import { Directory, type Follower, frameBytes, Source, TransferWorld } from '../../../support/replica/transfer-world.js';
 
 const last = 100;
 const all: readonly Index[] = Array.from(

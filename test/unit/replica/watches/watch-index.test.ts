@@ -6,7 +6,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
-import { behindAllKeys, type Watcher, WatchIndex } from '../../../../src/replica/watches/watch-index.js';
+import {
+  behindAllKeys,
+  type Watcher,
+  WatchIndex,
+} from '../../../../src/replica/watches/watch-index.js';
 
 interface Named extends Watcher {
   readonly name: number;

@@ -6,9 +6,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Clock } from '../../../../src/base/clock.js';
 import { silentLog } from '../../../../src/base/log.js';
-import { isPasswordHash } from '../../../../src/state/commands/auth-commands.js';
 import { BcryptThread } from '../../../../src/server/auth/bcrypt-thread.js';
 import { Passwords } from '../../../../src/server/auth/passwords.js';
+import { isPasswordHash } from '../../../../src/state/commands/auth-commands.js';
 
 /** Passwords of one letter that are their own hashes, with a clock and a thread that wait. */
 class Bench {

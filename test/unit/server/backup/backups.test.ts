@@ -6,10 +6,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { backupStatus } from '../../../../src/cluster/member/status.js';
+import { backupStatus } from '../../../../src/cluster/wiring/status.js';
+import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
 import { Backups, type BackupsDeps } from '../../../../src/server/backup/backups.js';
 import type { AgentReport } from '../../../../src/server/backup/commands.js';
-import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';
 

@@ -6,18 +6,22 @@
 import * as fs from 'node:fs';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inspectDirectory } from '../../../../src/tools/verify/inspect.js';
-import type { SignedBootstrap } from '../../../../src/base/bootstrap-record.js';
-import { bootstrapRecord } from '../../../../src/cluster/bootstrap/bootstrap-record.js';
 import { nodeClock } from '../../../../src/base/node-clock.js';
-import { bootstrapAlone, randomHex, sha256 } from '../../../../src/server/data-directory/bootstrap.js';
+import { bootstrapRecord } from '../../../../src/cluster/bootstrap/rules/bootstrap-record.js';
+import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.js';
+import {
+  bootstrapAlone,
+  randomHex,
+  sha256,
+} from '../../../../src/server/data-directory/bootstrap.js';
 import {
   type OpenDirectory,
   openDataDirectory,
 } from '../../../../src/server/data-directory/data-directory.js';
 import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { EventLog } from '../../../support/storage/wal-fixture.js';
+import { inspectDirectory } from '../../../../src/tools/verify/inspect.js';
 import { withDirectory } from '../../../support/server/with-directory.js';
+import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const other = { peerId: 'zz', incarnation: '0123456789abcdef', name: 'b' };
 

@@ -6,10 +6,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../../src/base/errors.js';
-import type { Membership } from '../../../../src/raft/types.js';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import { beginsAnew } from '../../../../src/server/data-directory/repair.js';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
+import type { Membership } from '../../../../src/raft/types.js';
+import { beginsAnew } from '../../../../src/server/data-directory/repair.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 import { ListedSource } from '../../../support/replica/listed-source.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';

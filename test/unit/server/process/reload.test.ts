@@ -6,9 +6,13 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Log, LogFields } from '../../../../src/base/log.js';
-import { newSecretText } from '../../../../src/transport/network/network-secret.js';
-import { type ConfigResult, readConfig, type ServerConfig } from '../../../../src/server/settings/config.js';
 import { Reloader } from '../../../../src/server/process/reload.js';
+import {
+  type ConfigResult,
+  readConfig,
+  type ServerConfig,
+} from '../../../../src/server/settings/config.js';
+import { newSecretText } from '../../../../src/transport/network/network-secret.js';
 
 /** A server as the reloader sees it. */
 class Reloaded {

@@ -7,7 +7,11 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type RawConfig, readConfig, type ServerConfig } from '../../../../src/server/settings/config.js';
+import {
+  type RawConfig,
+  readConfig,
+  type ServerConfig,
+} from '../../../../src/server/settings/config.js';
 
 function good(flags: RawConfig, environment: Readonly<Record<string, string>> = {}): ServerConfig {
   const read = readConfig({ flags, environment });

@@ -8,7 +8,11 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { buildProgram } from '../../../../src/cli/program.js';
 import { optionOf } from '../../../../src/cli/server/start.js';
-import { type Setting, settingGroups, settingName } from '../../../../src/server/settings/settings.js';
+import {
+  type Setting,
+  settingGroups,
+  settingName,
+} from '../../../../src/server/settings/settings.js';
 
 const pagePath = 'docs/reference/configuration.md';
 

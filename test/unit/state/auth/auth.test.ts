@@ -20,11 +20,11 @@ import {
 import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
 import { prefixed } from '../../../../src/state/commands/built-commands.js';
 import type { Command } from '../../../../src/state/commands/commands.js';
-import type { ZnodeRequest } from '../../../../src/state/zookeeper/znode-commands.js';
 import { isWithin, SpanSet, spanOf } from '../../../../src/state/keys/key-span.js';
 import type { Machine } from '../../../../src/state/machine.js';
 import { MachineRestoring } from '../../../../src/state/restoring.js';
-import type { StateRow } from '../../../../src/state/snapshot/state-rows.js';
+import type { StateRow } from '../../../../src/state/snapshots/state-rows.js';
+import type { ZnodeRequest } from '../../../../src/state/zookeeper/znode-commands.js';
 import { Bench, outcome, text } from '../../../support/state/fixtures.js';
 import { stateHash } from '../../../support/state/state-hash.js';
 

@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { evictionReason } from '../../../../src/base/may-rejoin.js';
+import { evictionReason } from '../../../../src/state/cluster/may-rejoin.js';
 import { historyRowsMax } from '../../../../src/state/cluster/members.js';
 import { Bench, configurationOf } from '../../../support/state/fixtures.js';
 import { stateHash } from '../../../support/state/state-hash.js';

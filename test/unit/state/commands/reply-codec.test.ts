@@ -5,11 +5,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { KeyResult, StreamState } from '../../../../src/base/data.js';
-import { type ErrorCode, errorTable } from '../../../../src/base/errors.js';
 import { ByteReader } from '../../../../src/base/encoding/byte-reader.js';
 import { ByteWriter } from '../../../../src/base/encoding/byte-writer.js';
 import type { Format } from '../../../../src/base/encoding/format.js';
 import { error as errorFormat } from '../../../../src/base/encoding/rejection-format.js';
+import { type ErrorCode, errorTable } from '../../../../src/base/errors.js';
 import { reply as replyFormat } from '../../../../src/state/reply-format.js';
 import { error, reply } from '../../../support/codecs/arbitraries.js';
 import { codecSuite, hex, isWireError } from '../../../support/codecs/codec-suite.js';

@@ -11,9 +11,9 @@ import type { Command } from '../../../../src/state/commands/commands.js';
 import { FrozenKeys } from '../../../../src/state/keys/frozen-keys.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
 import { put, range, remove, txn } from '../../../support/state/key-ops.js';
-import { Store } from '../key-store.js';
 import { stateHash } from '../../../support/state/state-hash.js';
 import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
+import { Store } from '../key-store.js';
 
 const mebibyte = 1024 * 1024;
 const everyKey = { from: '', end: null };

@@ -11,9 +11,17 @@ import * as assert from 'uvu/assert';
 import type { RangeResult } from '../../../../src/base/data.js';
 import { commandBytesMax, keyBytesMax, txnOpsMax } from '../../../../src/base/limits.js';
 import type { KeyCommand, KeyOp } from '../../../../src/state/commands/key-commands.js';
-import { Rows } from '../../../../src/state/store/rows.js';
+import { Rows } from '../../../../src/state/rows/rows.js';
 import { Bench, outcome, text } from '../../../support/state/fixtures.js';
-import { compare, compareValue, keyIn, put, range, remove, txn } from '../../../support/state/key-ops.js';
+import {
+  compare,
+  compareValue,
+  keyIn,
+  put,
+  range,
+  remove,
+  txn,
+} from '../../../support/state/key-ops.js';
 import { stateHash } from '../../../support/state/state-hash.js';
 
 /** Revision 2: a=1; 3: b=2; 4: a=3; 5: b deleted; compacted at 4. */

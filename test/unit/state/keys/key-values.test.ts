@@ -12,8 +12,8 @@ import { Rng } from '../../../../src/base/rng.js';
 import { KeyScan } from '../../../../src/state/keys/key-scan.js';
 import { KeyModel, modelResult } from '../../../support/state/key-model.js';
 import { put, txn } from '../../../support/state/key-ops.js';
-import { checkPast, Store } from '../key-store.js';
 import { KeyWorld } from '../../../support/state/key-world.js';
+import { checkPast, Store } from '../key-store.js';
 
 test('thousands of histories go as those of the plain twin', () => {
   const met = new Map<string, number>();

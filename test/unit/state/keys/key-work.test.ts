@@ -6,9 +6,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { TxnOp } from '../../../../src/state/commands/key-commands.js';
 import { KeyReader } from '../../../../src/state/keys/key-reader.js';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import { Bench, outcome } from '../../../support/state/fixtures.js';
 import { compare, put, range, remove, txn } from '../../../support/state/key-ops.js';
 

@@ -7,16 +7,16 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { ByteText } from '../../../../src/base/text/byte-text.js';
 import type { LeaseId } from '../../../../src/base/lease-id.js';
 import { leasesMax, leaseTtlMillisMax, leaseTtlMillisMin } from '../../../../src/base/limits.js';
 import { Rng } from '../../../../src/base/rng.js';
+import type { ByteText } from '../../../../src/base/text/byte-text.js';
 import type { Reply } from '../../../../src/state/commands/commands.js';
 import type { LeaseCommand } from '../../../../src/state/commands/lease-commands.js';
 import { KeyValues } from '../../../../src/state/keys/key-values.js';
 import { Leases } from '../../../../src/state/leases/leases.js';
-import type { RowsOf } from '../../../../src/state/snapshot/state-rows.js';
-import { Rows } from '../../../../src/state/store/rows.js';
+import { Rows } from '../../../../src/state/rows/rows.js';
+import type { RowsOf } from '../../../../src/state/snapshots/state-rows.js';
 import { LeaseModel } from '../../../sim/models/lease-model.js';
 import { outcome } from '../../../support/state/fixtures.js';
 import { rowsHash } from '../../../support/state/state-hash.js';

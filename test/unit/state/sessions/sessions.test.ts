@@ -5,15 +5,15 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Reply } from '../../../../src/state/commands/commands.js';
 import type { SessionTag } from '../../../../src/base/session-tag.js';
+import type { Reply } from '../../../../src/state/commands/commands.js';
 import { MachineRestoring } from '../../../../src/state/restoring.js';
+import { table } from '../../../../src/state/rows/tables.js';
 import {
   repliesBytesMax,
   sessionsMax,
   storedRepliesMax,
 } from '../../../../src/state/sessions/sessions.js';
-import { table } from '../../../../src/state/store/tables.js';
 import { Bench, countRows, outcome } from '../../../support/state/fixtures.js';
 import { put, remove, txn } from '../../../support/state/key-ops.js';
 

@@ -11,8 +11,8 @@ import type { Consume } from '../../../../src/state/commands/group-commands.js';
 import { weightOf } from '../../../../src/state/formats.js';
 import { deletionsMax } from '../../../../src/state/streams/deleted-streams.js';
 import { text } from '../../../support/state/fixtures.js';
-import { StreamBench, word } from './stream-bench.js';
 import { storedSections } from '../../../support/state/stream-rows.js';
+import { StreamBench, word } from './stream-bench.js';
 
 const deletion = { op: 'deleteStream', tag: null, stream: 's' } as const;
 

@@ -8,10 +8,14 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Command, RecordPosition, StreamChange } from '../../../../src/state/commands/commands.js';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
+import type {
+  Command,
+  RecordPosition,
+  StreamChange,
+} from '../../../../src/state/commands/commands.js';
 import type { AppendConditions } from '../../../../src/state/commands/key-commands.js';
 import { Machine } from '../../../../src/state/machine.js';
-import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import { MachineModel, replyWord } from '../../../sim/models/machine-model.js';
 import type { StreamModel } from '../../../sim/models/stream-model.js';
 import { sample } from '../../../soak.js';

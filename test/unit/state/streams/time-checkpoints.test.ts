@@ -4,7 +4,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { RowOf } from '../../../../src/state/snapshot/state-rows.js';
+import type { RowOf } from '../../../../src/state/snapshots/state-rows.js';
 import { TimeCheckpoints } from '../../../../src/state/streams/time-checkpoints.js';
 
 const day = 86_400_000;

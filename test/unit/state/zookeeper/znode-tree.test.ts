@@ -8,10 +8,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { utf8Text } from '../../../../src/base/text/byte-text.js';
 import { Rng } from '../../../../src/base/rng.js';
-import { Rows, rowsIn } from '../../../../src/state/store/rows.js';
-import { allTables } from '../../../../src/state/store/tables.js';
+import { utf8Text } from '../../../../src/base/text/byte-text.js';
+import { Rows, rowsIn } from '../../../../src/state/rows/rows.js';
+import { allTables } from '../../../../src/state/rows/tables.js';
 import { aclOf, newZnode, totalsOf, type Znode } from '../../../../src/state/zookeeper/znode.js';
 import { parentOf } from '../../../../src/state/zookeeper/znode-path.js';
 import { ZnodeTree } from '../../../../src/state/zookeeper/znode-tree.js';

@@ -7,6 +7,13 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LeaseId } from '../../../../src/base/lease-id.js';
 import { containerSetting } from '../../../../src/base/limits.js';
+import { weightOf } from '../../../../src/state/formats.js';
+import { MachineRestoring } from '../../../../src/state/restoring.js';
+import type { Rows } from '../../../../src/state/rows/rows.js';
+import { table } from '../../../../src/state/rows/tables.js';
+import { type StateRow, StateRowError } from '../../../../src/state/snapshots/state-rows.js';
+import { allows, permission } from '../../../../src/state/zookeeper/acl.js';
+import type { Acl } from '../../../../src/state/zookeeper/znode.js';
 import {
   type AclEntry,
   type ConnectSession,
@@ -16,13 +23,6 @@ import {
   type ZnodeWrite,
   zkError,
 } from '../../../../src/state/zookeeper/znode-commands.js';
-import { weightOf } from '../../../../src/state/formats.js';
-import { MachineRestoring } from '../../../../src/state/restoring.js';
-import { type StateRow, StateRowError } from '../../../../src/state/snapshot/state-rows.js';
-import type { Rows } from '../../../../src/state/store/rows.js';
-import { table } from '../../../../src/state/store/tables.js';
-import { allows, permission } from '../../../../src/state/zookeeper/acl.js';
-import type { Acl } from '../../../../src/state/zookeeper/znode.js';
 import {
   ephemeralLoadMax,
   eventType,

@@ -6,9 +6,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { WireError } from '../../../../src/base/encoding/wire-error.js';
 import { commandBytesMax } from '../../../../src/base/limits.js';
 import { Rng } from '../../../../src/base/rng.js';
-import { WireError } from '../../../../src/base/encoding/wire-error.js';
 import type { Configuration, Entry, EntryKind } from '../../../../src/raft/types.js';
 import {
   configurationFromJson,

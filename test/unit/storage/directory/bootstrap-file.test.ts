@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { SignedBootstrap } from '../../../../src/base/bootstrap-record.js';
+import type { SignedBootstrap } from '../../../../src/proto/peer/bootstrap-record.js';
 import { loadBootstrap, saveBootstrap } from '../../../../src/storage/directory/directory-files.js';
 import type { CheckedDirectory } from '../../../../src/storage/disk/checked-file.js';
 import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';

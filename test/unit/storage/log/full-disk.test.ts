@@ -10,10 +10,10 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
 import type { LogBatch, LogStore } from '../../../../src/storage/log/log-store.js';
 import { sample } from '../../../soak.js';
-import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
 import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { command, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
 import { emptyState, type LogState, stateOf, WalModel, work } from '../wal-model.js';
+import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
 
 /** Appends that need several segments, a cut and hard states among them. */
 const batches: readonly LogBatch[] = [

@@ -6,9 +6,9 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
 import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { FullDiskFixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
 import type { Fate } from '../../../support/storage/memory-disk.js';
 import { base, command, commands } from '../../../support/storage/wal-fixture.js';
+import { FullDiskFixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
 
 const entryBytes = 700;
 

@@ -6,8 +6,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
 import { base, command, commands } from '../../../support/storage/wal-fixture.js';
+import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
 
 /** A log that has its reserve. */
 function withReserve(): { fixture: Fixture; store: LogStore } {

@@ -6,8 +6,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
-import { FullDiskFixture as Fixture, none, reserve } from './full-disk-fixture.js';
 import { command, commands } from '../../../support/storage/wal-fixture.js';
+import { FullDiskFixture as Fixture, none, reserve } from './full-disk-fixture.js';
 
 test('however much waits, the shortage ends once it is written', () => {
   for (const isCopying of [false, true]) {

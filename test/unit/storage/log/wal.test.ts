@@ -7,7 +7,13 @@ import * as assert from 'uvu/assert';
 import { commandBytesMax } from '../../../../src/base/limits.js';
 import type { Entry } from '../../../../src/raft/types.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
-import { base, checksum, command, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
+import {
+  base,
+  checksum,
+  command,
+  commands,
+  WalFixture,
+} from '../../../support/storage/wal-fixture.js';
 
 const none = { truncateFrom: null, hardState: null };
 

@@ -4,7 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { readWhole, SegmentPool, segmentPath } from '../../../../src/storage/segments/segment-files.js';
+import {
+  readWhole,
+  SegmentPool,
+  segmentPath,
+} from '../../../../src/storage/segments/segment-files.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 
 for (const length of [2, 3, 5]) {

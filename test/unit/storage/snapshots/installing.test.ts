@@ -13,10 +13,10 @@ import type { Entry, Index } from '../../../../src/raft/types.js';
 import type { OpenedWal } from '../../../../src/storage/log/open-wal.js';
 import { admitAny } from '../../../../src/storage/snapshots/snapshot-reader.js';
 import type { IncomingSnapshot } from '../../../../src/storage/snapshots/snapshot-store.js';
-import { Follower, leaderSnapshot, own } from '../incoming-fixture.js';
 import type { Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
 import { commands } from '../../../support/storage/wal-fixture.js';
+import { Follower, leaderSnapshot, own } from '../incoming-fixture.js';
 import { checkEntries } from '../wal-model.js';
 
 const snapshot = leaderSnapshot(200);

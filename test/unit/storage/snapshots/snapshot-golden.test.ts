@@ -6,9 +6,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { StateRow } from '../../../../src/state/snapshot/state-rows.js';
+import { decodeRows, StateChunks } from '../../../../src/state/snapshots/state-codec.js';
+import type { StateRow } from '../../../../src/state/snapshots/state-rows.js';
 import { snapshotName } from '../../../../src/storage/snapshots/snapshot-files.js';
-import { decodeRows, StateChunks } from '../../../../src/state/snapshot/state-codec.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { headerAt, SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
 import { goldenSnapshot } from '../snapshot-golden.js';

@@ -8,10 +8,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Rng } from '../../../../src/base/rng.js';
-import type { RowReader, Store, StoreView, TakeRow } from '../../../../src/base/store.js';
 import { ByteWriter } from '../../../../src/base/encoding/byte-writer.js';
 import { PackedRows, packRow } from '../../../../src/base/encoding/packed-rows.js';
+import { Rng } from '../../../../src/base/rng.js';
+import type { RowReader, Store, StoreView, TakeRow } from '../../../../src/base/store.js';
 import { openStore } from '../../../../src/storage/store/lmdb-store.js';
 import { MemoryStore } from '../../../sim/env/memory-store.js';
 import { sample } from '../../../soak.js';

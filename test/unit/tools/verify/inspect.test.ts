@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { inspectLog, type Row } from '../../../../src/tools/verify/inspect.js';
 import type { HardState } from '../../../../src/raft/types.js';
+import { inspectLog, type Row } from '../../../../src/tools/verify/inspect.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { untilIdle } from '../../../support/storage/until-idle.js';
 import { checksum, commands, WalFixture } from '../../../support/storage/wal-fixture.js';

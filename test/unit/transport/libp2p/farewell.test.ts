@@ -7,10 +7,15 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Transport } from '../../../../src/transport/transport.js';
-import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.js';
 import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.js';
-import { CollectedLog, Owner, realClock, within } from '../../../support/transport/transport-world.js';
+import { generatePeerKey } from '../../../../src/transport/libp2p/peer-key.js';
+import type { Transport } from '../../../../src/transport/transport.js';
+import {
+  CollectedLog,
+  Owner,
+  realClock,
+  within,
+} from '../../../support/transport/transport-world.js';
 
 /** More than Node lets listen to one signal without a warning. */
 const peers = 12;

@@ -23,7 +23,13 @@ import { createLibp2p } from 'libp2p';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { yamuxInit } from '../../../../src/transport/libp2p/patches/muxer-bounds.js';
-import { besiege, closeOf, intruder, rawConnection, type Server } from '../../../support/transport/hostile-world.js';
+import {
+  besiege,
+  closeOf,
+  intruder,
+  rawConnection,
+  type Server,
+} from '../../../support/transport/hostile-world.js';
 import { within } from '../../../support/transport/transport-world.js';
 
 const test = suite('unknown peers who do not agree');

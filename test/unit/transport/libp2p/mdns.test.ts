@@ -10,7 +10,7 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { test as testAnywhere } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { Transport } from '../../../../src/transport/transport.js';
+import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.js';
 import {
   askAgain,
   type LocalDiscoveryInit,
@@ -18,11 +18,16 @@ import {
   Sightings,
 } from '../../../../src/transport/libp2p/mdns.js';
 import { generatePeerKey, peerIdOfKey } from '../../../../src/transport/libp2p/peer-key.js';
-import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.js';
 import { completeOptions } from '../../../../src/transport/libp2p/transport-options.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import type { Transport } from '../../../../src/transport/transport.js';
 import { testWith } from '../../../requirements.js';
-import { CollectedLog, Owner, realClock, within } from '../../../support/transport/transport-world.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
+import {
+  CollectedLog,
+  Owner,
+  realClock,
+  within,
+} from '../../../support/transport/transport-world.js';
 
 /** A port of our own, so that nobody else's mDNS takes part, not even another run of this file. */
 const mdnsPort = 15_000 + 2 * (process.pid % 2000);

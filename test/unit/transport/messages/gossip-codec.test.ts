@@ -8,9 +8,13 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { problems } from '../../../../src/base/problems.js';
-import { backupErrorBytesMax, nameBytesMax, zoneBytesMax } from '../../../../src/base/encoding/text-limits.js';
+import {
+  backupErrorBytesMax,
+  nameBytesMax,
+  zoneBytesMax,
+} from '../../../../src/base/encoding/text-limits.js';
 import { WireError } from '../../../../src/base/encoding/wire-error.js';
+import { problems } from '../../../../src/proto/client/problems.js';
 import * as proto from '../../../../src/proto/generated/quorate/peer/v1/peer.js';
 import { encode } from '../../../../src/proto/protobuf.js';
 import {
@@ -19,7 +23,10 @@ import {
   encodeGossip,
   recordsMax,
 } from '../../../../src/transport/messages/gossip-codec.js';
-import type { GossipBody, GossipFrame } from '../../../../src/transport/messages/gossip-messages.js';
+import type {
+  GossipBody,
+  GossipFrame,
+} from '../../../../src/transport/messages/gossip-messages.js';
 import {
   type MemberRecord,
   type MembershipUpdate,

@@ -6,11 +6,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { commandBytesMax } from '../../../../src/base/limits.js';
 import { addressesMax } from '../../../../src/base/encoding/address-list.js';
+import { commandBytesMax } from '../../../../src/base/limits.js';
+import type {
+  LeaderMethod,
+  OperatorRequest,
+} from '../../../../src/proto/client/operator-methods.js';
 import { Control } from '../../../../src/proto/generated/quorate/peer/v1/peer.js';
 import { encode, type Writable } from '../../../../src/proto/protobuf.js';
-import type { LeaderMethod, OperatorRequest } from '../../../../src/proto/client/operator-methods.js';
 import {
   controlBytesMax,
   decodeControl,

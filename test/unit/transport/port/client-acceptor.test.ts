@@ -12,10 +12,14 @@ import * as tls from 'node:tls';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { createClientDialer } from '../../../../src/client/connection/client-dialer.js';
+import {
+  clientProtocol,
+  clientTls,
+  offerOf,
+} from '../../../../src/transport/network/client-encryption.js';
+import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.js';
 import { FairQueue } from '../../../../src/transport/port/fair-queue.js';
 import { type Protocol, protocolOf } from '../../../../src/transport/port/new-connection.js';
-import { clientProtocol, clientTls, offerOf } from '../../../../src/transport/network/client-encryption.js';
-import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.js';
 import { freePort } from '../../../support/process/free-port.js';
 import { rejection } from '../../../support/transport/contract-world.js';
 import { besiege, type Server, startServer } from '../../../support/transport/hostile-world.js';

@@ -8,9 +8,9 @@ import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { runSnapshotCommand } from '../../../../../src/server/backup/commands.js';
 import type { ObjectStore } from '../../../../../src/tools/backup/continuous/object-store.js';
 import { RetryingStore } from '../../../../../src/tools/backup/continuous/retrying-store.js';
-import { runSnapshotCommand } from '../../../../../src/server/backup/commands.js';
 import { VirtualClock } from '../../../../support/client/virtual-clock.js';
 
 const reset = Object.assign(new Error('aborted'), { code: 'ECONNRESET' });

@@ -9,7 +9,10 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withTwoDashes } from '../../../../../src/cli/etcd/etcd.js';
-import { type EtcdStart, translateEtcdFlags } from '../../../../../src/tools/migrate/etcd/etcd-flags.js';
+import {
+  type EtcdStart,
+  translateEtcdFlags,
+} from '../../../../../src/tools/migrate/etcd/etcd-flags.js';
 import { namedFlags, rejectedFlags, usedFlags } from './etcd-flag-names.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-flags-'));

@@ -5,7 +5,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { CopyDetector, type RunConnection } from '../../../../../src/transport/libp2p/connections/copy-detector.js';
+import {
+  CopyDetector,
+  type RunConnection,
+} from '../../../../../src/transport/libp2p/connections/copy-detector.js';
 import type { Handshake } from '../../../../../src/transport/messages/handshake.js';
 
 const common: Omit<Handshake, 'life' | 'addresses'> = {

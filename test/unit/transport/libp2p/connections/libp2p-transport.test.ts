@@ -5,10 +5,10 @@
 // long: it starts many real transports
 
 import { suite } from 'uvu';
-import type { Transport } from '../../../../../src/transport/transport.js';
-import { generatePeerKey } from '../../../../../src/transport/libp2p/peer-key.js';
 import { createTransport } from '../../../../../src/transport/libp2p/connections/libp2p-transport.js';
+import { generatePeerKey } from '../../../../../src/transport/libp2p/peer-key.js';
 import type { TransportOptions } from '../../../../../src/transport/libp2p/transport-options.js';
+import type { Transport } from '../../../../../src/transport/transport.js';
 import { freePort } from '../../../../support/process/free-port.js';
 import type { ContractWorld } from '../../../../support/transport/contract-world.js';
 import { transportContract } from '../../../../support/transport/transport-contract.js';

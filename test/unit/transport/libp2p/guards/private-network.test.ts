@@ -15,16 +15,16 @@ import { createLibp2p } from 'libp2p';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { createClientDialer } from '../../../../../src/client/connection/client-dialer.js';
 import { portOf } from '../../../../../src/base/encoding/addresses.js';
+import { createClientDialer } from '../../../../../src/client/connection/client-dialer.js';
+import { NegotiationGuard } from '../../../../../src/transport/libp2p/guards/negotiation-guard.js';
+import { prologueOf, tagOf } from '../../../../../src/transport/libp2p/guards/private-network.js';
 import { toMultiaddr } from '../../../../../src/transport/network/addresses.js';
 import {
   type NetworkSecret,
   newSecretText,
   parseSecret,
 } from '../../../../../src/transport/network/network-secret.js';
-import { NegotiationGuard } from '../../../../../src/transport/libp2p/guards/negotiation-guard.js';
-import { prologueOf, tagOf } from '../../../../../src/transport/libp2p/guards/private-network.js';
 import { nextText } from '../../../../support/transport/batch-server.js';
 import {
   besiege,

@@ -5,7 +5,10 @@
 import { createRequire } from 'node:module';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { type LocalDiscoveryInit, localDiscovery } from '../../../../../src/transport/libp2p/mdns.js';
+import {
+  type LocalDiscoveryInit,
+  localDiscovery,
+} from '../../../../../src/transport/libp2p/mdns.js';
 
 const socketModule = createRequire(import.meta.resolve('@libp2p/mdns')).resolve('multicast-dns');
 const dns: typeof import('dns-packet') = createRequire(socketModule)('dns-packet');

@@ -7,7 +7,10 @@ import type { Uint8ArrayList } from 'uint8arraylist';
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FrameReader } from '../../../../../src/transport/libp2p/streams/framing.js';
-import { type QueueRules, StreamWriter } from '../../../../../src/transport/libp2p/streams/stream-writer.js';
+import {
+  type QueueRules,
+  StreamWriter,
+} from '../../../../../src/transport/libp2p/streams/stream-writer.js';
 import { bytes, realClock, text } from '../../../../support/transport/transport-world.js';
 
 const test = suite('stream writer');

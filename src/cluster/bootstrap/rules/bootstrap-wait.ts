@@ -1,0 +1,101 @@
+/**
+ * Describes in one line what a bootstrap waits for, so that a person knows what to do: start
+ * another server, correct an option, or give up a record that can no longer be completed.
+ */
+
+import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.js';
+import { namesTwice } from './bootstrap-candidates.js';
+import type { HeldRecord, SeenServer, Sighting } from './bootstrap-io.js';
+
+/** What a server without a record sees. */
+export interface Looking {
+  readonly self: BootstrapMember;
+  readonly version: string;
+  readonly expect: number | null;
+  readonly seen: ReadonlyMap<string, SeenServer>;
+  readonly sightings: ReadonlyMap<string, Sighting>;
+  /** Peers seen for so long that they would have reported EXPECT if they had it. */
+  readonly silent: ReadonlySet<string>;
+}
+
+/** The state to describe. */
+export interface Waiting {
+  readonly looking: Looking;
+  readonly held: HeldRecord | null;
+  /** A server of a cluster other than that of the record. */
+  readonly foreign: SeenServer | null;
+}
+
+/** Describes in one line what the bootstrap waits for. */
+export function bootstrapWait(waiting: Waiting): string {
+  if (waiting.held !== null) return missingSigners(waiting, waiting.held);
+  const { foreign } = waiting;
+  if (foreign !== null) {
+    return (
+      `the cluster of ${foreign.name}: a server that has seen a cluster does not create ` +
+      'another one'
+    );
+  }
+  return missingBootstrapMembers(waiting.looking);
+}
+
+function missingSigners(
+  { looking: { seen }, foreign }: Waiting,
+  { record, signatures, reasons }: HeldRecord,
+): string {
+  const signed = new Set(signatures.map(({ peerId }) => peerId));
+  const { bootstrapMembers } = record;
+  const unsigned = bootstrapMembers.filter(({ peerId }) => !signed.has(peerId));
+  const missing = unsigned.map(({ peerId, name }) => {
+    if (seen.has(peerId)) return `${name} (${reasons.get(peerId) ?? 'asked'})`;
+    const hasHeir = [...seen.values()].some((one) => one.name === name && one.peerId !== peerId);
+    return `${name} (not reached${hasHeir ? '; another server has its name' : ''})`;
+  });
+  const names = bootstrapMembers.map(({ name }) => name).join(', ');
+  if (missing.length === 0) return `the cluster of ${names} to be written to disk`;
+  const other = foreign === null ? '' : `; ${foreign.name} is in another cluster of this name`;
+  const head = `signatures for the cluster of ${names}; missing: ${missing.join(', ')}${other}`;
+  if (unsigned.every(({ peerId }) => seen.has(peerId))) return head;
+  return (
+    `${head}. If a server that is not reached is lost forever, stop the others, move ` +
+    'their data directories away (they contain no data yet) and start them again'
+  );
+}
+
+function missingBootstrapMembers(looking: Looking): string {
+  const { self, expect, version, seen, sightings, silent } = looking;
+  if (expect === null) return 'a cluster to join';
+  const errors: string[] = [];
+  const bootstrapMembers: BootstrapMember[] = [self];
+  let isSigning = false;
+  for (const { peerId, name, incarnation, version: theirs, clusterId } of seen.values()) {
+    const sighting = sightings.get(peerId);
+    if (clusterId !== null) continue;
+    isSigning ||= sighting?.isSigned === true;
+    if (sighting === undefined) {
+      if (silent.has(peerId)) errors.push(`${name} is slow, or was started without EXPECT`);
+    } else if (sighting.expect !== expect) {
+      errors.push(`${name} was started with EXPECT=${sighting.expect}, this server with ${expect}`);
+    } else if (theirs !== version) {
+      errors.push(`${name} is of version ${theirs}, this server of ${version}`);
+    } else {
+      if (sighting.sawCluster)
+        errors.push(`${name} has seen a cluster, and does not create another one`);
+      bootstrapMembers.push({ peerId, name, incarnation });
+    }
+  }
+  const twice = [...namesTwice(bootstrapMembers)].sort();
+  for (const name of twice) {
+    errors.push(`two servers are named ${name}: give them different names (SERVER_ID)`);
+  }
+  const counted = bootstrapMembers.filter(({ name }) => !twice.includes(name));
+  const names = counted.map(({ name }) => name).sort();
+  const head = `${names.length} of ${expect} bootstrap members found: ${names.join(', ')}`;
+  return [`${head}; ${nextStep(expect - names.length, isSigning)}`, ...errors].join('; ');
+}
+
+function nextStep(lacking: number, isSigning: boolean): string {
+  if (isSigning) return 'some of them are already creating a cluster: waiting for it';
+  if (lacking <= 0) return 'waiting until all of them have found each other';
+  return `waiting for ${lacking === 1 ? 'one' : lacking} more`;
+}

@@ -1,0 +1,398 @@
+/**
+ * Creates a cluster from n servers without data (EXPECT). They sign one record together, and with
+ * all n signatures it founds the cluster. A state machine: events in, effects out; each event comes
+ * with the time.
+ *
+ *   looking ─► signing ─► signed ─► certifying ─► over (founded a cluster, or joined one)
+ *      ▲                    │
+ *      └──── renewing ◄─────┘ a bootstrap member rejected permanently: the record is dead
+ *
+ * Invariant: an incarnation signs only one record, and its signature is on disk before it is sent.
+ * So of two records that name the same incarnation, at most one is ever signed by all, and no order
+ * of events creates two clusters with a common server.
+ *
+ * A server rejects a record permanently (`never`) only if its own disk holds the reason: it signed
+ * another record, has a newer incarnation, or is in another cluster. Such a record can never be
+ * complete. So a server that signed it may start over with a new incarnation, which has signed
+ * nothing. Without such a rejection, a signer waits for the missing bootstrap member without limit,
+ * because that signature may be on its way.
+ */
+
+import { assert, unreachable } from '../../../base/assert.js';
+import type { Signer } from '../../../base/signer.js';
+import type {
+  BootstrapMember,
+  BootstrapRecord,
+  SignedBootstrap,
+} from '../../../proto/peer/bootstrap-record.js';
+import { type Candidate, chosenBootstrapMembers, keyOf } from './bootstrap-candidates.js';
+import type {
+  BootstrapInput,
+  BootstrapOptions,
+  BootstrapOutput,
+  HeldRecord,
+  SeenServer,
+  Sighting,
+} from './bootstrap-io.js';
+import {
+  bootstrapBase,
+  bootstrapMemberId,
+  bootstrapRecord,
+  byPeerId,
+  clusterIdOf,
+  type Hash,
+  isCertificate,
+  mergedSignatures,
+  signRecord,
+  validateRecord,
+} from './bootstrap-record.js';
+import { bootstrapWait, type Looking } from './bootstrap-wait.js';
+
+/** What a bootstrap needs. Both are synchronous and have no side effects. */
+export interface BootstrapDeps {
+  readonly signer: Signer;
+  readonly hash: Hash;
+}
+
+/** A server that wants to create a cluster reports it in its first frame. If no report has arrived
+ * after this time, it does not want to. */
+const silentMillis = 1000;
+
+type Phase = 'looking' | 'signing' | 'signed' | 'renewing' | 'certifying' | 'over';
+
+/** The bootstrap of one server. */
+export class Bootstrap {
+  #options: BootstrapOptions;
+  readonly #deps: BootstrapDeps;
+  #self: BootstrapMember;
+  #nonce: string;
+  #phase: Phase;
+  #held: HeldRecord | null = null;
+  #clusterId: string | null;
+  readonly #seen = new Map<string, SeenServer>();
+  readonly #seenSince = new Map<string, number>();
+  readonly #sightings = new Map<string, Sighting>();
+  /** The first server seen in a cluster other than that of the held record. */
+  #foreign: SeenServer | null = null;
+  #chosen = '';
+  #chosenSince = 0;
+  #reported = '';
+  #repeatedAt = Number.NEGATIVE_INFINITY;
+  #now = 0;
+  #outputs: BootstrapOutput[] = [];
+
+  constructor(options: BootstrapOptions, deps: BootstrapDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#self = options.self;
+    this.#nonce = options.nonce;
+    this.#clusterId = options.clusterId;
+    this.#phase = options.clusterId === null ? 'looking' : 'over';
+    const { signed } = options;
+    if (signed === null || !names(signed.record, this.#self)) return;
+    const { record } = signed;
+    this.#hold(record, mergedSignatures(record, [], signed.signatures, deps.signer));
+    // It was read from disk, so it need not be written.
+    if (this.#phase === 'looking') this.#phase = 'signed';
+  }
+
+  /** Processes an event. Returns what to do, in order. */
+  step(input: BootstrapInput, nowMillis: number): readonly BootstrapOutput[] {
+    this.#now = nowMillis;
+    this.#outputs = [];
+    this.#take(input);
+    this.#advance();
+    return this.#outputs;
+  }
+
+  /** Whether this server may join a cluster. Not while others may have its signature, or it could
+   * be in two clusters. */
+  get mayJoin(): boolean {
+    return this.#phase === 'looking';
+  }
+
+  /** The bootstrap members in the record that this server has signed; empty when it has signed
+   * none. */
+  get signers(): readonly BootstrapMember[] {
+    return this.#held?.record.bootstrapMembers ?? [];
+  }
+
+  /** Whether this server is a member of a cluster. This never changes back. */
+  get isClosed(): boolean {
+    return this.#phase === 'over';
+  }
+
+  /** Describes in one line what it waits for. */
+  waitingFor(): string {
+    return bootstrapWait({ looking: this.#looking(), held: this.#held, foreign: this.#foreign });
+  }
+
+  #looking(): Looking {
+    const { expect, version } = this.#options;
+    const old = this.#now - silentMillis;
+    const silent = new Set([...this.#seenSince].flatMap(([id, at]) => (at <= old ? [id] : [])));
+    const seen = this.#seen;
+    return { self: this.#self, expect, version, seen, sightings: this.#sightings, silent };
+  }
+
+  // ---- events ----
+
+  #take(input: BootstrapInput): void {
+    switch (input.type) {
+      case 'seen':
+        return this.#see(input.server);
+      case 'lost':
+        this.#seen.delete(input.peerId);
+        this.#seenSince.delete(input.peerId);
+        this.#sightings.delete(input.peerId);
+        return;
+      case 'sighted':
+        if (this.#seen.has(input.peerId)) this.#sightings.set(input.peerId, input.sighting);
+        return;
+      case 'offered':
+        return this.#offered(input.peerId, input.bootstrap);
+      case 'rejected':
+        return this.#rejected(input);
+      case 'written':
+        return this.#written();
+      case 'renewed':
+        return this.#renewed(input.incarnation, input.nonce);
+      case 'joined':
+        assert(this.#phase === 'looking', 'joined a cluster while a signature was out');
+        this.#clusterId = input.clusterId;
+        this.#phase = 'over';
+        return;
+      case 'counted':
+        this.#options = { ...this.#options, expect: input.expect };
+        return;
+      case 'tick':
+        return this.#repeat();
+      default:
+        return unreachable(input);
+    }
+  }
+
+  #see(server: SeenServer): void {
+    const { peerId, clusterId } = server;
+    this.#seen.set(peerId, server);
+    if (!this.#seenSince.has(peerId)) this.#seenSince.set(peerId, this.#now);
+    if (clusterId !== null && clusterId !== this.#held?.id) this.#foreign ??= server;
+    if (this.#phase === 'over') return;
+    const sighting = this.#sighting();
+    if (sighting !== null && clusterId === null) {
+      this.#outputs.push({ type: 'report', to: [peerId], sighting });
+    }
+    if (this.#phase === 'signed') this.#offerTo(peerId);
+  }
+
+  #offered(from: string, { record, signatures }: SignedBootstrap): void {
+    const { hash, signer } = this.#deps;
+    if (validateRecord(record) !== null) return;
+    const recordId = clusterIdOf(record, hash);
+    const held = this.#held;
+    if (held !== null && recordId === held.id) {
+      held.signatures = mergedSignatures(record, held.signatures, signatures, signer);
+      // This ends, because a set of signatures only grows.
+      if (signatures.length < held.signatures.length && this.#isOnDisk()) this.#offerTo(from);
+      return;
+    }
+    if (bootstrapMemberId(record, this.#self.peerId) === 0) return;
+    const never = this.#whyNever(record, recordId);
+    if (never !== null) return this.#reject(from, recordId, true, never);
+    // While its own record is being written, the answer is open. The other server asks again.
+    if (this.#phase !== 'looking') return;
+    const merged = mergedSignatures(record, [], signatures, signer);
+    const reason = this.#whyNot(record, merged);
+    if (reason !== null) return this.#reject(from, recordId, false, reason);
+    this.#sign(record, merged);
+  }
+
+  /** Why this server will never sign the record. Each reason is on its disk. */
+  #whyNever(record: BootstrapRecord, recordId: string): string | null {
+    const { name } = this.#self;
+    if (!names(record, this.#self)) return `${name} has started over since that record was made`;
+    if (this.#phase === 'over' && this.#clusterId !== recordId) return `${name} is in a cluster`;
+    if (this.#held !== null && this.#isOnDisk()) return `${name} has signed another record`;
+    return null;
+  }
+
+  /** Why it does not sign now. `signatures` are the valid ones. */
+  #whyNot(record: BootstrapRecord, signatures: SignedBootstrap['signatures']): string | null {
+    const { clusterName, expect } = this.#options;
+    const { bootstrapMembers } = record;
+    const { name } = this.#self;
+    if (record.clusterName !== clusterName) return `${name} is for cluster "${clusterName}"`;
+    if (expect === null) return `${name} was started without EXPECT`;
+    if (expect !== bootstrapMembers.length) return `${name} was started with EXPECT=${expect}`;
+    if (signatures[0]?.peerId !== bootstrapMembers[0]?.peerId)
+      return 'the server that proposed it has not signed it';
+    const named = bootstrapMembers[bootstrapMemberId(record, this.#self.peerId) - 1]?.name;
+    if (named !== name) return `${named} is named ${name} now`;
+    const foreign = this.#foreign;
+    if (foreign !== null) return `${name} has seen a cluster (${foreign.name} is in it)`;
+    const changed = bootstrapMembers.find(({ peerId, incarnation }) => {
+      const seen = this.#seen.get(peerId);
+      return seen !== undefined && seen.incarnation !== incarnation;
+    });
+    return changed === undefined ? null : `${changed.name} has started over since`;
+  }
+
+  #rejected(input: Extract<BootstrapInput, { type: 'rejected' }>): void {
+    const held = this.#held;
+    if (held === null || input.recordId !== held.id || this.#phase !== 'signed') return;
+    if (bootstrapMemberId(held.record, input.peerId) === 0) return;
+    held.reasons.set(input.peerId, input.reason);
+    if (!input.never) return;
+    this.#phase = 'renewing';
+    this.#outputs.push({ type: 'renew', reason: input.reason });
+  }
+
+  #written(): void {
+    if (this.#phase === 'signing') {
+      this.#phase = 'signed';
+      this.#offerToAll();
+    } else if (this.#phase === 'certifying') {
+      const { id, record } = this.#held as HeldRecord;
+      this.#clusterId = id;
+      this.#phase = 'over';
+      const memberId = bootstrapMemberId(record, this.#self.peerId);
+      // A server that lacks a signature gets the certificate from the first one that has it.
+      this.#offerToAll();
+      this.#outputs.push({ type: 'found', clusterId: id, memberId, base: bootstrapBase(record) });
+    }
+  }
+
+  #renewed(incarnation: string, nonce: string): void {
+    this.#self = { ...this.#self, incarnation };
+    this.#nonce = nonce;
+    this.#held = null;
+    this.#phase = 'looking';
+    this.#chosen = '';
+  }
+
+  // ---- state changes ----
+
+  #advance(): void {
+    if (this.#phase === 'looking') this.#maybePropose();
+    if (this.#phase === 'signed' && this.#held !== null && isCertificate(this.#held)) {
+      this.#phase = 'certifying';
+      this.#outputs.push({ type: 'write', bootstrap: plain(this.#held) });
+    }
+    if (this.#phase !== 'over') this.#reportChange();
+  }
+
+  #maybePropose(): void {
+    const { expect, clusterName, marginMillis } = this.#options;
+    const sightings = [...this.#sightings.values()];
+    // A server that has signed may soon be in a cluster, so this one waits for it.
+    const isFree = sightings.every(({ sawCluster, isSigned }) => !sawCluster && !isSigned);
+    const mayBootstrap = expect !== null && expect > 1 && this.#foreign === null && isFree;
+    const bootstrapMembers = mayBootstrap
+      ? chosenBootstrapMembers(this.#candidates(expect), expect)
+      : null;
+    const chosen = bootstrapMembers === null ? '' : bootstrapMembers.map(keyOf).join();
+    if (chosen !== this.#chosen) {
+      this.#chosen = chosen;
+      this.#chosenSince = this.#now;
+    }
+    if (bootstrapMembers === null || bootstrapMembers[0]?.peerId !== this.#self.peerId) return;
+    if (this.#now - this.#chosenSince < marginMillis) return;
+    this.#sign(bootstrapRecord(clusterName, bootstrapMembers, this.#nonce), []);
+  }
+
+  #candidates(expect: number): readonly Candidate[] {
+    const others = this.#empty().flatMap(({ peerId, incarnation, name, version }) => {
+      const sighting = this.#sightings.get(peerId);
+      if (sighting?.expect !== expect || version !== this.#options.version) return [];
+      return [{ peerId, incarnation, name, sees: new Set(sighting.sees.map(keyOf)) }];
+    });
+    return [{ ...this.#self, sees: new Set(this.#empty().map(keyOf)) }, ...others];
+  }
+
+  #empty(): readonly SeenServer[] {
+    return [...this.#seen.values()].filter(({ clusterId }) => clusterId === null);
+  }
+
+  #sign(record: BootstrapRecord, others: SignedBootstrap['signatures']): void {
+    assert(this.#held === null, 'an incarnation signs once');
+    const { signer } = this.#deps;
+    const signatures = [...others, signRecord(record, signer)];
+    const held = this.#hold(record, mergedSignatures(record, signatures, [], signer));
+    this.#phase = 'signing';
+    this.#outputs.push({ type: 'write', bootstrap: plain(held) });
+  }
+
+  #hold(record: BootstrapRecord, signatures: SignedBootstrap['signatures']): HeldRecord {
+    const id = clusterIdOf(record, this.#deps.hash);
+    this.#held = { id, record, signatures, reasons: new Map() };
+    return this.#held;
+  }
+
+  #isOnDisk(): boolean {
+    return this.#phase !== 'looking' && this.#phase !== 'signing';
+  }
+
+  // ---- messages ----
+
+  #sighting(): Sighting | null {
+    const { expect } = this.#options;
+    if (expect === null) return null;
+    const sees = this.#empty()
+      .map(({ peerId, incarnation }) => ({ peerId, incarnation }))
+      .sort(byPeerId);
+    const isSigned = this.#held !== null;
+    return { expect, sawCluster: this.#foreign !== null, isSigned, sees };
+  }
+
+  #reportChange(): void {
+    const sighting = this.#sighting();
+    if (sighting === null) return;
+    const reported = JSON.stringify([sighting, this.#self.incarnation]);
+    if (reported === this.#reported) return;
+    this.#reported = reported;
+    this.#report(sighting);
+  }
+
+  #report(sighting: Sighting): void {
+    const to = this.#empty().map(({ peerId }) => peerId);
+    if (to.length > 0) this.#outputs.push({ type: 'report', to, sighting });
+  }
+
+  #repeat(): void {
+    if (this.#phase === 'over') return;
+    if (this.#now - this.#repeatedAt < this.#options.repeatMillis) return;
+    this.#repeatedAt = this.#now;
+    const sighting = this.#sighting();
+    if (sighting !== null) this.#report(sighting);
+    if (this.#phase === 'signed') this.#offerToAll();
+  }
+
+  #offerToAll(): void {
+    for (const peerId of this.#seen.keys()) this.#offerTo(peerId);
+  }
+
+  /** Offers the record to a bootstrap member, or to a member of the cluster that it founded. */
+  #offerTo(peerId: string): void {
+    const held = this.#held;
+    if (held === null || !this.#isOnDisk() || this.#phase === 'renewing') return;
+    const isBootstrapMember = bootstrapMemberId(held.record, peerId) > 0;
+    if (!isBootstrapMember && this.#seen.get(peerId)?.clusterId !== held.id) return;
+    this.#outputs.push({ type: 'offer', to: peerId, bootstrap: plain(held) });
+  }
+
+  #reject(to: string, recordId: string, never: boolean, reason: string): void {
+    this.#outputs.push({ type: 'reject', to, recordId, never, reason });
+  }
+}
+
+function plain({ record, signatures }: SignedBootstrap): SignedBootstrap {
+  return { record, signatures };
+}
+
+/** Whether the record names this incarnation of the server. */
+function names(record: BootstrapRecord, { peerId, incarnation }: BootstrapMember): boolean {
+  return record.bootstrapMembers.some(
+    (bootstrapMember) =>
+      bootstrapMember.peerId === peerId && bootstrapMember.incarnation === incarnation,
+  );
+}

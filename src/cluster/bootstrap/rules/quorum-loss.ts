@@ -1,0 +1,131 @@
+/**
+ * Decides whether a cluster that has lost its majority for good may be rebuilt from the log of one
+ * voter, and lists what may be lost. Only an operator's explicit command starts the rebuild
+ * (tools/backup/force-new-cluster.ts, docs/guides/troubleshooting.md).
+ *
+ * Invariant: nothing is rebuilt while the old cluster can still decide, or while another reachable
+ * voter has a more advanced log: that log may contain committed entries that are missing here.
+ */
+
+import type { Configuration, Index, MemberId, MemberInfo, Term } from '../../../raft/types.js';
+import { tolerated } from '../../membership/planner/tolerance.js';
+
+/** Where a log ends. */
+export interface LogEnd {
+  readonly lastTerm: Term;
+  readonly lastIndex: Index;
+}
+
+/** The stopped server from whose log a cluster may be rebuilt. */
+export interface Survivor extends LogEnd {
+  readonly memberId: MemberId;
+  /** The newest configuration in its log. */
+  readonly configuration: Configuration;
+  /** Whether its log holds any entry. */
+  readonly hasEntries: boolean;
+}
+
+/** A running server, with the state that it reported. */
+export interface AskedServer extends LogEnd {
+  readonly name: string;
+  readonly peerId: string;
+  /** `none`: in no cluster yet. `other`: in another cluster than the survivor. */
+  readonly cluster: 'same' | 'other' | 'none';
+  /** Name of the leader that it knows, or null. */
+  readonly leader: string | null;
+}
+
+/** Why the cluster must not be rebuilt from this log, one line; null when it may be. */
+export function rebuildError(survivor: Survivor, asked: readonly AskedServer[]): string | null {
+  const { memberId, configuration, hasEntries } = survivor;
+  const { members } = configuration;
+  const moved = asked.find(({ cluster, peerId }) => {
+    return cluster === 'other' && members.some((each) => each.peerId === peerId);
+  });
+  if (moved !== undefined) {
+    return (
+      `${moved.name} is in another cluster already: if that was rebuilt from it, move this data ` +
+      `directory away and start this server with ${moved.name} as its peer`
+    );
+  }
+  const self = members.find(({ id }) => id === memberId);
+  const running = asked.filter(({ cluster }) => cluster === 'same');
+  if (self !== undefined && includesPeer(running, self)) {
+    return 'a copy of this data directory is in use: stop that server first';
+  }
+  const voters = votingMembers(configuration);
+  if (self === undefined || !voters.includes(self)) {
+    const names = namesOf(voters);
+    return `this server has no vote, so the cluster cannot be rebuilt from it; voters: ${names}`;
+  }
+  if (!hasEntries) return 'its log is empty: start a new cluster instead';
+  const led = running.find(({ leader }) => leader !== null);
+  if (led !== undefined) {
+    return `${led.name} has a leader (${led.leader}): the cluster works; start this server again`;
+  }
+  const reached = voters.filter((voter) => includesPeer(running, voter));
+  if (hasMajority(configuration, [self, ...reached])) {
+    const others = reached.length === 0 ? '' : ` with ${namesOf(reached)}`;
+    return `this server${others} forms a majority: start it again, and nothing is lost`;
+  }
+  const best = moreAdvanced(survivor, asked).find((server) => includesPeer(voters, server));
+  if (best === undefined) return null;
+  return (
+    `${best.name} has a more advanced log (it ends at entry ${best.lastIndex} of term ` +
+    `${best.lastTerm}): stop that server and rebuild from its data directory`
+  );
+}
+
+/** What may be lost, or become valid, by rebuilding from this log: lines for people. */
+export function rebuildLosses(
+  survivor: Survivor,
+  asked: readonly AskedServer[],
+): readonly string[] {
+  const { memberId, configuration, lastIndex } = survivor;
+  const others = configuration.members.filter(({ id }) => id !== memberId);
+  return [
+    `writes that were acknowledged and are not in this log: all after entry ${lastIndex}, if any`,
+    'writes at its end that were never acknowledged become valid',
+    `the membership of ${namesOf(others)}: they are not members of the new cluster`,
+    ...moreAdvanced(survivor, asked).map(({ name, lastIndex: end }) => {
+      return `${name}, without a vote, has a more advanced log, up to entry ${end}`;
+    }),
+  ];
+}
+
+/** The members that vote; in a joint phase, those of both halves. */
+export function votingMembers(configuration: Configuration): readonly MemberInfo[] {
+  const { members, voters, votersOutgoing } = configuration;
+  return members.filter(({ id }) => voters.includes(id) || votersOutgoing.includes(id));
+}
+
+/** Whether `present` contains a majority; in a joint configuration, one of each half. */
+function hasMajority(configuration: Configuration, present: readonly MemberInfo[]): boolean {
+  return [configuration.voters, configuration.votersOutgoing].every((half) => {
+    const count = present.filter(({ id }) => half.includes(id)).length;
+    return half.length === 0 || tolerated(count, half.length) >= 0;
+  });
+}
+
+/** Servers of the same cluster whose log is more up to date than the survivor's, best first. */
+function moreAdvanced(
+  { lastTerm, lastIndex }: LogEnd,
+  asked: readonly AskedServer[],
+): readonly AskedServer[] {
+  return asked
+    .filter(({ cluster }) => cluster === 'same')
+    .filter((each) => {
+      return each.lastTerm > lastTerm || (each.lastTerm === lastTerm && each.lastIndex > lastIndex);
+    })
+    .toSorted((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex);
+}
+
+type Peer = Pick<MemberInfo, 'peerId'>;
+
+function includesPeer(servers: readonly Peer[], { peerId }: Peer): boolean {
+  return servers.some((server) => server.peerId === peerId);
+}
+
+function namesOf(members: readonly MemberInfo[]): string {
+  return members.map(({ name }) => name).join(', ');
+}

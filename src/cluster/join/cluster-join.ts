@@ -1,0 +1,251 @@
+/**
+ * Joins a server to an existing cluster. It has the addresses dialled that it was given (PEERS), or
+ * that mDNS finds, and asks one server that is in a cluster to admit it, until that succeeds. If
+ * servers of several clusters answer, it asks none of them. It never creates a cluster: finding no
+ * server is no reason to.
+ */
+
+import { type ClusterContact, chooseCluster } from '../../proto/client/cluster-advice.js';
+import { peerProtocol } from '../../replica/links/peers.js';
+import type { ControlMessage } from '../../transport/messages/peer-messages.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
+import type { ProbedServer, ProbeResult, Search } from '../discovery/address-prober.js';
+import type { Seeds } from '../discovery/seeds.js';
+import type { ControlResult } from '../operator/control-requests.js';
+import type { JoinDeps } from './join-deps.js';
+
+/** How long admission may take, milliseconds. An election may be in progress. */
+const admissionMillisMax = 25_000;
+
+/** The first and the longest pause after a failed request, milliseconds. It doubles each time. */
+const pauseMillisMin = 200;
+const pauseMillisMax = 2000;
+
+/** How long it waits for the other addresses after the first member has answered, milliseconds.
+ * They may show a second cluster. A silent address delays the join by no more than this. */
+const secondAnswerMillisMax = 500;
+
+/** Most discovered addresses. Any host can announce false ones, so the newest stay. */
+const discoveredMax = 256;
+
+/** What the last dial of an address found. */
+interface Finding {
+  readonly address: string;
+  /** `foreign`: another program, or a server that rejects the handshake. `waiting`: a server that
+   * has no cluster either. */
+  readonly kind: 'unreachable' | 'foreign' | 'waiting' | 'restored' | 'member';
+  /** One line. */
+  readonly text: string;
+}
+
+/** A server that is in a cluster. */
+type FoundMember = ClusterContact & ProbedServer;
+
+/** The answer of a cluster that admitted this server. */
+export type Joined = Extract<ControlMessage, { type: 'joined' }>;
+
+export interface ClusterJoinDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
+  /** A server answered at one of the addresses. It is called again in each round. */
+  readonly met: (peer: PeerId) => void;
+  /** Whether to ask this server, which is in a cluster, to admit ours. */
+  readonly mayAsk: (handshake: Handshake) => boolean;
+  /** Writes this server's identity to the data directory, then calls back. It stays the same. */
+  readonly keepIdentity: (kept: () => void) => void;
+  /** `waitingFor` may have changed. It is called in each round. */
+  readonly changed: () => void;
+  /** A cluster admitted this server. */
+  readonly joined: (joined: Joined) => void;
+  /** All addresses were dialled, and none leads to a cluster. It is called in each such round.
+   * @param isComplete whether all sources of seeds work */
+  readonly foundNone: (isComplete: boolean) => void;
+}
+
+/** The search of one server for a cluster that admits it. */
+export class ClusterJoin implements Search {
+  readonly #deps: ClusterJoinDeps;
+  readonly #seeds: Seeds;
+  readonly #discovered = new Set<string>();
+  /** Why the member at an address did not admit this server; null: it has not answered yet. */
+  readonly #rejections = new Map<string, string | null>();
+  /** The number of join requests. Members are asked in turn: one may not reach its leader. */
+  #requests = 0;
+  /** When the first member answered, monotonic milliseconds; null: none answers. */
+  #foundAtMillis: number | null = null;
+  /** When the next request may be sent, monotonic milliseconds. Infinite during a request. */
+  #askAtMillis = 0;
+  #isStopped = false;
+
+  constructor(seeds: Seeds, deps: ClusterJoinDeps) {
+    this.#seeds = seeds;
+    this.#deps = deps;
+  }
+
+  start(): void {
+    this.#deps.prober.add(this);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#deps.prober.remove(this);
+  }
+
+  /** Adds the addresses of a server that was found on the network. */
+  discovered(addresses: readonly string[]): void {
+    for (const address of addresses) this.#discovered.add(address);
+    for (const old of [...this.#discovered].slice(0, -discoveredMax)) this.#discovered.delete(old);
+  }
+
+  addresses(): readonly string[] {
+    return [...new Set([...this.#seeds.addresses, ...this.#discovered])];
+  }
+
+  poll(): void {
+    const { prober, met, foundNone, changed } = this.#deps;
+    this.#seeds.refresh();
+    const addresses = this.addresses();
+    for (const old of this.#rejections.keys()) {
+      if (!addresses.includes(old)) this.#rejections.delete(old);
+    }
+    for (const { peer } of prober.serversAt(addresses, 'accepted')) met(peer);
+    const areAllDialled = addresses.every((address) => prober.resultAt(address) !== undefined);
+    this.#askIfDue(areAllDialled);
+    if (areAllDialled && !this.#hasFound('member', 'restored')) {
+      foundNone(this.#seeds.problems.length === 0);
+    }
+    if (!this.#isStopped) changed();
+  }
+
+  /** One line: what it waits for. */
+  waitingFor(): string {
+    if (this.addresses().length === 0) {
+      if (this.#seeds.areGiven) return 'the addresses of its peers';
+      return 'a server of the cluster to be found by mDNS; without mDNS, give --peers';
+    }
+    const findings = this.findings();
+    if (findings.length === 0) return `an answer of ${this.addresses().join(', ')}`;
+    return `a cluster to join (${findings.join('; ')})`;
+  }
+
+  /** What the operator must decide, one line; null: nothing. */
+  get question(): string | null {
+    const clusters = oneOfEachCluster(this.#candidates());
+    if (clusters.length < 2) return null;
+    const advice = chooseCluster(clusters);
+    return `a decision: this server may belong to ${clusters.length} clusters. ${advice}`;
+  }
+
+  /** The last answer of each address, one line each. @param except the kind to leave out */
+  findings(except?: Finding['kind']): readonly string[] {
+    return this.#findings()
+      .filter(({ kind }) => kind !== except)
+      .map(({ address, text }) => `${address}: ${text}`);
+  }
+
+  /** Whether servers without a cluster answer, and nothing shows that a cluster exists. */
+  get metOnlyWaitingPeers(): boolean {
+    return this.#hasFound('waiting') && !this.#hasFound('member', 'restored', 'foreign');
+  }
+
+  /** Whether a server of another cluster, or another program, answers at an address. */
+  get metUnknownPeers(): boolean {
+    return this.#hasFound('foreign');
+  }
+
+  /** The name of the cluster at the addresses in PEERS, if it is not this server's. Null if there
+   * is no such cluster, or if the clusters there have several names. */
+  get otherClusterName(): string | null {
+    const servers = this.#deps.prober.serversAt(this.#seeds.addresses, 'accepted', 'rejected');
+    const names = servers.flatMap(({ handshake: { clusterId, clusterName, protocol } }) => {
+      return clusterId !== null && protocol === peerProtocol ? clusterName : [];
+    });
+    const [name = null, ...more] = new Set(names);
+    return more.length > 0 || name === this.#deps.peers.self.clusterName ? null : name;
+  }
+
+  #hasFound(...kinds: readonly Finding['kind'][]): boolean {
+    return this.#findings().some(({ kind }) => kinds.includes(kind));
+  }
+
+  #findings(): readonly Finding[] {
+    return this.addresses().flatMap((address) => {
+      const result = this.#deps.prober.resultAt(address);
+      return result === undefined ? [] : { address, ...this.#findingOf(address, result) };
+    });
+  }
+
+  #findingOf(address: string, result: ProbeResult): Omit<Finding, 'address'> {
+    if (result.kind !== 'accepted') {
+      const isForeign = result.kind === 'foreign' || result.kind === 'rejected';
+      const text = result.reason.replace(`${address}: `, '');
+      return { kind: isForeign ? 'foreign' : 'unreachable', text };
+    }
+    const { name, clusterId, restored } = result.handshake;
+    if (clusterId !== null) {
+      return { kind: 'member', text: this.#rejections.get(address) ?? `${name} is in a cluster` };
+    }
+    return restored === undefined
+      ? { kind: 'waiting', text: `${name} has not joined a cluster yet` }
+      : { kind: 'restored', text: `${name} is restored, and has not started its cluster yet` };
+  }
+
+  /** The members that have answered, and that this server may ask. */
+  #candidates(): readonly FoundMember[] {
+    const { prober, mayAsk } = this.#deps;
+    return prober.serversAt(this.addresses(), 'accepted').flatMap((found) => {
+      const { clusterId, name: server } = found.handshake;
+      return clusterId !== null && mayAsk(found.handshake) ? { ...found, clusterId, server } : [];
+    });
+  }
+
+  #askIfDue(areAllDialled: boolean): void {
+    const { clock, transport } = this.#deps;
+    const now = clock.monotonicMillis();
+    const candidates = this.#candidates();
+    this.#foundAtMillis = candidates.length === 0 ? null : (this.#foundAtMillis ?? now);
+    if (oneOfEachCluster(candidates).length !== 1 || now < this.#askAtMillis) return;
+    if (!areAllDialled && now - (this.#foundAtMillis ?? now) < secondAnswerMillisMax) return;
+    const linked = candidates.filter(({ peer }) => transport.isLinked(peer));
+    const member = linked[this.#requests % linked.length];
+    if (member !== undefined) this.#ask(member);
+  }
+
+  /** Asks a member to admit this server. */
+  #ask(member: FoundMember): void {
+    const { peers, requests, transport, keepIdentity, log } = this.#deps;
+    const { address, server, peer, handshake } = member;
+    if (!this.#rejections.has(address)) {
+      this.#rejections.set(address, null);
+      log.info({ address, server }, 'asking to join');
+    }
+    this.#askAtMillis = Number.POSITIVE_INFINITY;
+    transport.keep(peer, [address, ...handshake.addresses]);
+    const { incarnation, name, machineVersion } = peers.self;
+    const self = { peerId: transport.self, incarnation, name };
+    const request = (ref: number) => ({ type: 'join', ref, member: self, machineVersion }) as const;
+    const end = (result: ControlResult): void => this.#answered(member, result);
+    // The cluster may admit it and the answer get lost. Then the same server must ask again.
+    keepIdentity(() => {
+      const isSent = !this.#isStopped && requests.ask(peer, request, admissionMillisMax, end);
+      if (!isSent) end({ type: 'disconnected' });
+    });
+  }
+
+  #answered({ address, peer }: FoundMember, result: ControlResult): void {
+    if (this.#isStopped) return;
+    const { clock, transport, joined } = this.#deps;
+    if (result.type === 'joined') {
+      this.stop();
+      return joined(result);
+    }
+    transport.release(peer);
+    const silence =
+      result.type === 'timeout' ? 'did not answer in time' : 'the connection was lost';
+    this.#rejections.set(address, result.type === 'rejected' ? result.error.message : silence);
+    const pauseMillis = Math.min(pauseMillisMax, pauseMillisMin * 2 ** this.#requests++);
+    this.#askAtMillis = clock.monotonicMillis() + pauseMillis;
+  }
+}
+
+function oneOfEachCluster(members: readonly FoundMember[]): readonly FoundMember[] {
+  return [...new Map(members.map((member) => [member.clusterId, member])).values()];
+}

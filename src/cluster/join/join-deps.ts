@@ -1,0 +1,22 @@
+/**
+ * What the parts that look for servers and clusters need of their server.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
+import type { Peers } from '../../replica/links/peers.js';
+import type { Transport } from '../../transport/transport.js';
+import type { AddressProber } from '../discovery/address-prober.js';
+import type { ControlRequests, SendControl } from '../operator/control-requests.js';
+
+/** Each part picks what it uses. */
+export interface JoinDeps {
+  readonly transport: Transport;
+  readonly peers: Peers;
+  readonly prober: AddressProber;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly send: SendControl;
+  readonly requests: Pick<ControlRequests, 'ask'>;
+  readonly fatal: (reason: string) => void;
+}

@@ -1,0 +1,251 @@
+/**
+ * Measures on the leader how long each member has been healthy, silent, behind, or without
+ * progress. It decides nothing: the planner receives these values as views.
+ *
+ * Invariant: a pause of the leader does not count as silence of the others. Each look adds at most
+ * a short step, however long ago the last one was. So a leader that was paused for a minute does
+ * not find all members dead.
+ */
+
+import type { Log } from '../../base/log.js';
+import type { CoreStatus } from '../../raft/core.js';
+import type { Index, MemberId } from '../../raft/types.js';
+import { RecentEvents } from '../gossip/recent-events.js';
+import {
+  isDead,
+  isLagging,
+  isUp,
+  problemOf,
+  sharedNames,
+  symptomsOf,
+  whyPaused,
+} from './planner/member-health.js';
+import {
+  type GossipStatus,
+  type MemberReport,
+  type MemberView,
+  nameOf,
+  type PlannerInput,
+} from './planner/plan.js';
+import type { MembershipPolicy } from './planner/policy.js';
+
+/** The most time that one look adds, milliseconds: five times the interval between looks. */
+const stepMillisMax = 500;
+
+/** Health as gossip reports it: the second witness of a death. */
+export interface HealthSource {
+  health(peerId: string): GossipStatus;
+  /** Whether this server runs on time and reaches others. If not, it declares no member dead. */
+  localHealthGood(): boolean;
+  /** What a member, or this server, reports about itself; null: nothing was received. */
+  record(peerId: string): MemberReport | null;
+  /** How long ago each of the last crashes of a member was noticed, milliseconds. */
+  crashesAgoMillis(peerId: string): readonly number[];
+}
+
+export interface MemberTrackerDeps {
+  readonly gossip: HealthSource;
+  readonly policy: () => MembershipPolicy;
+  /** Whether this server has a link to a peer. */
+  readonly isLinked: (peerId: string) => boolean;
+  /** A count that changes while a member receives a snapshot; 0: it needs none.
+   * @default always 0 */
+  readonly snapshotBytes?: (id: MemberId) => number;
+}
+
+interface Seen {
+  match: Index;
+  alive: boolean;
+  healthyForMillis: number;
+  silentForMillis: number;
+  stalledForMillis: number;
+  snapshotBytes: number;
+  /** The commit index at the last look at which it had kept up. */
+  awaited: Index;
+  behindForMillis: number;
+  /** It is dead or unhealthy, and that has been counted. */
+  isFailing: boolean;
+}
+
+const unseen: Readonly<Seen> = {
+  match: 0,
+  alive: false,
+  healthyForMillis: 0,
+  silentForMillis: 0,
+  stalledForMillis: 0,
+  snapshotBytes: 0,
+  awaited: 0,
+  behindForMillis: 0,
+  isFailing: false,
+};
+
+type Progress = { readonly match: Index; readonly recentlyActive: boolean };
+
+/** What this server observes of the members, and of itself, while it leads. */
+export class MemberTracker {
+  readonly #self: MemberId;
+  readonly #deps: MemberTrackerDeps;
+  readonly #seen = new Map<MemberId, Seen>();
+  /** These outlast a term: a server that fails whenever it leads must wait longer each time. */
+  readonly #failures = new RecentEvents<MemberId>();
+  #lookedAt: number | null = null;
+  #unwellForMillis = 0;
+
+  constructor(self: MemberId, deps: MemberTrackerDeps) {
+    this.#self = self;
+    this.#deps = deps;
+  }
+
+  /** See `PlannerInput`. */
+  get unwellForMillis(): number {
+    return this.#unwellForMillis;
+  }
+
+  /** This server begins a new term as leader. @param former the leader before it. */
+  restart(former: MemberId, nowMillis: number): void {
+    this.#seen.clear();
+    this.#lookedAt = null;
+    this.#unwellForMillis = 0;
+    this.#failures.add(former, nowMillis);
+  }
+
+  /** Takes in the core's view. */
+  look(status: CoreStatus, nowMillis: number): void {
+    const { gossip, policy } = this.#deps;
+    const step = Math.min(stepMillisMax, nowMillis - (this.#lookedAt ?? nowMillis));
+    this.#lookedAt = nowMillis;
+    const unwell = this.#unwellForMillis + (gossip.localHealthGood() ? -step : step);
+    this.#unwellForMillis = Math.min(Math.max(0, unwell), 2 * policy().deadAfterMillis);
+    for (const { id, peerId } of status.configuration.members) {
+      const progress = this.#progressOf(status, id, peerId);
+      if (progress === undefined) continue;
+      const isFull = gossip.record(peerId)?.disk === 'full';
+      this.#advance(id, progress, status, { step, isFull });
+    }
+    const isMember = (id: MemberId): boolean => id === this.#self || status.progress.has(id);
+    for (const id of this.#seen.keys()) if (!isMember(id)) this.#seen.delete(id);
+    this.#failures.keep(isMember);
+  }
+
+  #advance(
+    id: MemberId,
+    { match, recentlyActive }: Progress,
+    { lastIndex, commit }: CoreStatus,
+    { step, isFull }: { readonly step: number; readonly isFull: boolean },
+  ): void {
+    const seen = this.#seen.get(id) ?? { ...unseen, match };
+    this.#seen.set(id, seen);
+    seen.healthyForMillis = recentlyActive && seen.alive ? seen.healthyForMillis + step : 0;
+    seen.alive = recentlyActive;
+    seen.silentForMillis = recentlyActive ? 0 : seen.silentForMillis + step;
+    // Silence counts by itself: a member that has just returned is neither behind nor stuck.
+    const isBehind = recentlyActive && (isFull || match < seen.awaited);
+    seen.behindForMillis = isBehind ? seen.behindForMillis + step : 0;
+    if (!isBehind) seen.awaited = commit;
+    const hasCaughtUp = match >= id && lastIndex - match <= this.#deps.policy().lagEntriesMax;
+    const snapshotBytes = this.#deps.snapshotBytes?.(id) ?? 0;
+    const hasMoved = match !== seen.match || snapshotBytes !== seen.snapshotBytes;
+    // A member with a full disk continues by itself once it has space.
+    const isStalled = recentlyActive && !hasCaughtUp && !hasMoved && !isFull;
+    seen.stalledForMillis = isStalled ? seen.stalledForMillis + step : 0;
+    seen.snapshotBytes = snapshotBytes;
+    seen.match = match;
+  }
+
+  /** Takes in the planner's verdicts: counts new failures. A member that lags is not healthy. */
+  judged(input: PlannerInput, nowMillis: number): void {
+    for (const [id, seen] of this.#seen) {
+      const isFailing = isDead(input, id) || problemOf(input, id) !== null;
+      if (isFailing && !seen.isFailing) this.#failures.add(id, nowMillis);
+      seen.isFailing = isFailing;
+      if (isLagging(input, id)) seen.healthyForMillis = 0;
+    }
+  }
+
+  /** The views of all members. Their durations are those of the last look. */
+  views(status: CoreStatus, nowMillis: number): ReadonlyMap<MemberId, MemberView> {
+    const { gossip } = this.#deps;
+    const views = new Map<MemberId, MemberView>();
+    for (const { id, peerId } of status.configuration.members) {
+      const progress = this.#progressOf(status, id, peerId);
+      if (progress === undefined) continue;
+      const seen = this.#seen.get(id) ?? unseen;
+      const { update, deadForMillis } = gossip.health(peerId);
+      // Field by field: ten times a second for each member, and a spread costs ten times as much.
+      views.set(id, {
+        update,
+        deadForMillis,
+        matchIndex: progress.match,
+        alive: progress.recentlyActive,
+        healthyForMillis: seen.healthyForMillis,
+        silentForMillis: seen.silentForMillis,
+        stalledForMillis: seen.stalledForMillis,
+        behindForMillis: seen.behindForMillis,
+        crashesAgoMillis: gossip.crashesAgoMillis(peerId),
+        failuresAgoMillis: this.#failures.agoMillis(id, nowMillis),
+        report: gossip.record(peerId),
+      });
+    }
+    return views;
+  }
+
+  #progressOf(status: CoreStatus, id: MemberId, peerId: string): Progress | undefined {
+    // The followers can commit an entry that the leader's own disk does not have yet.
+    if (id === this.#self) return { match: status.persisted, recentlyActive: true };
+    const progress = status.progress.get(id);
+    // The core waits for an election timeout in ticks, which on a busy leader takes many seconds.
+    const isDown =
+      !this.#deps.isLinked(peerId) && this.#deps.gossip.health(peerId).update === 'dead';
+    return progress && isDown ? { match: progress.match, recentlyActive: false } : progress;
+  }
+}
+
+/**
+ * Logs changes in the members' health: a member is declared dead or unhealthy, or has recovered,
+ * failure detection is paused, two members have the same name. Only the leader does so.
+ */
+export class HealthReporter {
+  readonly #log: Log;
+  readonly #dead = new Set<MemberId>();
+  readonly #unhealthy = new Set<MemberId>();
+  #frozen: string | null = null;
+  #shared: readonly string[] = [];
+
+  constructor(log: Log) {
+    this.#log = log;
+  }
+
+  /** Logs what has changed. */
+  report(input: PlannerInput): void {
+    const { configuration } = input;
+    for (const { id } of configuration.members) {
+      if (isDead(input, id) && !this.#dead.has(id)) {
+        this.#dead.add(id);
+        const evidence = symptomsOf(input, id);
+        this.#log.warn({ member: nameOf(configuration, id), evidence }, 'member declared dead');
+      } else if (this.#dead.has(id) && isUp(input, id)) {
+        this.#dead.delete(id);
+        this.#log.info({ member: nameOf(configuration, id) }, 'member is alive again');
+      }
+      const isUnhealthy = problemOf(input, id) !== null;
+      if (isUnhealthy && !this.#unhealthy.has(id)) {
+        this.#unhealthy.add(id);
+        const evidence = symptomsOf(input, id);
+        this.#log.warn({ member: nameOf(configuration, id), evidence }, 'member is unhealthy');
+      } else if (!isUnhealthy && isUp(input, id) && this.#unhealthy.delete(id)) {
+        this.#log.info({ member: nameOf(configuration, id) }, 'member is healthy again');
+      }
+    }
+    const frozen = whyPaused(input);
+    if (frozen !== null && frozen !== this.#frozen) {
+      this.#log.warn({ rule: frozen }, 'failure detection paused');
+    }
+    this.#frozen = frozen;
+    const shared = sharedNames(input);
+    for (const line of shared) {
+      if (!this.#shared.includes(line))
+        this.#log.warn({ finding: line }, 'two members have the same name');
+    }
+    this.#shared = shared;
+  }
+}

@@ -1,0 +1,560 @@
+/**
+ * Carries out membership changes on the leader: joins, removals, drains, leadership transfers, and
+ * the plans of cluster/membership/planner. Every change is conditional on the configuration it was planned
+ * from, and only one is in progress at a time.
+ *
+ * Invariant: a server receives its member id only when the entry that admits it is committed and
+ * applied here. So it keeps that id, whatever happens to this leader.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import { membersMeantBy } from '../../proto/client/member-reference.js';
+import type { OperatorResponse } from '../../proto/client/operator-methods.js';
+import type { PlanReport, WhyReport } from '../../proto/client/planner-reports.js';
+import type { CoreStatus } from '../../raft/core.js';
+import {
+  type Configuration,
+  type Index,
+  type MemberChange,
+  type MemberId,
+  type MemberInfo,
+  noMember,
+  type Term,
+} from '../../raft/types.js';
+import type { Outcome } from '../../replica/api.js';
+import type { Driver, RejectedRequest } from '../../replica/consensus/driver.js';
+import type { PartDeps } from '../../replica/part-deps.js';
+import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.js';
+import { type Answer, LeaderTransfer } from './leader-transfer.js';
+import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.js';
+import { planDrain, planUndrain, whyNotStop } from './planner/draining.js';
+import { explainPlan } from './planner/explain.js';
+import { handOver, lastingObstacleOf, successorOf } from './planner/leadership.js';
+import { type LeaveRequest, planLeave, type RequestStep } from './planner/leaving.js';
+import {
+  hasCaughtUp,
+  isDrained,
+  isNearEnd,
+  isReady,
+  isReplica,
+  nameStatus,
+  problemOf,
+} from './planner/member-health.js';
+import { namesOf, type PlannerInput, rest, type WantedTransfer } from './planner/plan.js';
+import { plan } from './planner/planner.js';
+import { explainMember, unknownMember } from './planner/why.js';
+
+/** How often the leader checks whether a change is needed, milliseconds. */
+const planEveryMillis = 100;
+
+/** After this many failed transfers, others no longer wait for a leader to hand over. */
+const transferFailuresMax = 3;
+
+interface Current {
+  readonly ref: number;
+  readonly cause: Join | MemberRequest | null;
+  readonly what: string;
+  /** The log index of the change; 0 until the core has accepted it. */
+  index: Index;
+}
+
+export interface MembershipDeps
+  extends PartDeps<'clock' | 'log' | 'refs' | 'core'>,
+    MemberTrackerDeps {
+  readonly driver: Driver;
+  /** Removed members, by name, for `why`. */
+  readonly tombstones: () => readonly { readonly name: string; readonly removedAtIndex: Index }[];
+}
+
+/** Carries out the membership changes of one server while it leads. */
+export class MembershipRunner {
+  readonly #self: MemberId;
+  readonly #deps: MembershipDeps;
+  #leading = false;
+  #leadingSince = 0;
+  #plannedAt = Number.NEGATIVE_INFINITY;
+  #configuration: Configuration;
+  /** The last leader that was not this server. */
+  #otherLeader: MemberId = noMember;
+  readonly #tracker: MemberTracker;
+  readonly #news: HealthReporter;
+  /** The requests that wait for their turn. Joins are served in order. Another request that has to
+   * wait goes to the back. Every request is answered once: when it is done or rejected, at its
+   * deadline, or when this server stops leading. */
+  #joins: Join[] = [];
+  #requests: MemberRequest[] = [];
+  /** How often each member was to be undrained. That ends the drains which were asked before. */
+  readonly #undrains = new Map<MemberId, number>();
+  #current: Current | null = null;
+  readonly #transfer: LeaderTransfer;
+  #lastRule = '';
+
+  constructor(self: MemberId, configuration: Configuration, deps: MembershipDeps) {
+    this.#self = self;
+    this.#configuration = configuration;
+    this.#deps = deps;
+    this.#tracker = new MemberTracker(self, deps);
+    this.#transfer = new LeaderTransfer(deps);
+    this.#news = new HealthReporter(deps.log);
+  }
+
+  /** Adds a server as a learner. Answers its member id once that is committed. */
+  join(joiningServer: JoiningServer, answer: Answer<MemberId>): void {
+    const known = this.#configuration.members.find(
+      (member) =>
+        member.peerId === joiningServer.peerId && member.incarnation === joiningServer.incarnation,
+    );
+    // It was admitted before, and the answer got lost: answer the same again.
+    if (known !== undefined && this.#deps.core.status().applied >= known.id) {
+      return answer({ ok: true, value: known.id });
+    }
+    const deadline = this.#deps.clock.monotonicMillis() + changeMillisMax;
+    this.#enqueue({ kind: 'join', joiningServer, answer, deadline });
+  }
+
+  /**
+   * Removes a member; answers once the configuration without it is committed. A leader transfers
+   * its leadership first. `NOT_LEADER` then means: repeat the request at the new leader.
+   * @param force accepts fewer voters than the minimum.
+   */
+  remove(member: MemberId, force: boolean, answer: Answer<string>): void {
+    this.#takeOut({ member, why: 'removed by the operator', force }, answer);
+  }
+
+  /** Like `remove`, but at the member's own request, and never by force. */
+  leave(member: MemberId, answer: Answer<string>): void {
+    this.#takeOut({ member, why: 'leaves at its own request', force: false }, answer);
+  }
+
+  /** Drains a member; answers when it may stop. `NOT_LEADER` means: repeat it at the new leader. */
+  drain(member: MemberId, answer: Answer<string>): void {
+    const undrains = this.#undrains.get(member);
+    const step = (input: PlannerInput): RequestStep =>
+      undrains === this.#undrains.get(member)
+        ? planDrain(input, member)
+        : rest('it was put back into service meanwhile');
+    this.#request({ kind: 'drain', member, answer, step });
+  }
+
+  /** Undoes a drain. */
+  undrain(member: MemberId, answer: Answer<string>): void {
+    this.#undrains.set(member, (this.#undrains.get(member) ?? 0) + 1);
+    this.#request({ kind: 'drain', member, answer, step: (input) => planUndrain(input, member) });
+  }
+
+  /** Whether these members, and all in a zone, may stop now. @param zone empty: none. */
+  canStop(named: readonly MemberId[], zone: string): Outcome<OperatorResponse<'canStop'>> {
+    const status = this.#deps.core.status();
+    const configuration = { ...status.configuration, votersOutgoing: status.votersOutgoing };
+    const input = { ...this.#input(status), configuration };
+    const { members } = input;
+    const inZone = [...members.keys()].filter((id) => members.get(id)?.report?.zone === zone);
+    if (zone !== '' && inZone.length === 0) {
+      const message = `no member is in zone "${zone}"; see "quorate members"`;
+      return { ok: false, error: { code: 'NOT_FOUND', message } };
+    }
+    const stopping = [...new Set([...named, ...inZone])];
+    const names = namesOf(configuration, stopping);
+    // A member whose record has not arrived may be in that zone too.
+    const unknown = [...members.keys()].filter((id) => members.get(id)?.report === null);
+    const error = whyNotStop(input, zone === '' ? stopping : [...stopping, ...unknown]);
+    const verdict = error === null ? 'can stop: a majority remains' : `cannot stop now: ${error}`;
+    return { ok: true, value: { canStop: error === null, message: `${names} ${verdict}` } };
+  }
+
+  /** Transfers leadership to `to` (`noMember`: the best follower); answers once another leads. */
+  transfer(to: MemberId, answer: Answer<string>): void {
+    const best = (): MemberId | undefined => successorOf(this.#input(this.#deps.core.status()));
+    this.#transfer.begin(to === noMember ? (best() ?? noMember) : to, answer);
+  }
+
+  /** Why a member could not keep the leadership, as the rest of a sentence; null: it could. */
+  whyNotLeader(id: MemberId): string | null {
+    if (!this.#configuration.voters.includes(id)) return 'has no vote';
+    return lastingObstacleOf(this.#input(this.#deps.core.status()), id);
+  }
+
+  /** Whether this server should not lead, and can be expected to hand over soon. */
+  get isHandingOver(): boolean {
+    if (!this.#leading || this.#transfer.failures >= transferFailuresMax) return false;
+    const input = { ...this.#input(this.#deps.core.status()), mayTransfer: true };
+    return handOver(input)?.kind === 'transfer';
+  }
+
+  /** The members that the leader does not count on. Empty on other servers. */
+  unhealthy(): MemberRecord['unhealthy'] {
+    if (!this.#leading) return [];
+    const input = this.#input(this.#deps.core.status());
+    const all = [...input.members.keys()].flatMap((id) => {
+      const problem = problemOf(input, id);
+      return problem === null ? [] : [{ id, problem }];
+    });
+    return all.slice(0, standbysMax);
+  }
+
+  /** Learners that have caught up and could be voters, by the leader's view. Empty on other
+   * servers. */
+  standbys(): readonly MemberId[] {
+    if (!this.#leading) return [];
+    const input = this.#input(this.#deps.core.status());
+    return input.configuration.learners.filter((id) => isReady(input, id));
+  }
+
+  get isLeading(): boolean {
+    return this.#leading;
+  }
+
+  /** Whether a change is in progress, or a server waits to join. */
+  get isChanging(): boolean {
+    return this.#current !== null || this.#joins.length > 0;
+  }
+
+  /** What the planner would do now, and why. */
+  explain(): Omit<PlanReport, 'lags'> {
+    const status = this.#deps.core.status();
+    const { term, configurationIndex } = status;
+    return explainPlan(this.#input(status), { term, configurationIndex, busy: this.#busy(status) });
+  }
+
+  /** What a member or a joining server waits for. @param named a name or a member id. */
+  why(named: string): WhyReport {
+    const input = this.#input(this.#deps.core.status());
+    // If two have this name, the newer one is meant: it is the one that is still needed.
+    const found = membersMeantBy(named, input.configuration.members);
+    const member = 'code' in found ? undefined : found.at(-1);
+    if (member !== undefined) {
+      const isLeaving = [this.#current?.cause, ...this.#requests].some(
+        (cause) => cause?.kind === 'removal' && cause.member === member.id,
+      );
+      return explainMember(input, member.id, isLeaving);
+    }
+    const report = unknownMember(named, input);
+    if (this.#joins.some(({ joiningServer }) => joiningServer.name === named)) {
+      const most = this.#deps.policy().learnersCatchingUpMax;
+      const line = `it is waiting to join: at most ${most} servers catch up at the same time`;
+      return { ...report, state: 'joining', lines: [line] };
+    }
+    const tombstone = this.#deps.tombstones().findLast(({ name }) => name === named);
+    if (tombstone === undefined) return report;
+    return {
+      ...report,
+      state: 'removed',
+      lines: [`removed by log entry ${tombstone.removedAtIndex}`],
+    };
+  }
+
+  /** Rejects all waiting requests. */
+  stop(error: ErrorInfo): void {
+    // STOPPING says that nothing was done, but the next leader may commit what was proposed.
+    this.#rejectChanges(error.code === 'STOPPING' ? { ...error, code: 'LEADER_CHANGED' } : error);
+    this.#transfer.fail(error);
+  }
+
+  // ---- events ----
+
+  roleChanged(leading: boolean, term: Term, leader: MemberId): void {
+    if (leader !== noMember && leader !== this.#self) {
+      this.#otherLeader = leader;
+      this.#transfer.succeeded(this.nameOf(leader), term);
+    }
+    if (leading && !this.#leading) {
+      this.#leadingSince = this.#deps.clock.monotonicMillis();
+      this.#tracker.restart(this.#otherLeader, this.#leadingSince);
+      this.#otherLeader = noMember;
+      this.#transfer.restart();
+    }
+    if (!leading && this.#leading && leader !== this.#self) this.#lostLeadership(leader);
+    this.#leading = leading;
+  }
+
+  /** A new configuration is in the log, and so it is active. */
+  configured(configuration: Configuration): void {
+    this.#configuration = configuration;
+  }
+
+  accepted(ref: number, index: Index): void {
+    if (this.#current?.ref === ref) this.#current.index = index;
+  }
+
+  rejected(request: RejectedRequest): boolean {
+    const error = { code: request.code, message: request.message };
+    if (this.#transfer.rejected(request.ref, error)) return true;
+    if (this.#current?.ref !== request.ref) return false;
+    this.#current.cause?.answer({ ok: false, error });
+    this.#current = null;
+    return true;
+  }
+
+  /** A configuration entry is committed and applied. */
+  configurationApplied(index: Index, configuration: Configuration): void {
+    const current = this.#current;
+    if (current === null || current.index === 0 || index < current.index) return;
+    if (configuration.votersOutgoing.length > 0) return;
+    this.#current = null;
+    const { cause } = current;
+    if (cause?.kind === 'join') cause.answer({ ok: true, value: current.index });
+    if (cause === null || cause.kind === 'join') return;
+    if (configuration.members.some(({ id }) => id === cause.member)) {
+      // That was only the first step. The next one follows before the planner looks again.
+      this.#requests.unshift({ ...cause, waitsFor: 'the first step is done' });
+      this.#plannedAt = Number.NEGATIVE_INFINITY;
+    } else {
+      cause.answer({ ok: true, value: `${current.what}: done` });
+    }
+  }
+
+  /** Once a tick. */
+  ticked(): void {
+    const now = this.#deps.clock.monotonicMillis();
+    this.#transfer.ticked(now);
+    if (now - this.#plannedAt < planEveryMillis) return;
+    this.#plannedAt = now;
+    this.#expire(now);
+    if (!this.#leading) return;
+    const status = this.#deps.core.status();
+    this.#tracker.look(status, now);
+    const input = this.#input(status);
+    this.#tracker.judged(input, now);
+    this.#news.report(input);
+    if (this.#transfer.isOpen) return;
+    const urgent = handOver(input);
+    if (urgent?.kind === 'transfer') this.#handOver(status, urgent);
+    else if (this.#busy(status) === null) this.#next(input, status);
+  }
+
+  // ---- within ----
+
+  #enqueue(request: Join | MemberRequest): void {
+    if (this.#joins.length + this.#requests.length >= waitingMax) {
+      request.answer({ ok: false, error: tooManyWaiting });
+    } else if (request.kind === 'join') this.#joins.push(request);
+    else this.#requests.push(request);
+    // The next tick handles it, and does not wait for the planner's pace.
+    this.#plannedAt = Number.NEGATIVE_INFINITY;
+  }
+
+  #takeOut(request: LeaveRequest, answer: Answer<string>): void {
+    const { member } = request;
+    this.#request({ kind: 'removal', member, answer, step: (input) => planLeave(input, request) });
+  }
+
+  #request(request: Omit<MemberRequest, 'deadline'>): void {
+    this.#enqueue({ ...request, deadline: this.#deps.clock.monotonicMillis() + changeMillisMax });
+  }
+
+  /** Answers the waiting requests whose deadline has passed. */
+  #expire(nowMillis: number): void {
+    const late = [...this.#joins, ...this.#requests].filter(
+      ({ deadline }) => deadline <= nowMillis,
+    );
+    this.#joins = this.#joins.filter((join) => !late.includes(join));
+    this.#requests = this.#requests.filter((request) => !late.includes(request));
+    for (const { answer, waitsFor = 'see "quorate members"' } of late) {
+      const message = `the change could not start within ${changeMillisMax} ms: ${waitsFor}`;
+      answer({ ok: false, error: { code: 'TIMEOUT', message } });
+    }
+  }
+
+  /** Why the leader cannot change anything now; null: it can. */
+  #busy(status: CoreStatus): string | null {
+    if (!this.#leading) return 'this server is not the leader';
+    if (this.#current !== null) return `a change is in progress: ${this.#current.what}`;
+    if (status.configuration.votersOutgoing.length > 0) return 'a membership change is in progress';
+    if (this.#transfer.isOpen) return 'the leadership is being transferred';
+    if (status.configurationIndex > status.commit) return 'a membership change is in progress';
+    return status.committedInTerm ? null : 'the new leader has not committed an entry yet';
+  }
+
+  #input(status: CoreStatus): PlannerInput {
+    const { clock, gossip, policy } = this.#deps;
+    const now = clock.monotonicMillis();
+    return {
+      configuration: status.configuration,
+      leader: this.#self,
+      leadingForMillis: this.#leading ? now - this.#leadingSince : 0,
+      localHealthGood: gossip.localHealthGood(),
+      unwellForMillis: this.#tracker.unwellForMillis,
+      mayTransfer: !this.#transfer.isResting,
+      lastIndex: status.lastIndex,
+      members: this.#tracker.views(status, now),
+      policy: policy(),
+    };
+  }
+
+  #next(input: PlannerInput, status: CoreStatus): void {
+    const request = this.#requests.shift();
+    if (request !== undefined && this.#stepNow(input, status, request)) return;
+    const join = this.#nextJoin(input);
+    if (join !== undefined) {
+      const { joiningServer } = join;
+      const changes: MemberChange[] = [{ op: 'addLearner', member: joiningServer }];
+      return this.#propose(status, changes, `${joiningServer.name} asked to join`, join);
+    }
+    const wanted = plan(input);
+    if (wanted.kind === 'change') {
+      this.#propose(status, wanted.changes, wanted.reason, null);
+    } else if (wanted.kind === 'transfer') {
+      // A new leader would begin to wait for a standby again. If it is the one to be removed, it
+      // would then hand over again, and so on for ever.
+      if (!this.#requests.some(({ kind }) => kind === 'removal')) this.#handOver(status, wanted);
+    } else if (wanted.rule !== this.#lastRule) {
+      this.#deps.log.debug({ rule: wanted.rule }, 'no membership change');
+      this.#lastRule = wanted.rule;
+    }
+  }
+
+  /** Rejects the servers whose names are taken. @returns the first one that may be admitted now */
+  #nextJoin(input: PlannerInput): Join | undefined {
+    const withName = (status: string): Join[] =>
+      this.#joins.filter(({ joiningServer }) => nameStatus(input, joiningServer) === status);
+    const taken = withName('taken');
+    const [next] = withName('free').filter(() => hasRoomToJoin(input));
+    this.#joins = this.#joins.filter((join) => join !== next && !taken.includes(join));
+    for (const { joiningServer, answer } of taken) {
+      const message =
+        `a running member is named ${joiningServer.name} too: start this server with another ` +
+        'name, --id NAME (make: SERVER_ID=NAME)';
+      answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
+    }
+    return next;
+  }
+
+  /** Carries out a transfer of the planner. */
+  #handOver(status: CoreStatus, { to, reason }: WantedTransfer): void {
+    const { driver, refs, log } = this.#deps;
+    // An entry without changes puts the reason into the history. The transfer brings it to the
+    // successor, and does not wait for its commit: this server's disk may hang.
+    if (this.#transfer.failures === 0) {
+      driver.change({ ref: refs.next(), expected: status.configurationIndex, reason, changes: [] });
+    }
+    this.#transfer.begin(to, (outcome) => {
+      if (outcome.ok) log.info({ to: this.nameOf(to), reason }, 'leadership transferred');
+      else log.warn({ reason, error: outcome.error.message }, 'leadership not transferred');
+    });
+  }
+
+  /** Takes the next step of a request. Returns false if it has to wait. */
+  #stepNow(input: PlannerInput, status: CoreStatus, request: MemberRequest): boolean {
+    const { member, answer } = request;
+    if (!input.configuration.members.some(({ id }) => id === member)) {
+      const message = `member ${member} is not in the cluster; see "quorate members"`;
+      answer({ ok: false, error: { code: 'NOT_FOUND', message } });
+      return true;
+    }
+    const step = request.step(input);
+    switch (step.kind) {
+      case 'change':
+        this.#propose(status, step.changes, step.reason, request);
+        return true;
+      case 'done':
+        answer({ ok: true, value: step.message });
+        return true;
+      case 'handOver':
+        this.transfer(noMember, (outcome) => {
+          answer({ ok: false, error: outcome.ok ? handedOver : outcome.error });
+        });
+        return true;
+      case 'wait':
+        this.#requests.push({ ...request, waitsFor: step.rule });
+        return false;
+      case 'rest': {
+        const what = request.kind === 'drain' ? 'drained' : 'removed';
+        // An earlier step may have drained it, perhaps at another leader.
+        const mark = isDrained(input, member) ? '; it stays drained until members undrain' : '';
+        const message = `${this.nameOf(member)} cannot be ${what} now: ${step.rule}${mark}`;
+        answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
+        return true;
+      }
+    }
+  }
+
+  #propose(
+    status: CoreStatus,
+    changes: readonly MemberChange[],
+    reason: string,
+    cause: Join | MemberRequest | null,
+  ): void {
+    const ref = this.#deps.refs.next();
+    this.#current = { ref, cause, what: reason, index: 0 };
+    this.#deps.log.debug({ reason, from: status.configurationIndex }, 'membership change proposed');
+    this.#deps.driver.change({ ref, expected: status.configurationIndex, reason, changes });
+  }
+
+  #lostLeadership(leader: MemberId): void {
+    const what =
+      leader === noMember ? 'the leader stepped down' : `${this.nameOf(leader)} became the leader`;
+    const message = `${what} meanwhile; see "quorate members"`;
+    this.#rejectChanges({ code: 'LEADER_CHANGED', message });
+  }
+
+  #rejectChanges(error: ErrorInfo): void {
+    const waiting = [...this.#joins.splice(0), ...this.#requests.splice(0), this.#current?.cause];
+    this.#current = null;
+    for (const request of waiting) {
+      // A drain can be repeated without harm. The removal of this server needs a new leader anyway.
+      const isOwn = request?.kind === 'removal' && request.member === this.#self;
+      const isRepeated = (request?.kind === 'drain' || isOwn) && error.code === 'LEADER_CHANGED';
+      request?.answer({ ok: false, error: isRepeated ? handedOver : error });
+    }
+  }
+
+  /** A member's name, for messages. */
+  nameOf(id: MemberId): string {
+    if (id === noMember) return 'nobody';
+    return this.#configuration.members.find((member) => member.id === id)?.name ?? `member ${id}`;
+  }
+}
+
+/** The caller finds the new leader, and repeats the request there. */
+const handedOver: ErrorInfo = { code: 'NOT_LEADER', message: 'another member is the leader now' };
+
+/** Whether few enough learners are catching up. One that has died or has a full disk must
+ * not keep others out. Nor must a slow read replica: it counts only until it has stored its own
+ * admission, or is unhealthy. */
+function hasRoomToJoin(input: PlannerInput): boolean {
+  const { configuration, members, policy } = input;
+  const catchingUp = configuration.learners.filter((id) => {
+    const view = members.get(id);
+    if (view?.alive !== true || view.report?.disk === 'full') return false;
+    if (isReplica(input, id)) return view.matchIndex < id && problemOf(input, id) === null;
+    // It copies nothing, and is not evicted while it is so close to the end of the log.
+    if (isNearEnd(input, id) && problemOf(input, id) !== null) return false;
+    return !hasCaughtUp(input, id) || view.healthyForMillis < policy.stabilisationMillis;
+  });
+  return catchingUp.length < policy.learnersCatchingUpMax;
+}
+
+/** The maximum number of requests that wait for their turn. */
+const waitingMax = 64;
+
+/** How long a request may wait for its turn and its commit, milliseconds. */
+const changeMillisMax = 20_000;
+
+/** A server that asks to join. It has no id yet, because that comes from the log. */
+export type JoiningServer = Omit<MemberInfo, 'id'>;
+
+interface Waiting<T> {
+  readonly answer: Answer<T>;
+  readonly deadline: number;
+  /** Why it was put back last, in one line. */
+  readonly waitsFor?: string;
+}
+
+/** A request to join. */
+interface Join extends Waiting<MemberId> {
+  readonly kind: 'join';
+  readonly joiningServer: JoiningServer;
+}
+
+/** A request to remove a member, to drain it or to undo that. It may take several changes. */
+interface MemberRequest extends Waiting<string> {
+  readonly kind: 'removal' | 'drain';
+  readonly member: MemberId;
+  readonly step: (input: PlannerInput) => RequestStep;
+}
+
+const tooManyWaiting: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: `${waitingMax} membership changes are waiting already`,
+  retryAfterMillis: 1000,
+};

@@ -1,0 +1,180 @@
+/**
+ * Which voter should lead. A leader that is drained or does not work well hands over at once. A
+ * healthy one does so only to a stable voter that the operator prefers, or that would commit
+ * clearly faster.
+ *
+ * Invariant: the leadership moves only to a voter that is strictly better by what both servers
+ * report. So it does not move back and forth, and it stays if all voters have the same trouble.
+ * Source: Raft thesis 3.10; docs/adr/0010.
+ */
+
+import type { MemberId } from '../../../raft/types.js';
+import { isDrained, isLagging, isSlow, isStable, isUp, problemOf } from './member-health.js';
+import { bestOf } from './placement.js';
+import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.js';
+
+/** A voter is clearly faster if it saves this share of the leader's round trip to a majority, and
+ * at least this many milliseconds. Smaller differences also come from load. */
+const savedShareMin = 1 / 3;
+const savedMillisMin = 10;
+
+type Test = (input: PlannerInput, id: MemberId) => boolean;
+
+/** Reasons not to lead, the mildest first. Each text continues a sentence about the server. */
+const obstacles: readonly (readonly [string, Test])[] = [
+  ['is marked not to lead', isMarked],
+  ['has a starved CPU or bad links', isOverloaded],
+  ['has a slow disk', isSlow],
+  ['has a damaged disk', isDamaged],
+  ['is drained', isDrained],
+  ['does not store entries in time', isLagging],
+  ['has a full disk', (input, id) => reportOf(input, id)?.disk === 'full'],
+];
+
+function reportOf(input: PlannerInput, id: MemberId) {
+  return input.members.get(id)?.report ?? null;
+}
+
+/** The place of a member's worst obstacle in the list; -1: it has none. */
+function obstacleOf(input: PlannerInput, id: MemberId): number {
+  return obstacles.findLastIndex(([, applies]) => applies(input, id));
+}
+
+/** Why a member should not lead, as the rest of a sentence about it; null: it may. */
+export function obstacleText(input: PlannerInput, id: MemberId): string | null {
+  return obstacles[obstacleOf(input, id)]?.[0] ?? null;
+}
+
+/** The same, but only for what can stay until an operator acts. Anything else may pass. */
+export function lastingObstacleOf(input: PlannerInput, id: MemberId): string | null {
+  const isLasting = isMarked(input, id) || isDrained(input, id) || isDamaged(input, id);
+  return isLasting ? obstacleText(input, id) : null;
+}
+
+function isMarked(input: PlannerInput, id: MemberId): boolean {
+  return (reportOf(input, id)?.role ?? 'any') !== 'any';
+}
+
+function isDamaged(input: PlannerInput, id: MemberId): boolean {
+  return reportOf(input, id)?.disk === 'failed';
+}
+
+/** A leader's bad local health counts only if it lasts, and most other voters are not even busy. On
+ * overloaded machines the leader is always a little worse off than the others. */
+function isOverloaded(input: PlannerInput, id: MemberId): boolean {
+  if (id !== input.leader) return (reportOf(input, id)?.localHealth ?? 0) > 0;
+  const isUnwell = (voter: MemberId): boolean => {
+    const report = reportOf(input, voter);
+    return report === null || report.localHealth > 0 || report.loopDelayMillis > 0;
+  };
+  const others = input.configuration.voters.filter((voter) => voter !== id && isUp(input, voter));
+  const isLasting = input.unwellForMillis >= input.policy.deadAfterMillis;
+  return isLasting && others.filter(isUnwell).length * 2 < others.length;
+}
+
+/** How much the operator wants a member to lead; lower is better. Servers that the policy names
+ * come first, then its zones, then all others, and last those that are marked not to lead or
+ * damaged. Damage can stay, and must not keep a preferred standby from getting a vote. */
+export function leadRankOf(input: PlannerInput, id: MemberId): number {
+  const { leaderServers, leaderZones } = input.policy;
+  const zone = reportOf(input, id)?.zone;
+  const name = input.configuration.members.find((member) => member.id === id)?.name;
+  const matches = [
+    ...leaderServers.map((server) => server === name),
+    ...leaderZones.map((preferred) => preferred === zone),
+    true,
+  ];
+  return isMarked(input, id) || isDamaged(input, id) ? matches.length : matches.indexOf(true);
+}
+
+/** The other voters that could take over now. */
+function successorsOf(input: PlannerInput): readonly MemberId[] {
+  return input.configuration.voters.filter(
+    (id) =>
+      id !== input.leader &&
+      isUp(input, id) &&
+      reportOf(input, id) !== null &&
+      !isLagging(input, id) &&
+      problemOf(input, id) === null,
+  );
+}
+
+/** The best of some voters to lead next; undefined: none of them could. */
+export function successorOf(
+  input: PlannerInput,
+  among: readonly MemberId[] = input.configuration.voters,
+): MemberId | undefined {
+  return bestOf(
+    successorsOf(input).filter((id) => among.includes(id)),
+    (id) => [
+      -obstacleOf(input, id),
+      Number(isStable(input, id)),
+      -leadRankOf(input, id),
+      -Math.floor(
+        (reportOf(input, id)?.majorityMillis ?? Number.POSITIVE_INFINITY) / savedMillisMin,
+      ),
+      input.members.get(id)?.matchIndex ?? 0,
+    ],
+  );
+}
+
+/** Whether the best successor would give the leadership back at once. */
+export function isFittestLeader(input: PlannerInput): boolean {
+  const next = successorOf(input);
+  return next !== undefined && obstacleOf(input, next) > obstacleOf(input, input.leader);
+}
+
+/** A transfer to the best of some voters, unless it is less fit to lead than the leader. */
+export function transferTo(input: PlannerInput, among: readonly MemberId[], why: string): Plan {
+  const { configuration, leader } = input;
+  const to = successorOf(input, among);
+  if (to === undefined || obstacleOf(input, to) > obstacleOf(input, leader)) {
+    return rest('no other voter is fit to take over the leadership');
+  }
+  if (!input.mayTransfer) return rest('the last transfer of the leadership failed');
+  const [from, next] = [nameOf(configuration, leader), nameOf(configuration, to)];
+  return { kind: 'transfer', to, reason: `${from} hands the leadership to ${next}: ${why}` };
+}
+
+/** Hands over if the leader should not lead and another voter is fitter. Null: it may lead. */
+export function handOver(input: PlannerInput): Plan | null {
+  const obstacle = obstacleOf(input, input.leader);
+  if (obstacle < 0) return null;
+  const fitter = successorsOf(input).filter((id) => obstacleOf(input, id) < obstacle);
+  const leader = nameOf(input.configuration, input.leader);
+  return transferTo(input, fitter, `${leader} ${obstacleText(input, input.leader)}`);
+}
+
+/**
+ * Moves the leadership to a stable voter that is better placed. Null: there is none.
+ * @param keepsVote whether a voter stays one once the present standbys are stable. Otherwise it
+ * would hand over again. Each leader watches a standby anew, so that could go on for ever.
+ */
+export function placeLeader(input: PlannerInput, keepsVote: Test): Plan | null {
+  const fit = successorsOf(input).filter((id) => obstacleOf(input, id) < 0 && isStable(input, id));
+  const better = fit.filter((id) => advantageOf(input, id) !== null && keepsVote(input, id));
+  const to = successorOf(input, better);
+  return to === undefined ? null : transferTo(input, [to], advantageOf(input, to) as string);
+}
+
+/** Why a voter is a better place for the leader; null: it is not. */
+function advantageOf(input: PlannerInput, id: MemberId): string | null {
+  const { configuration, leader, members, policy } = input;
+  const report = reportOf(input, id);
+  const unlinked = report?.unlinkedVoters ?? 0;
+  const silent = configuration.voters.filter((voter) => !isUp(input, voter));
+  const cutOff = silent.filter((voter) => {
+    const view = members.get(voter);
+    return view?.update === 'alive' && view.silentForMillis >= policy.deadAfterMillis;
+  });
+  if (cutOff.length > 0 && unlinked < (reportOf(input, leader)?.unlinkedVoters ?? 0)) {
+    return `the leader has no link to ${namesOf(configuration, cutOff)}, but others have`;
+  }
+  if (unlinked > silent.length) return null;
+  const rank = leadRankOf(input, id) - leadRankOf(input, leader);
+  if (rank !== 0) return rank < 0 ? 'the policy prefers it' : null;
+  const [own, other] = [reportOf(input, leader)?.majorityMillis, report?.majorityMillis];
+  if (own === undefined || other === undefined) return null;
+  if (own - other < Math.max(savedMillisMin, own * savedShareMin)) return null;
+  return `it reaches a majority in ${other} ms instead of ${own} ms`;
+}

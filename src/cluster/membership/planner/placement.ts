@@ -1,0 +1,155 @@
+/**
+ * Which members should vote: one order of goals, and a search of all sets of candidates for the
+ * best one. It knows nothing of time or gossip. `voters.ts` describes the members to it.
+ *
+ * Invariant: a step only moves towards the best set, and a set that is as good as the best one
+ * stays. So the changes end when the members no longer change. Source: docs/adr/0010.
+ */
+
+import type { MemberId } from '../../../raft/types.js';
+import { groupSizes, type Location, toleranceOf } from './tolerance.js';
+
+/** A voter, or a standby that could become one. */
+export interface Candidate extends Location {
+  readonly id: MemberId;
+  readonly votes: boolean;
+  readonly leads: boolean;
+  /** It can be counted on: it is not dead, unhealthy or drained. It may be silent for a moment. */
+  readonly works: boolean;
+  /** It works, answers now, and does not lag. */
+  readonly answers: boolean;
+  readonly isDead: boolean;
+  /** It will never work as a voter again. */
+  readonly isGone: boolean;
+  readonly isSlow: boolean;
+  /** How much the operator wants it to lead; lower is better. */
+  readonly leadRank: number;
+  /** It has the name of a dead voter. */
+  readonly isSuccessor: boolean;
+}
+
+/** A set of voters. */
+export type Voters = readonly Candidate[];
+
+/** Numbers in the order of their importance; higher is better. */
+export type Score = readonly number[];
+
+/** Negative if `one` is worse than `other`, positive if it is better. */
+export function compareScores(one: Score, other: Score): number {
+  const at = one.findIndex((value, index) => value !== other[index]);
+  return at < 0 ? 0 : (one[at] as number) - (other[at] as number);
+}
+
+/** The first of the items with the highest score; undefined if there are none. */
+export function bestOf<T>(items: Iterable<T>, scoreOf: (item: T) => Score): T | undefined {
+  let best: { readonly item: T; readonly score: Score } | undefined;
+  for (const item of items) {
+    const score = scoreOf(item);
+    if (best === undefined || compareScores(score, best.score) > 0) best = { item, score };
+  }
+  return best?.item;
+}
+
+/** Survive the loss of a zone, then of the most hosts, then of the most servers.
+ * @param counted which voters count: those that work in the long run, or those that answer now */
+export function safetyOf(voters: Voters, counted: 'works' | 'answers'): Score {
+  const working = voters.filter((voter) => voter[counted]);
+  const { zones, hosts, servers } = toleranceOf(working, voters.length);
+  return [Math.min(zones, 1), hosts, servers];
+}
+
+/** All goals, the most important first. @param votersNow the present number of voters */
+export function scoreOf(voters: Voters, votersNow: number): Score {
+  const working = voters.filter(({ works }) => works);
+  const count = (has: (voter: Candidate) => boolean): number => voters.filter(has).length;
+  const crowding = (kind: keyof Location, among: Voters = working): number =>
+    groupSizes(among, kind).reduce((sum, size) => sum + size * size, 0);
+  return [
+    ...safetyOf(voters, 'works'),
+    // Among equally safe sets: keep the number of voters, except for those that are gone, and
+    // spread the votes evenly.
+    -count(({ isGone }) => isGone),
+    -Math.abs(voters.length - votersNow),
+    -crowding('zone'),
+    // Be fast.
+    -Math.min(...working.map(({ leadRank }) => leadRank)),
+    -count(({ isSlow }) => isSlow),
+    // Change nothing.
+    -count(({ votes }) => !votes),
+    // The rest only chooses among equal changes.
+    count(({ leads }) => leads),
+    count(({ answers }) => answers),
+    -crowding('zone', voters),
+    -crowding('host'),
+    count(({ isSuccessor }) => isSuccessor),
+    -voters.reduce((sum, { id }) => sum + id, 0),
+  ];
+}
+
+/** All sets of `size` items, each in the order of `items`. */
+export function* subsets<T>(items: readonly T[], size: number): Generator<readonly T[]> {
+  if (size === 0) return yield [];
+  for (let last = size - 1; last < items.length; last++) {
+    for (const rest of subsets(items.slice(0, last), size - 1)) yield [...rest, items[last] as T];
+  }
+}
+
+/**
+ * The same without sets that only differ in which of some equal candidates they have: it takes the
+ * eldest. That leaves a few hundred of up to 11,440 sets of seven.
+ */
+export function* distinctSubsets(candidates: Voters, size: number): Generator<Voters> {
+  const traitsOf = (one: Candidate): string => {
+    const shared = (kind: keyof Location) =>
+      candidates.some((other) => other !== one && other[kind] === one[kind]) && [one[kind]];
+    return JSON.stringify({ ...one, id: 0, zone: shared('zone'), host: shared('host') });
+  };
+  const traits = candidates.map(traitsOf);
+  const elders = new Map(
+    candidates.map((one, at) => [
+      one,
+      candidates[traits.slice(0, at).lastIndexOf(traits[at] as string)],
+    ]),
+  );
+  for (const set of subsets(candidates, size)) {
+    if (set.every((one) => set.includes(elders.get(one) ?? one))) yield set;
+  }
+}
+
+/** Up to this many candidates all are searched: at most 252 sets of one size. */
+const searchedMax = 10;
+
+/**
+ * The candidates that are worth a search. Of many, these are the voters, and those that spread best
+ * over the zones or over the hosts. The latter do not depend on who votes, so a step does not
+ * change them.
+ */
+export function shortlist(candidates: Voters, votersWanted: number): Voters {
+  if (candidates.length <= searchedMax) return candidates;
+  const voters = candidates.filter(({ votes }) => votes);
+  // After a bootstrap by very many servers, most of them step back before any other gets a vote.
+  const isCrowded = voters.length > searchedMax;
+  const working = (isCrowded ? voters : candidates).filter(({ works }) => works);
+  const chosen = new Set([
+    ...voters.filter(({ leads }) => leads || !isCrowded),
+    ...(working.length < votersWanted ? voters.slice(0, votersWanted) : []),
+    ...spreadOver(working, ['zone', 'host'], votersWanted + 1),
+    ...spreadOver(working, ['host', 'zone'], votersWanted),
+  ]);
+  return candidates.filter((candidate) => chosen.has(candidate));
+}
+
+/** Takes `count` candidates, each from where the fewest were taken before. */
+function spreadOver(candidates: Voters, kinds: readonly (keyof Location)[], count: number): Voters {
+  const taken: Candidate[] = [];
+  while (taken.length < Math.min(count, candidates.length)) {
+    const others = candidates.filter((candidate) => !taken.includes(candidate));
+    const next = bestOf(others, (one) => [
+      ...kinds.map((kind) => -taken.filter((other) => other[kind] === one[kind]).length),
+      -one.leadRank,
+      -Number(one.isSlow),
+    ]);
+    taken.push(next as Candidate);
+  }
+  return taken;
+}

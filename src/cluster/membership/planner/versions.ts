@@ -1,0 +1,45 @@
+/**
+ * Decides when a newer version of the state machine may become active: once every member supports
+ * it. Dead members count too, because one that came back without support would have to stop. An
+ * operator who does not want to wait for a member removes it. Pure; the leader's version gate
+ * (cluster/membership/version-gate) supplies the data.
+ */
+
+/** What a member reported about its version. */
+export interface VersionWitness {
+  readonly name: string;
+  /** The newest version that it supports; null: it has not reported any. */
+  readonly newest: number | null;
+}
+
+/** Whether a newer version can become active. */
+export interface VersionOutlook {
+  /** The version to put into the log now; null: none. */
+  readonly raiseTo: number | null;
+  /** The newest version that any member supports, if it is not active yet; null: it is. */
+  readonly next: number | null;
+  /** The members that do not support `next` yet. */
+  readonly lagging: readonly VersionWitness[];
+}
+
+/** @param members all members of the configuration, including learners. */
+export function versionOutlook(active: number, members: readonly VersionWitness[]): VersionOutlook {
+  const known = members.map(({ newest }) => newest ?? 0);
+  const next = Math.max(active, ...known);
+  if (next === active) return { raiseTo: null, next: null, lagging: [] };
+  const common = Math.min(...known);
+  return {
+    raiseTo: common > active ? common : null,
+    next,
+    lagging: members.filter(({ newest }) => (newest ?? 0) < next),
+  };
+}
+
+/** One line for people: the members that `next` waits for; null: none. */
+export function whyNotNewer({ next, lagging }: VersionOutlook): string | null {
+  if (next === null || lagging.length === 0) return null;
+  const who = lagging.map(({ name, newest }) => {
+    return newest === null ? `${name} (no information)` : `${name} (has ${newest})`;
+  });
+  return `version ${next} waits for ${who.join(', ')}: upgrade or remove them`;
+}

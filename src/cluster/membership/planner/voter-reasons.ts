@@ -1,0 +1,143 @@
+/**
+ * Says in plain words why the votes move, or why they stay. It decides nothing.
+ */
+
+import { formatDuration } from '../../../base/text/units.js';
+import { toleranceText } from '../../../proto/client/tolerance-text.js';
+import type { MemberChange, MemberId } from '../../../raft/types.js';
+import {
+  deathText,
+  hasSuccessor,
+  isDead,
+  isDrained,
+  isReady,
+  isReplica,
+  isSlow,
+  isUp,
+  locationOf,
+  problemText,
+  whyPaused,
+} from './member-health.js';
+import type { Voters } from './placement.js';
+import { nameOf, namesOf, type PlannerInput } from './plan.js';
+import { hasWrongVoterCount, oddAtMost, votersAfter, votersLeast } from './quorums.js';
+import { toleranceOf, tolerated } from './tolerance.js';
+
+/** Why a voter cannot be counted on, as the rest of a sentence about it; null: it can. */
+export function failureOf(input: PlannerInput, id: MemberId): string | null {
+  if (isDead(input, id)) return `has been dead ${deathText(input, id)}`;
+  if (isDrained(input, id)) return 'is drained';
+  return isReplica(input, id) ? 'is a read replica' : problemText(input, id);
+}
+
+/** What the cluster survives with these voters. Failed ones never count. */
+export function survivalOf(
+  input: PlannerInput,
+  voters: readonly MemberId[],
+  counts = (id: MemberId): boolean => isUp(input, id),
+): string {
+  const working = voters.filter((id) => counts(id) && failureOf(input, id) === null);
+  const locations = working.map((id) => locationOf(input, id));
+  const { servers, hosts, zones } = toleranceOf(locations, voters.length);
+  return toleranceText(servers, hosts, locations.some(({ zone }) => zone !== null) ? zones : null);
+}
+
+/** What the best voters have over the present ones. */
+export function gainOf(input: PlannerInput, best: Voters): string {
+  const { configuration } = input;
+  const ids = best.map(({ id }) => id);
+  const [now, then] = [survivalOf(input, configuration.voters), survivalOf(input, ids)];
+  if (then !== now) return `the cluster survives ${then} (before: ${now})`;
+  const zonesOf = (voters: readonly MemberId[]): string =>
+    voters
+      .map((id) => locationOf(input, id).zone ?? 'none')
+      .sort()
+      .join(', ');
+  const [before, after] = [zonesOf(configuration.voters), zonesOf(ids)];
+  if (after !== before) return `the votes are in the zones ${after} (before: ${before})`;
+  const slow = configuration.voters.find((id) => !ids.includes(id) && isSlow(input, id));
+  if (slow === undefined) return 'a preferred leader votes';
+  const millis = input.members.get(slow)?.report?.writeMillis;
+  return `a faster disk votes (a write takes ${millis} ms on ${nameOf(configuration, slow)})`;
+}
+
+/** One line for a step towards the best voters, with its evidence. */
+export function reasonOf(
+  input: PlannerInput,
+  changes: readonly MemberChange[],
+  best: Voters,
+): string {
+  const { configuration, policy } = input;
+  const idsOf = (...ops: readonly string[]): readonly MemberId[] =>
+    changes.flatMap((change) => (ops.includes(change.op) && 'id' in change ? [change.id] : []));
+  const [going, coming] = [idsOf('demote', 'remove'), idsOf('promote')];
+  const lines = going
+    .slice(0, coming.length)
+    .map((id, at) => swapText(input, id, coming[at] as MemberId, best));
+  const [from, to] = [configuration.voters.length, votersAfter(configuration, changes).length];
+  const failures = going.slice(coming.length).flatMap((id) => {
+    const failure = failureOf(input, id);
+    return failure === null ? [] : [`${nameOf(configuration, id)} ${failure}`];
+  });
+  let why = failures.join('; ') || `so that ${gainOf(input, best)}`;
+  if (to > from)
+    why = `${namesOf(configuration, coming.slice(going.length))} up to date and healthy`;
+  else if (from > policy.votersWanted) why = 'as configured';
+  else if (hasWrongVoterCount(input)) why = 'the number of voters is kept odd';
+  if (to !== from) lines.push(`${from} → ${to} voters: ${why}`);
+  return lines.join('; ');
+}
+
+function swapText(input: PlannerInput, id: MemberId, successor: MemberId, best: Voters): string {
+  const { configuration } = input;
+  const swap = `${nameOf(configuration, successor)} replaces ${nameOf(configuration, id)}`;
+  if (isDead(input, id)) {
+    const isWiped = hasSuccessor(input, id);
+    const never = isWiped ? '; its machine returned with an empty data directory' : '';
+    return `${swap}: dead ${deathText(input, id)}${never}`;
+  }
+  const failure = failureOf(input, id);
+  return failure === null ? `${swap}, so that ${gainOf(input, best)}` : `${swap}: it ${failure}`;
+}
+
+/** Why the present voters are the best that are allowed. */
+export function whyNoChange(input: PlannerInput, voters: Voters): string {
+  const failed = voters.map(({ id }) => id).filter((id) => failureOf(input, id) !== null);
+  if (failed.length === 0) return whyNoPromotion(input);
+  const names = namesOf(input.configuration, failed);
+  const kept = `no standby is ready to replace ${names}; ${whyNoReduction(input)}`;
+  return whyPaused(input) ?? kept;
+}
+
+function whyNoPromotion(input: PlannerInput): string {
+  const { configuration, policy } = input;
+  const voters = configuration.voters.length;
+  const learners = configuration.learners.filter((id) => !isReplica(input, id));
+  const ready = learners.filter((id) => isReady(input, id)).length;
+  if (voters >= policy.votersWanted) return `there are already ${voters} voters, as configured`;
+  if (learners.length === 0) return 'there is no learner to promote';
+  if (ready === 0) return 'no learner has been up to date and healthy for long enough';
+  if (oddAtMost(voters + ready) > voters) {
+    return `keeping ${voters} voters: with more, one zone or host would have too many votes`;
+  }
+  return `the number of voters is kept odd: ${voters} voters, and ${ready} ready to vote`;
+}
+
+function whyNoReduction(input: PlannerInput): string {
+  const { configuration, policy } = input;
+  const failed = configuration.voters.filter(
+    (id) => !isUp(input, id) || failureOf(input, id) !== null,
+  );
+  const voters = configuration.voters.length;
+  const names = namesOf(configuration, failed);
+  const count = oddAtMost(voters - failed.length);
+  const least = votersLeast(input);
+  if (count < least) return `keeping ${voters} voters: the minimum is ${least}`;
+  const drained = failed.filter((id) => isDrained(input, id) && !isDead(input, id));
+  if (drained.length > 0) return `keeping ${voters} voters during a drain`;
+  if (tolerated(count, count) <= tolerated(voters - failed.length, voters)) {
+    return `keeping ${voters} voters: without ${names} they would not tolerate more failures`;
+  }
+  const after = formatDuration(policy.shrinkAfterMillis);
+  return `before the number of voters is reduced, ${names} must have been dead for ${after}`;
+}

@@ -1,0 +1,265 @@
+/**
+ * Moves the votes towards the best set of voters (placement.ts), one joint change at a time. This
+ * one rule grows a cluster, replaces dead, unhealthy and drained voters, spreads the votes over
+ * zones, and reduces their number.
+ *
+ * Invariants: a step keeps both quorums (quorums.ts). It keeps the leader, unless only a standby
+ * may lead after it. It never lowers what the cluster tolerates at that moment, unless the policy
+ * demands another number of voters. That number is odd, and not below the minimum. Silence alone
+ * costs no vote. While half of the voters or more look dead, none is replaced. A dead voter becomes
+ * a learner: if it comes back, it continues with its own log. It is removed at once only if a new
+ * server has its name, because then its data directory is gone.
+ * Source: Raft thesis 4.2.1, 4.2.2 and 4.4; docs/adr/0009 and 0010.
+ */
+
+import { oneLine } from '../../../base/text/one-line.js';
+import type { MemberChange, MemberId } from '../../../raft/types.js';
+import { evictionReason } from '../../../state/cluster/may-rejoin.js';
+import { lastingObstacleOf, leadRankOf, obstacleText, transferTo } from './leadership.js';
+import {
+  hasSuccessor,
+  isCatchingUp,
+  isDead,
+  isDrained,
+  isEligible,
+  isLagging,
+  isLongFailed,
+  isNamesake,
+  isReady,
+  isReplica,
+  isSlow,
+  isUp,
+  locationOf,
+  problemOf,
+  whyPaused,
+} from './member-health.js';
+import {
+  bestOf,
+  type Candidate,
+  compareScores,
+  distinctSubsets,
+  safetyOf,
+  scoreOf,
+  shortlist,
+  subsets,
+  type Voters,
+} from './placement.js';
+import { nameOf, type Plan, type PlannerInput, rest } from './plan.js';
+import { hasWrongVoterCount, mayStay, oddAtMost, quorumError, votersLeast } from './quorums.js';
+import { gainOf, reasonOf, whyNoChange } from './voter-reasons.js';
+
+/** Half of what a configuration may hold, bytes. Only the longest names and zones get near it. */
+const reasonBytesMax = 2048;
+
+/** Everything that the choice of the best set depends on. */
+interface Choice {
+  readonly candidates: Voters;
+  readonly votersNow: number;
+  /** The numbers of voters that are allowed. */
+  readonly sizes: readonly number[];
+  /** A set with fewer voters than this must survive the loss of a zone. */
+  readonly sizeKept: number;
+  /** The operator's minimum. To reach it comes before all goals. */
+  readonly sizeLeast: number;
+}
+
+/** The next step towards the best set of voters, or why there is none. */
+export function placeVoters(input: PlannerInput): Plan {
+  const choice = choiceOf(input);
+  const best = bestSet(choice);
+  const ids = best.map(({ id }) => id);
+  if (ids.join() === input.configuration.voters.join()) return rest(whyNoChange(input, best));
+  if (isWorthWaiting(input, best)) return rest('a better placed standby will soon be ready');
+  const steps = [...stepsTowards(ids, choice)];
+  if (steps.length === 0 && mayOnlyStandbyLead(input, best)) steps.push(best);
+  const allowed = steps.filter((step) => stepError(input, step, choice) === null);
+  const step = bestOf(allowed, (voters) => [
+    -distance(voters, ids),
+    ...safetyOf(voters, 'answers'),
+  ]);
+  if (step !== undefined) {
+    const changes = changesTo(input, step);
+    const reason = oneLine(reasonOf(input, changes, best), reasonBytesMax);
+    const evicts = changes.some(({ op }) => op === 'remove');
+    return { kind: 'change', changes, reason: evicts ? evictionReason(reason) : reason };
+  }
+  const [nearest] = steps;
+  const error = nearest === undefined ? whyPaused(input) : stepError(input, nearest, choice);
+  if (error !== null || ids.includes(input.leader)) return rest(error ?? 'no step is possible now');
+  const leader = nameOf(input.configuration, input.leader);
+  return transferTo(input, ids, `${leader} is to give up its vote, so that ${gainOf(input, best)}`);
+}
+
+/** Whether the leader has no successor among these until a standby has taken its vote. */
+function mayOnlyStandbyLead(input: PlannerInput, best: Voters): boolean {
+  return (
+    best.every(({ id, votes }) => !votes || lastingObstacleOf(input, id) !== null) &&
+    best.some(({ id }) => obstacleText(input, id) === null)
+  );
+}
+
+/** A drained voter still works. So its vote waits for a learner that is almost ready, if that is
+ * safer. Otherwise the drain would end with fewer zones, and the vote would move twice. */
+function isWorthWaiting(input: PlannerInput, best: Voters): boolean {
+  const { voters } = input.configuration;
+  const isUrgent = voters.some((id) => !isUp(input, id) || problemOf(input, id) !== null);
+  if (isUrgent || !voters.some((id) => isDrained(input, id))) return false;
+  const soon = bestSet(choiceOf(input, (_, id) => isReady(input, id) || isCatchingUp(input, id)));
+  return compareScores(safetyOf(soon, 'works'), safetyOf(best, 'works')) > 0;
+}
+
+/** The voters that the cluster moves towards. */
+export function bestVoters(input: PlannerInput): readonly MemberId[] {
+  return bestSet(choiceOf(input)).map(({ id }) => id);
+}
+
+/** Whether a voter is still among the best ones once all healthy learners are stable. */
+export function keepsVote(input: PlannerInput, id: MemberId): boolean {
+  return bestSet(choiceOf(input, isEligible)).some((voter) => voter.id === id);
+}
+
+/** The best of some sets of voters and standbys; undefined if there are none. */
+export function bestAmong(
+  input: PlannerInput,
+  sets: readonly (readonly MemberId[])[],
+): readonly MemberId[] | undefined {
+  const all = candidatesOf(input);
+  return bestOf(sets, (ids) => {
+    const voters = all.filter(({ id }) => ids.includes(id));
+    return [...safetyOf(voters, 'answers'), ...scoreOf(voters, ids.length)];
+  });
+}
+
+function candidatesOf(input: PlannerInput, mayVote = isReady): Voters {
+  const { voters, learners } = input.configuration;
+  const isPaused = whyPaused(input) !== null;
+  const dead = isPaused ? [] : voters.filter((id) => isDead(input, id));
+  const ids = [...voters, ...learners.filter((id) => mayVote(input, id))].sort((a, b) => a - b);
+  return ids.map((id): Candidate => {
+    const hasFailed = dead.includes(id) || (!isPaused && problemOf(input, id) !== null);
+    const works = !hasFailed && !isDrained(input, id) && !isReplica(input, id);
+    const { zone, host } = locationOf(input, id);
+    return {
+      id,
+      zone,
+      host,
+      votes: voters.includes(id),
+      leads: id === input.leader,
+      works,
+      answers: works && isUp(input, id) && !isLagging(input, id),
+      isDead: dead.includes(id),
+      isGone: isReplica(input, id) || (dead.includes(id) && hasSuccessor(input, id)),
+      isSlow: isSlow(input, id),
+      leadRank: leadRankOf(input, id),
+      isSuccessor: dead.some((former) => isNamesake(input, former, id)),
+    };
+  });
+}
+
+function choiceOf(input: PlannerInput, mayVote = isReady): Choice {
+  const { configuration, policy } = input;
+  const votersNow = configuration.voters.length;
+  const all = candidatesOf(input, mayVote);
+  // Voters that may come back keep their places for a long time. Only to survive the loss of a zone
+  // are the dead ones not waited for.
+  const awaited = all.filter(
+    ({ id, votes, answers, isGone }) => votes && !answers && !isGone && !isLongFailed(input, id),
+  );
+  const usual = Math.min(oddAtMost(votersNow), policy.votersWanted);
+  const mustWait = awaited.some(({ id, works }) => works || isDrained(input, id));
+  const sizes = votersNow === 2 && mayStay(input, 2) ? [2] : [];
+  for (let size = mustWait ? usual : 1; size <= policy.votersWanted; size += 2) sizes.push(size);
+  const candidates = shortlist(all, policy.votersWanted);
+  const sizeKept = awaited.length > 0 ? usual : 0;
+  return { candidates, votersNow, sizes, sizeKept, sizeLeast: votersLeast(input) };
+}
+
+/** All sets that the cluster may have. One or two voters can only be present ones, because no
+ * majority of so few exists without a new one. */
+function* allowedSets({ candidates, sizes, sizeKept }: Choice): Generator<Voters> {
+  const voters = candidates.filter(({ votes }) => votes);
+  for (const size of sizes) {
+    for (const set of distinctSubsets(size < 3 ? voters : candidates, size)) {
+      if (size >= sizeKept || safetyOf(set, 'works')[0] === 1) yield set;
+    }
+  }
+}
+
+/** The last searches, by their input. The leader asks ten times a second, during a drain for up to
+ * three choices, and the answers seldom change. */
+const searches = new Map<string, Voters>();
+const searchesMax = 8;
+
+function bestSet(choice: Choice): Voters {
+  const text = JSON.stringify(choice);
+  const best =
+    searches.get(text) ??
+    bestOf(allowedSets(choice), (set) => [
+      Math.min(set.length, choice.sizeLeast),
+      ...scoreOf(set, choice.votersNow),
+    ]) ??
+    choice.candidates;
+  if (searches.size >= searchesMax && !searches.has(text)) searches.clear();
+  searches.set(text, best);
+  return best;
+}
+
+/** The sets with the leader that lie between the present voters and the best ones. A dead voter may
+ * go even if it is one of those: the step may need the others for its quorum. */
+function* stepsTowards(best: readonly MemberId[], choice: Choice): Generator<Voters> {
+  const { candidates, votersNow, sizes } = choice;
+  const isKept = (one: Candidate): boolean =>
+    one.leads || (one.votes && !one.isDead && best.includes(one.id));
+  const kept = candidates.filter(isKept);
+  const open = candidates.filter((one) => !isKept(one) && (one.votes || best.includes(one.id)));
+  const [least, most] = [Math.min(votersNow, best.length), Math.max(votersNow, best.length)];
+  for (const size of sizes) {
+    if (size < Math.max(least, kept.length) || size > most) continue;
+    for (const more of subsets(open, size - kept.length)) {
+      const step = [...kept, ...more];
+      if (size !== votersNow || step.some(({ votes }) => !votes)) yield step;
+    }
+  }
+}
+
+/** How many members are in only one of two sets. */
+function distance(voters: Voters, ids: readonly MemberId[]): number {
+  return voters.length + ids.length - 2 * voters.filter(({ id }) => ids.includes(id)).length;
+}
+
+/** Why the cluster cannot change to these voters now; null: it can. */
+function stepError(input: PlannerInput, step: Voters, choice: Choice): string | null {
+  const changes = changesTo(input, step);
+  const error = quorumError(input, changes);
+  if (error !== null) return error;
+  const promotions = changes.filter(({ op }) => op === 'promote').length;
+  const isCorrection = hasWrongVoterCount(input) && promotions === 0;
+  const paused = promotions === changes.length || isCorrection ? null : whyPaused(input);
+  const isOrdered =
+    hasWrongVoterCount(input) || choice.votersNow < Math.min(step.length, choice.sizeLeast);
+  if (paused !== null || isOrdered) return paused;
+  const voters = choice.candidates.filter(({ votes }) => votes);
+  const isLower = compareScores(safetyOf(step, 'answers'), safetyOf(voters, 'answers')) < 0;
+  return isLower ? 'the votes move when all voters respond: now it would be less safe' : null;
+}
+
+/** Each voter that goes is followed by its successor, if it has one. Failed voters come first. */
+function changesTo(input: PlannerInput, step: Voters): readonly MemberChange[] {
+  const coming = step.filter(({ votes }) => !votes).map(({ id }) => id);
+  const isDeadNow = (id: MemberId): boolean => isDead(input, id) && whyPaused(input) === null;
+  const isReplaced = (id: MemberId): boolean => isDeadNow(id) && hasSuccessor(input, id);
+  const urgency = (id: MemberId): number =>
+    Number(isReplaced(id)) + Number(isDeadNow(id) || problemOf(input, id) !== null);
+  const going = input.configuration.voters
+    .filter((id) => step.every((voter) => voter.id !== id))
+    .sort((a, b) => urgency(b) - urgency(a));
+  const changes: MemberChange[] = [];
+  for (const id of going) {
+    changes.push({ op: isReplaced(id) ? 'remove' : 'demote', id });
+    const namesake = coming.findIndex((other) => isNamesake(input, id, other));
+    for (const next of coming.splice(Math.max(0, namesake), 1)) {
+      changes.push({ op: 'promote', id: next });
+    }
+  }
+  return [...changes, ...coming.map((id): MemberChange => ({ op: 'promote', id }))];
+}

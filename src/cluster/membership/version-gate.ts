@@ -1,0 +1,109 @@
+/**
+ * Keeps commands newer than the active machine version out of the log, and servers that are too old
+ * out of the cluster. While this server leads, it activates a newer version once every member
+ * supports it (cluster/membership/planner/versions).
+ *
+ * Invariant: a command is in the log only after the entry that activated its version. That entry is
+ * proposed only if every member of the configuration has reported that it supports the version.
+ */
+
+import { WireError } from '../../base/encoding/wire-error.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { PartDeps } from '../../replica/part-deps.js';
+import { encodeCommand, tryDecodeCommand } from '../../state/commands/command-codec.js';
+import type { Machine } from '../../state/machine.js';
+import type { MachineVersions } from '../../state/versions.js';
+import type { RecordSource } from '../../transport/messages/member-record.js';
+import { type VersionOutlook, versionOutlook, whyNotNewer } from './planner/versions.js';
+
+/** How often the leader checks whether all members support a newer version, milliseconds. */
+const lookMillis = 200;
+
+/** When a client may retry a command that waits for an upgrade, milliseconds. */
+const retryAfterMillis = 500;
+
+export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
+  readonly machine: Pick<Machine, 'version'>;
+  readonly gossip: RecordSource;
+  /** Whether the set of members is about to change: a new one may be older. */
+  readonly isChanging: () => boolean;
+}
+
+/** The gate of one server. */
+export class VersionGate {
+  readonly #versions: MachineVersions;
+  readonly #deps: VersionGateDeps;
+  #lookAt = Number.NEGATIVE_INFINITY;
+  /** The version that this server has proposed to activate; 0: none. */
+  #raising = 0;
+
+  constructor(versions: MachineVersions, deps: VersionGateDeps) {
+    this.#versions = versions;
+    this.#deps = deps;
+  }
+
+  /** Why this command may not enter the log now; null: it may. */
+  error(command: Uint8Array): ErrorInfo | null {
+    const { version } = this.#deps.machine;
+    // The usual case: the newest version of this program is active.
+    if (version >= this.#versions.newest) return null;
+    const needed = this.#neededBy(command);
+    if (needed <= version) return null;
+    const why = whyNotNewer(this.#outlook()) ?? 'it becomes active in a moment';
+    const message = `this needs state machine version ${needed}, but ${version} is active; ${why}`;
+    return { code: 'UPGRADE_PENDING', message, retryAfterMillis };
+  }
+
+  /** Why a server that supports versions up to `newest` cannot join; null: it can. */
+  validateJoiningServer(newest: number): ErrorInfo | null {
+    const version = Math.max(this.#deps.machine.version, this.#raising);
+    if (newest >= version) return null;
+    const message =
+      `the cluster uses version ${version} of the state machine, but this server has only ` +
+      `${newest}: upgrade it`;
+    return { code: 'WRONG_CLUSTER', message };
+  }
+
+  /** For operators: the active version, and what a newer one waits for. */
+  status(): { readonly version: number; readonly waitsFor: string | null } {
+    return { version: this.#deps.machine.version, waitsFor: whyNotNewer(this.#outlook()) };
+  }
+
+  /** Which versions the members support, as far as this server has heard. */
+  #outlook(): VersionOutlook {
+    const { core, machine, gossip } = this.#deps;
+    const members = core.status().configuration.members.map(({ name, peerId }) => {
+      return { name, newest: gossip.record(peerId)?.machineVersion ?? null };
+    });
+    return versionOutlook(machine.version, members);
+  }
+
+  /** Once a tick. */
+  ticked(): void {
+    const { clock, core, machine, isChanging } = this.#deps;
+    if (machine.version >= this.#versions.newest || this.#raising > 0) return;
+    const now = clock.monotonicMillis();
+    if (now < this.#lookAt) return;
+    const { role, committedInTerm } = core.status();
+    if (role !== 'leader' || !committedInTerm || isChanging()) return;
+    this.#lookAt = now + lookMillis;
+    const { raiseTo } = this.#outlook();
+    if (raiseTo !== null) this.#raise(Math.min(raiseTo, this.#versions.newest));
+  }
+
+  #raise(version: number): void {
+    const { log, execute } = this.#deps;
+    this.#raising = version;
+    execute(encodeCommand({ op: 'raiseVersion', version }), (outcome) => {
+      this.#raising = 0;
+      if (outcome.ok)
+        log.info({ version }, 'all members support this version of the state machine');
+    });
+  }
+
+  #neededBy(bytes: Uint8Array): number {
+    const command = tryDecodeCommand(bytes);
+    // Unreadable commands are rejected elsewhere, with the reason.
+    return command instanceof WireError ? 0 : this.#versions.neededBy(command);
+  }
+}

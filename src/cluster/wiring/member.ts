@@ -1,0 +1,590 @@
+/**
+ * A server as a member of its cluster: one Raft core over one log and one machine, with all parts
+ * that work on them. A new member begins when a cluster admits the server, when the server opens a
+ * data directory with a membership, and after a snapshot is installed. So a log is
+ * always opened in the same way, and never replaced under a running core. The member stops as a
+ * whole. It contains no logic of its own: it passes each effect to the part concerned.
+ *
+ * Invariant: only one member runs at a time. Its term, vote and acknowledgements are on disk, and
+ * the next one reads them.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import { leasesMax } from '../../base/limits.js';
+import type { Log } from '../../base/log.js';
+import type { Usage } from '../../base/metrics/usage.js';
+import type { Rng } from '../../base/rng.js';
+import { RaftCore, type RaftOptions } from '../../raft/core.js';
+import type { Role } from '../../raft/effects.js';
+import type { Message } from '../../raft/messages.js';
+import {
+  type Configuration,
+  type Entry,
+  type Index,
+  type LogBase,
+  type MemberId,
+  type Membership,
+  noMember,
+  type Term,
+} from '../../raft/types.js';
+import type { CommandOutcome } from '../../replica/api.js';
+import { guardedReads } from '../../replica/checkpoints/guarded-store.js';
+import {
+  type AppliedListener,
+  Applier,
+  type ApplierDeps,
+} from '../../replica/consensus/applier.js';
+import { logNote } from '../../replica/consensus/core-notes.js';
+import {
+  Driver,
+  type DriverEvents,
+  type Refs,
+  type RejectedRequest,
+} from '../../replica/consensus/driver.js';
+import { PendingAuth } from '../../replica/consensus/pending-auth.js';
+import { Reads } from '../../replica/consensus/reads.js';
+import { isKeepalive, Requests } from '../../replica/consensus/requests.js';
+import { RoundTripTracker } from '../../replica/consensus/round-trip-tracker.js';
+import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.js';
+import { DiskAlarm } from '../../replica/health/disk-alarm.js';
+import { StateCheck, strangeState } from '../../replica/health/state-check.js';
+import {
+  type StateBounds,
+  StateQuota,
+  type StateQuotaDeps,
+} from '../../replica/health/state-quota.js';
+import { Keepalives, LeaseManager } from '../../replica/leases/lease-manager.js';
+import { MemberLinks } from '../../replica/links/member-links.js';
+import type { Peers } from '../../replica/links/peers.js';
+import { ReadHolds } from '../../replica/reads/read-holds.js';
+import { RecordReader } from '../../replica/reads/record-reader.js';
+import {
+  MemberSnapshots,
+  type MemberSnapshotsOptions,
+} from '../../replica/snapshots/member-snapshots.js';
+import type { Reply } from '../../state/commands/commands.js';
+import type { Machine } from '../../state/machine.js';
+import { sessionsMax } from '../../state/sessions/sessions.js';
+import type { MachineVersions } from '../../state/versions.js';
+import type { LogStore, WriteTimes } from '../../storage/log/log-store.js';
+import { type Standbys, standbysMax } from '../../transport/messages/member-record.js';
+import type { Channel, PeerId, Transport } from '../../transport/transport.js';
+import type { GossipOfMembers } from '../gossip/gossip-options.js';
+import { ActivePolicy } from '../membership/active-policy.js';
+import { MembershipRunner } from '../membership/membership-runner.js';
+import type { MembershipPolicy } from '../membership/planner/policy.js';
+import { VersionGate } from '../membership/version-gate.js';
+
+/** Settings of a member. */
+export interface MemberOptions extends MemberSnapshotsOptions {
+  readonly raft: RaftOptions;
+  readonly policy: MembershipPolicy;
+  /** The machine versions that this program supports. */
+  readonly versions: MachineVersions;
+  /** Length of one tick of the core, milliseconds. */
+  readonly tickMillis: number;
+  /** How often a leader has the members' states compared, milliseconds; 0: never. */
+  readonly stateCheckMillis: number;
+  /** Limits for the size of the state. @default no limits */
+  readonly stateBounds?: StateBounds | null;
+}
+
+export interface MemberDeps extends Pick<ApplierDeps, 'meters'>, Pick<StateQuotaDeps, 'diskSpace'> {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly rng: Rng;
+  readonly refs: Refs;
+  readonly transport: Transport;
+  readonly peers: Peers;
+  /** The members' health by gossip. */
+  readonly gossip: GossipOfMembers;
+  readonly directory: Pick<DataDirectory, 'openIncoming' | 'installIncoming'>;
+  /** A majority has another state than this member (state-check.ts), or its store is damaged.
+   * Neither this run nor a later one may continue from the local data. @param reason one line. */
+  readonly distrusted: (reason: string) => void;
+  readonly listener: MemberListener;
+}
+
+/** Receives the events of a member. */
+export interface MemberListener {
+  roleChanged(role: Role, term: Term, leader: MemberId): void;
+  /** A command was applied, and nobody has its reply yet. */
+  commandApplied(reply: Reply, entry: Entry): void;
+  /** A slice of entries was applied. */
+  applied(index: Index): void;
+  configurationApplied(index: Index, configuration: Configuration): void;
+  /** Whether clients wait for changes. */
+  hasListeners(): boolean;
+  /** This server begins an election. */
+  campaigned(): void;
+  /** Once a tick. `leader` is `noMember` when none is known. */
+  ticked(leader: MemberId): void;
+  /** This member has stopped after installing a snapshot. A new member must begin on `opened`. */
+  replaced(opened: OpenedLog): void;
+  fatal(reason: string): void;
+}
+
+/** The events that a member's parts receive. */
+interface MemberPart {
+  /** Once a tick. */
+  ticked?(): void;
+  /** The last link to another member was lost. */
+  linkDown?(member: MemberId): void;
+  /** The member stops. @param error for waiting requests. */
+  stop?(error: ErrorInfo): void;
+}
+
+export class Member {
+  readonly identity: Membership;
+  /** The base of the cluster's very first log. New members begin there too. */
+  readonly origin: LogBase;
+  readonly core: RaftCore;
+  readonly machine: Machine;
+  readonly links: MemberLinks;
+  readonly requests: Requests;
+  readonly leaseManager: LeaseManager;
+  readonly reads: Reads;
+  readonly records: RecordReader;
+  readonly holds: ReadHolds;
+  readonly membership: MembershipRunner;
+  readonly roundTrips: RoundTripTracker;
+  readonly alarm: DiskAlarm;
+  readonly snapshots: MemberSnapshots;
+  readonly versions: VersionGate;
+  readonly states: StateCheck;
+  readonly quota: StateQuota;
+  readonly pendingAuth: PendingAuth;
+  /** The membership policy in the applied log. */
+  readonly policy: ActivePolicy;
+  readonly #options: MemberOptions;
+  readonly #deps: MemberDeps;
+  readonly #store: LogStore;
+  readonly #opened: Pick<OpenedLog, 'store' | 'state'>;
+  readonly #driver: Driver;
+  readonly #applier: Applier;
+  readonly #keepalives: Keepalives;
+  /** All parts, in the order in which they receive events. */
+  readonly #parts: readonly MemberPart[];
+  #stopped: ErrorInfo | null = null;
+  /** Set when the installation of a snapshot has begun; ends it. */
+  #installation: AbortController | null = null;
+  /** Set when the server stops during the installation of a snapshot. */
+  #closed: (() => void) | null = null;
+  /** Its log and its store are closed, and no other member replaces it. */
+  #hasFailedToInstall = false;
+
+  constructor(options: MemberOptions, identity: Membership, opened: OpenedLog, deps: MemberDeps) {
+    const { clock, log, gossip, peers, transport, diskSpace } = deps;
+    const { store, recovered } = opened;
+    const { memberId: self, joinIndex } = identity;
+    this.identity = identity;
+    this.origin = recovered.origin;
+    this.#options = options;
+    this.#deps = deps;
+    this.#store = store;
+    this.machine = opened.state.machine;
+    this.#opened = { store, state: opened.state };
+    const { machine } = this;
+    this.policy = new ActivePolicy(options.policy, () => machine.policy());
+    this.pendingAuth = new PendingAuth(joinIndex, { machine, store, recovered });
+    const { configurationIndex: index, configuration } = recovered.base;
+    const newest = recovered.configurations.at(-1) ?? { index, configuration };
+    // No change begins before the one before it is committed (thesis 4.1).
+    const committed = recovered.configurations.at(-2) ?? { index, configuration };
+    peers.committed(committed.index, committed.configuration);
+    this.core = new RaftCore(options.raft, {
+      self,
+      joinIndex,
+      seed: deps.rng.uint32(),
+      ...recovered,
+      applied: machine.appliedIndex,
+      timeMillis: machine.timeMillis,
+    });
+    const { core } = this;
+    this.links = new MemberLinks(identity, { core, peers, transport, log });
+    this.#driver = new Driver(options.tickMillis, {
+      core,
+      store,
+      clock,
+      tracer: deps.meters?.tracer,
+      events: this.#events(),
+    });
+    const driver = this.#driver;
+    this.roundTrips = new RoundTripTracker(options.tickMillis, { transport, driver, clock });
+    this.requests = this.#makeRequests();
+    const { requests } = this;
+    const execute = requests.execute.bind(requests);
+    this.quota = new StateQuota(options.stateBounds ?? null, {
+      clock,
+      log,
+      machine,
+      execute,
+      diskSpace,
+    });
+    this.#keepalives = new Keepalives({ clock, requests });
+    this.reads = this.#makeReads();
+    this.records = new RecordReader({ machine, core, store: guardedReads(store, log) });
+    this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace, rows: opened.state.store });
+    this.membership = this.#makeMembership(newest.configuration);
+    const parts = { clock, core, requests, machine };
+    this.alarm = new DiskAlarm({ ...parts, self, log, store, gossip });
+    this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
+    store.watchSpace((shortage) => this.alarm.changed(shortage));
+    [this.versions, this.states] = this.#makeGuards();
+    this.#applier = this.#makeApplier();
+    this.snapshots = this.#makeSnapshots(opened);
+    opened.state.store.onDamage = (reason) => this.#storeDamaged(reason);
+    this.#parts = this.#inOrder();
+  }
+
+  #inOrder(): readonly MemberPart[] {
+    return [
+      this.roundTrips,
+      this.#keepalives,
+      this.requests,
+      this.leaseManager,
+      this.reads,
+      this.holds,
+      this.membership,
+      this.alarm,
+      this.versions,
+      this.#applier,
+      this.pendingAuth,
+      this.states,
+      this.quota,
+      this.snapshots,
+      this.#driver,
+    ];
+  }
+
+  /** Starts the core. @param isBootstrapped see `RaftCore.start`. */
+  start(isBootstrapped = false): void {
+    // A machine restored from a snapshot applied its configurations in an earlier run. Report the
+    // newest, which may not contain this server.
+    if (this.machine.appliedIndex > this.origin.index) {
+      const { index, configuration } = this.machine.configuration();
+      this.#deps.listener.configurationApplied(index, configuration);
+    }
+    this.#driver.start(isBootstrapped);
+  }
+
+  /** Whether the machine lacks entries from before this member was added. */
+  get isBehindJoin(): boolean {
+    return this.machine.appliedIndex < this.identity.joinIndex;
+  }
+
+  /** See `ReplicaApi.isApplying`. */
+  get isApplying(): boolean {
+    return this.#applier.isBusy;
+  }
+
+  get durableTerm(): Term {
+    return this.#driver.durableTerm;
+  }
+
+  /** Stops: answers waiting requests and closes the log. */
+  stop(): Promise<void> {
+    return new Promise((closed) => {
+      if (this.#hasFailedToInstall) return closed();
+      if (this.#installation === null) return this.#end(stopping, closed);
+      this.#closed = closed;
+      this.#installation.abort();
+    });
+  }
+
+  #end(error: ErrorInfo, closed: () => void): void {
+    this.#stopped = error;
+    for (const part of this.#parts) part.stop?.(error);
+    this.snapshots.close(() => closeOpened(this.#opened, closed));
+  }
+
+  /** The machine may be in the middle of an entry, so it must neither go on nor answer. */
+  #storeDamaged(reason: string): void {
+    this.#stopped = stopping;
+    this.#applier.stop();
+    const advice = 'a cluster of one server needs its backup';
+    this.#deps.distrusted(`the store is damaged (${reason}); ${advice}`);
+  }
+
+  /** Damage in the store makes other parts fail too. It ends in a repair, and not in an exit. */
+  #fatal(reason: string): void {
+    if (!this.#opened.state.store.isDamaged) this.#deps.listener.fatal(reason);
+  }
+
+  /** The error for requests after the member has stopped; null while it runs. */
+  get stopped(): ErrorInfo | null {
+    return this.#stopped;
+  }
+
+  /** A complete snapshot goes further than the log: stops this member, so that
+   * another one can begin from the snapshot. */
+  #install({ index, term }: LogBase): void {
+    const { directory, listener, log, clock } = this.#deps;
+    const beganAt = clock.monotonicMillis();
+    log.debug({ index, term }, 'installing a snapshot');
+    this.#installation = new AbortController();
+    const { signal } = this.#installation;
+    const install = (): void => {
+      directory.installIncoming(this.identity, signal, (error, opened) => {
+        if (opened === null) {
+          if (this.#closed !== null) return this.#closed();
+          this.#hasFailedToInstall = true;
+          if (error?.code === 'DAMAGED') return this.#deps.distrusted(error.message);
+          return listener.fatal(`the snapshot cannot be installed: ${error?.message}`);
+        }
+        const millis = Math.round(clock.monotonicMillis() - beganAt);
+        // The log is unchanged, and the leader will order a snapshot again.
+        if (error !== null) log.warn({ error: error.message }, 'snapshot not installed');
+        else log.info({ index, term, millis }, 'snapshot installed');
+        if (this.#closed !== null) return closeOpened(opened, this.#closed);
+        listener.replaced(opened);
+      });
+    };
+    this.#end(installing, install);
+  }
+
+  // ---- requests of clients and operators ----
+
+  /** Brings a client's command into the log, here or through the leader. */
+  execute(command: Uint8Array, answer: (outcome: CommandOutcome) => void): void {
+    if (!isKeepalive(command)) this.requests.execute(command, answer);
+    else this.#keepalives.execute(command, answer);
+  }
+
+  /** The standbys, for gossip; null when this server does not lead or there are none. */
+  standbys(): Standbys | null {
+    const ids = this.membership.standbys().slice(0, standbysMax);
+    return ids.length === 0 ? null : { term: this.core.status().term, ids };
+  }
+
+  /** How long writes to the log take on this disk. */
+  writeTimes(): WriteTimes {
+    return this.#store.writeTimes();
+  }
+
+  /** Usage of each limit. The machine's tables have no count of overflows, because the log decides
+   * what happens when they are full. */
+  usages(): readonly Usage[] {
+    const { core, machine } = this;
+    const { uncommittedBytesMax } = this.#options.raft;
+    const usage = (name: string, unit: Usage['unit'], used: number, limit: number): Usage => {
+      return { name, unit, used, limit, overflows: null };
+    };
+    return [
+      ...this.requests.usages(),
+      this.#driver.usage,
+      ...this.quota.usages(),
+      this.snapshots.receiver.usage,
+      usage('uncommitted', 'bytes', core.status().uncommittedBytes, uncommittedBytesMax),
+      usage('sessions', 'items', machine.sessions.size, sessionsMax),
+      usage('leases', 'items', machine.leases.size, leasesMax),
+      usage(
+        'key-history',
+        'bytes',
+        machine.keyChanges.historyBytes,
+        machine.keyChanges.historyBytesMax,
+      ),
+    ];
+  }
+
+  // ---- network events ----
+
+  /** Receives frames from another member. @throws WireError for invalid bytes. */
+  frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {
+    for (const frame of frames) {
+      if (channel === 'forward') this.links.forwarded(peer, frame, this.requests);
+      else if (channel === 'snapshot') this.snapshots.frame(peer, frame);
+      else this.#message(this.links.messageIn(peer, frame));
+    }
+  }
+
+  #message(message: Message | null): void {
+    if (message !== null && this.alarm.admits(message)) this.#driver.message(message);
+  }
+
+  linkUp(): void {
+    this.requests.releaseHeld();
+  }
+
+  linkDown(peer: PeerId): void {
+    const member = this.#deps.peers.peerHandshake(peer)?.memberId ?? noMember;
+    if (member === noMember) return;
+    for (const part of this.#parts) part.linkDown?.(member);
+  }
+
+  // ---- core events ----
+
+  #events(): DriverEvents {
+    const { listener, peers, gossip } = this.#deps;
+    return {
+      applyUpTo: (index) => this.#applier.applyUpTo(index),
+      answerRead: (ref, index) => this.reads.answered(ref, index),
+      accepted: (ref, index, term) => {
+        if (!this.requests.accepted(ref, index, term)) this.membership.accepted(ref, index);
+      },
+      rejected: (request) => this.#rejected(request),
+      configured: (configuration) => {
+        this.roundTrips.configured(configuration);
+        peers.follow(configuration);
+        gossip.configured(configuration);
+        this.membership.configured(configuration);
+      },
+      roleChanged: (role, term, leader) => {
+        const leads = role === 'leader';
+        this.requests.leaderChanged(leader);
+        this.leaseManager.roleChanged(leads, term, leader);
+        this.membership.roleChanged(leads, term, leader);
+        this.alarm.roleChanged(leads);
+        listener.roleChanged(role, term, leader);
+      },
+      sendSnapshot: (to) => this.snapshots.orders.order(to),
+      note: (note) => {
+        if (note.event === 'campaign') listener.campaigned();
+        logNote(note, this.#deps.log, peers);
+      },
+      ticked: () => {
+        for (const part of this.#parts) part.ticked?.();
+        listener.ticked(this.core.leader);
+      },
+      hasListeners: () => listener.hasListeners(),
+      send: (message) => this.links.send(message),
+      fatal: (reason) => this.#fatal(reason),
+    };
+  }
+
+  #rejected(request: RejectedRequest): void {
+    if (this.requests.rejected(request)) return;
+    if (this.reads.rejected(request)) return;
+    this.membership.rejected(request);
+  }
+
+  // ---- creation of the parts ----
+
+  #makeApplier(): Applier {
+    const { machine, core } = this;
+    const { clock, listener, meters } = this.#deps;
+    const applied: AppliedListener = {
+      applied: (entry: Entry, reply: Reply | null) => {
+        if (reply !== null) listener.commandApplied(reply, entry);
+        this.requests.applied(entry, reply);
+        this.leaseManager.applied(entry, reply);
+        this.snapshots.checkpointer.applied(entry);
+        if (reply?.kind === 'stateChecked') this.states.checkAsked();
+        if (entry.configuration === null) return;
+        this.membership.configurationApplied(entry.index, entry.configuration);
+        listener.configurationApplied(entry.index, entry.configuration);
+      },
+      sliceEnded: (index) => {
+        this.#driver.input({ type: 'applied', index });
+        this.reads.applied(index);
+        this.requests.appliedUpTo(index);
+        this.snapshots.checkpointer.poll();
+        listener.applied(index);
+      },
+      fatal: (reason) => this.#fatal(reason),
+    };
+    const newestVersion = this.#options.versions.newest;
+    const parts = { machine, core, store: this.#store, clock, meters };
+    const hasRoom = (): boolean => this.snapshots.checkpointer.hasRoom;
+    return new Applier({ ...parts, newestVersion, hasRoom, listener: applied });
+  }
+
+  #makeRequests(): Requests {
+    const { clock, refs } = this.#deps;
+    return new Requests(this.identity.memberId, {
+      clock,
+      refs,
+      driver: this.#driver,
+      port: this.links,
+      gate: (command) => this.versions.error(command),
+      quota: (command) => this.quota.admit(command),
+      reach: () => this.alarm.reach,
+    });
+  }
+
+  #makeReads(): Reads {
+    const { clock, refs, meters } = this.#deps;
+    return new Reads(this.machine.appliedIndex, {
+      clock,
+      refs,
+      tracer: meters?.tracer,
+      driver: this.#driver,
+      reach: () => this.alarm.reach,
+      noLeader: () => this.links.noLeader(),
+      otherLeader: () =>
+        this.core.status().role === 'leader' ? undefined : this.links.leaderHint(),
+    });
+  }
+
+  #makeMembership(configuration: Configuration): MembershipRunner {
+    const { clock, log, refs, gossip } = this.#deps;
+    return new MembershipRunner(this.identity.memberId, configuration, {
+      clock,
+      log,
+      refs,
+      gossip,
+      driver: this.#driver,
+      core: this.core,
+      policy: () => this.policy.policy,
+      isLinked: (peerId) => this.#deps.transport.isLinked(peerId),
+      snapshotBytes: (id) => this.snapshots.orders.snapshotBytes(id),
+      tombstones: () => this.machine.members.tombstones,
+    });
+  }
+
+  /** The parts that protect the machine: its active version, and equal states on all members. */
+  #makeGuards(): readonly [VersionGate, StateCheck] {
+    const { core, machine, requests, membership } = this;
+    const { versions, stateCheckMillis } = this.#options;
+    const { clock, log, gossip, transport, distrusted } = this.#deps;
+    const execute = requests.execute.bind(requests);
+    const parts = { clock, log, gossip, core, machine, execute };
+    return [
+      new VersionGate(versions, { ...parts, isChanging: () => membership.isChanging }),
+      new StateCheck(stateCheckMillis, {
+        ...parts,
+        selfPeerId: transport.self,
+        differs: (index, majority) => distrusted(strangeState(index, majority)),
+      }),
+    ];
+  }
+
+  #makeSnapshots({ store, recovered, state, snapshots, scrub }: OpenedLog): MemberSnapshots {
+    const { clock, log, refs, peers, transport, gossip, directory, diskSpace } = this.#deps;
+    return new MemberSnapshots(this.#options, recovered.base, {
+      clock,
+      log,
+      refs,
+      peers,
+      transport,
+      gossip,
+      directory,
+      diskSpace,
+      identity: this.identity,
+      machine: this.machine,
+      core: this.core,
+      driver: this.#driver,
+      store,
+      snapshots,
+      rows: state.store,
+      applier: this.#applier,
+      scrub: scrub ?? null,
+      membership: this.membership,
+      newestVersion: this.#options.versions.newest,
+      shortage: () => this.alarm.line,
+      install: (base) => this.#install(base),
+      fatal: (reason) => this.#fatal(reason),
+    });
+  }
+}
+
+/** The error for requests when the server stops. */
+export const stopping: ErrorInfo = { code: 'STOPPING', message: 'the server is stopping' };
+
+/** The error for clients while a snapshot is installed. */
+const installing: ErrorInfo = {
+  code: 'NOT_LEADER',
+  message: 'this server is installing a snapshot: ask another one',
+  retryAfterMillis: 200,
+};

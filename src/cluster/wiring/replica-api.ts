@@ -1,0 +1,163 @@
+/**
+ * Implements `ReplicaApi` with the parts of a replica. The member is looked up at each call: there
+ * is none until the server is in a cluster, and a snapshot replaces it.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Meters } from '../../base/metrics/meters.js';
+import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import type { CommandOutcome, Outcome, ReplicaApi, ReplicaDetails } from '../../replica/api.js';
+import type { LeaderTracker } from '../../replica/leader-tracker.js';
+import type { Peers } from '../../replica/links/peers.js';
+import { type LocalReadsDeps, localReads } from '../../replica/reads/local-reads.js';
+import type { ChangeNotifier } from '../../replica/watches/change-notifier.js';
+import type { Transport } from '../../transport/transport.js';
+import type { Gossip } from '../gossip/gossip.js';
+import type { Control } from '../operator/control.js';
+import type { Operator } from '../operator/operator.js';
+import type { Member } from './member.js';
+
+export interface ReplicaApiDeps extends LocalReadsDeps {
+  readonly serving: () => Outcome<Member>;
+  /** Null while this server is in no cluster. */
+  readonly member: () => Member | null;
+  /** The error for requests during that time. */
+  readonly notMember: () => ErrorInfo;
+  readonly isEarly: () => boolean;
+  readonly status: () => ClusterStatus;
+  /** Called when the member takes a command. */
+  readonly served: () => void;
+  readonly peers: Pick<Peers, 'self' | 'addressesOfMembers'>;
+  readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
+  readonly gossip: Pick<Gossip, 'suspectedBy' | 'record'>;
+  readonly leaders: Pick<LeaderTracker, 'leaderless'>;
+  readonly changes: ChangeNotifier;
+  readonly operator: Operator;
+  readonly control: Pick<Control, 'askMember' | 'memberMethods'>;
+  readonly meters: Meters | undefined;
+}
+
+/** The API of one replica. */
+export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
+  const { member, peers } = deps;
+  return {
+    ...localReads(deps),
+    ...subscriptions(deps.changes),
+    ...reports(deps),
+    execute: (command, answer) => execute(deps, command, answer),
+    operate: (request, answer) => deps.operator.perform(request, answer),
+    onMemberRequest: (name, serve) => void deps.control.memberMethods.set(name, serve),
+    askMember: (...args) => deps.control.askMember(...args),
+    get clusterId() {
+      return peers.self.clusterId;
+    },
+    get memberId() {
+      return peers.self.memberId;
+    },
+    get term() {
+      return member()?.durableTerm ?? 0;
+    },
+    get appliedIndex() {
+      return member()?.machine.appliedIndex ?? 0;
+    },
+    get revision() {
+      return member()?.machine.revision ?? 0;
+    },
+    get auth() {
+      return member()?.machine.auth ?? null;
+    },
+    get znodes() {
+      const now = member();
+      return now?.stopped === null ? now.machine.znodes : null;
+    },
+    get isStateFull() {
+      return member()?.quota.isFull === true;
+    },
+    get isBehindSnapshot() {
+      return (member()?.snapshots.receiver.acceptedIndex ?? 0) > this.appliedIndex;
+    },
+    get isBehindJoin() {
+      return member()?.isBehindJoin === true;
+    },
+    get isApplying() {
+      return member()?.isApplying === true;
+    },
+    get isDrained() {
+      const { members = [] } = member()?.core.configuration ?? {};
+      return members.some(({ id, drained }) => drained === true && id === peers.self.memberId);
+    },
+    get state() {
+      return member()?.machine ?? null;
+    },
+    get isEarly() {
+      return deps.isEarly();
+    },
+  };
+}
+
+function execute(
+  { serving, served, meters }: ReplicaApiDeps,
+  command: Uint8Array,
+  answer: (outcome: CommandOutcome) => void,
+): void {
+  const member = serving();
+  if (!member.ok) return answer(member);
+  served();
+  member.value.execute(command, (outcome) => {
+    if (outcome.ok) meters?.tracer?.replying(outcome.entry.index);
+    else if (meters) meters.failedProposals += 1;
+    answer(outcome);
+    if (outcome.ok) meters?.tracer?.idle();
+  });
+}
+
+function subscriptions(changes: ChangeNotifier) {
+  const { streams } = changes;
+  return {
+    watches: (listener) => changes.watches(listener),
+    onApplied: (applied) => changes.onApplied(applied),
+    onAuthChanged: (changed) => changes.onAuthChanged(changed),
+    onAppended: (stream, changed) => streams.onAppended(stream, changed),
+    readPrefix: (prefix, position, changed) => streams.readPrefix(prefix, position, changed),
+    onDeliverable: (group, wake) => streams.onDeliverable(group, wake),
+  } satisfies Partial<ReplicaApi>;
+}
+
+function reports(deps: ReplicaApiDeps) {
+  const { member, peers, transport } = deps;
+  return {
+    status: deps.status,
+    details: () => detailsOf(deps),
+    usages: () => member()?.usages() ?? [],
+    // A server that joins again has set its users aside, but still has metrics of their requests.
+    isAuthPending: () =>
+      member()?.pendingAuth.isPending ?? peers.self.formerClusterId !== undefined,
+    leaderless: () => deps.leaders.leaderless(),
+    noLeader: () => member()?.links.noLeader() ?? deps.notMember(),
+    serverHello: () => {
+      const { name: server, clusterName: cluster, clusterId } = peers.self;
+      const replaces = member()?.core.status().configuration.replaces ?? [];
+      return { server, cluster, clusterId, replaces };
+    },
+    otherAddresses: () =>
+      peers
+        .addressesOfMembers()
+        .flatMap(({ peerId, addresses }) => (peerId === transport.self ? [] : addresses)),
+  } satisfies Partial<ReplicaApi>;
+}
+
+function detailsOf({ member, gossip, transport, changes }: ReplicaApiDeps): ReplicaDetails {
+  const diskOf = (peerId: string): number | null => gossip.record(peerId)?.diskPercent ?? null;
+  const peers = (member()?.core.status().configuration.members ?? [])
+    .filter(({ peerId }) => peerId !== transport.self)
+    .map(({ id, name, peerId }) => ({
+      memberId: id,
+      name,
+      roundTripMillis: transport.isLinked(peerId) ? transport.roundTripMillis(peerId) : null,
+      suspectedBy: gossip.suspectedBy(peerId),
+      diskPercent: diskOf(peerId),
+    }));
+  const machine = member()?.machine;
+  const [keys, streams] = [machine?.keyCount ?? 0, machine?.streams.size ?? 0];
+  return { keys, streams, watches: changes.watchCount, diskPercent: diskOf(transport.self), peers };
+}

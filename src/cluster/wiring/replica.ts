@@ -1,0 +1,551 @@
+/**
+ * One server's part in the cluster, from its first handshake to its end. First it finds or creates
+ * a cluster (`ClusterFormation`), then it is a `Member`. This class passes network events to the
+ * part concerned. Front ends use its `api`.
+ *
+ * Invariant: this server acknowledges nothing before its data directory contains the cluster and
+ * member ids (identity is on disk before the first vote or append reply).
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { PeerAddresses } from '../../base/encoding/address-list.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { Rng } from '../../base/rng.js';
+import type { ClusterStatus, SecurityStatus } from '../../proto/client/client-messages.js';
+import type { Configuration, Index, Membership } from '../../raft/types.js';
+import { noMember } from '../../raft/types.js';
+import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import { handleStoreError } from '../../replica/checkpoints/guarded-store.js';
+import { Refs } from '../../replica/consensus/driver.js';
+import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
+import { SpaceWaiter } from '../../replica/health/space-waiter.js';
+import { LeaderTracker } from '../../replica/leader-tracker.js';
+import { Peers, type SelfIdentity } from '../../replica/links/peers.js';
+import { ChangeNotifier } from '../../replica/watches/change-notifier.js';
+import { mayRejoin } from '../../state/cluster/may-rejoin.js';
+import type { ServerRole } from '../../transport/messages/member-record.js';
+import type {
+  Channel,
+  Handshake,
+  LinkPath,
+  PeerId,
+  Transport,
+  TransportHandlers,
+} from '../../transport/transport.js';
+import { type BootstrapPlan, BootstrapRunner } from '../bootstrap/bootstrap-runner.js';
+import {
+  ClusterFormation,
+  type ClusterFormationDeps,
+  type ClusterFormationOptions,
+  type NewMembership,
+} from '../bootstrap/cluster-formation.js';
+import {
+  UnusedCluster,
+  type UnusedClusterDeps,
+  type UnusedClusterOptions,
+} from '../bootstrap/unused-cluster.js';
+import { VoteReport } from '../bootstrap/vote-report.js';
+import { AddressProber } from '../discovery/address-prober.js';
+import { PeerSearch } from '../discovery/peer-search.js';
+import { type SeedSource, Seeds } from '../discovery/seeds.js';
+import { Gossip } from '../gossip/gossip.js';
+import type { GossipPorts } from '../gossip/gossip-options.js';
+import { OtherClusters } from '../gossip/other-clusters.js';
+import { SelfReport, type SelfReportDeps } from '../gossip/self-report.js';
+import { CatchUp } from '../join/catch-up.js';
+import { Control } from '../operator/control.js';
+import { Operator } from '../operator/operator.js';
+import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
+import { replicaApi } from './replica-api.js';
+import { backupStatus, clusterStatus } from './status.js';
+
+/** Settings of a replica. */
+export interface ReplicaOptions
+  extends Omit<ClusterFormationOptions, 'seeds'>,
+    UnusedClusterOptions {
+  /** PEERS, `host:port`. */
+  readonly seeds: readonly string[];
+  /** Where to get more of them. @default none */
+  readonly seedSources?: readonly SeedSource[];
+  readonly member: MemberOptions;
+  readonly self: Omit<SelfIdentity, 'clusterId' | 'memberId' | 'machineVersion'>;
+  /** The operator's name for its location. @default not set */
+  readonly zone?: string | null;
+  /** See `MemberRecord`. @default it has a machine of its own */
+  readonly host?: string | null;
+  /** @default 'any' */
+  readonly role?: ServerRole;
+  /** Addresses of peers from earlier runs. */
+  readonly addressBook: readonly PeerAddresses[];
+  /** The servers with which to create a cluster. @default it creates none with others */
+  readonly bootstrap?: BootstrapPlan;
+  /** A random id of this process. @default not reported */
+  readonly run?: string;
+}
+
+export interface ReplicaDeps
+  extends Pick<MemberDeps, 'distrusted' | 'meters' | 'diskSpace'>,
+    Pick<ClusterFormationDeps, 'create' | 'takeClusterName'>,
+    Pick<UnusedClusterDeps, 'gaveUp'> {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly rng: Rng;
+  readonly transport: Transport;
+  readonly directory: DataDirectory;
+  readonly gossip: GossipPorts;
+  /** The number of clients of all front ends. @default 0 */
+  readonly clients?: () => number;
+  /** Why this server cannot start over yet, while that is being repaired. @default no error */
+  readonly error?: () => string | null;
+  /** @default not reported */
+  readonly security?: () => SecurityStatus;
+  /** See `SelfReport`. */
+  readonly backups?: SelfReportDeps['backups'];
+  /** See `SelfReport`. */
+  readonly settings?: SelfReportDeps['settings'];
+  /** This server was removed from its cluster by entry `index`. `mayRejoin`: not by an operator, so
+   * it may set its data aside and join again as a new member. */
+  readonly removed: (index: Index, mayRejoin: boolean) => void;
+  /** A peer reports a second process on a copy of this server's data directory. */
+  readonly copyDetected: TransportHandlers['copyDetected'];
+  /** A server at this address has this server's key: it is this one, or uses a copy of its data
+   * directory. @default ignored */
+  readonly ownKeyAt?: (address: string) => void;
+  /** The process must end. */
+  readonly fatal: (reason: string) => void;
+}
+
+/** The events that all parts receive, whether this server is a member or not. */
+interface Part {
+  linkUp?(peer: PeerId): void;
+  linkDown?(peer: PeerId): void;
+  stop?(): void | Promise<void>;
+}
+
+/** One server's part in the cluster. */
+export class Replica {
+  readonly api: ReplicaApi;
+  readonly #options: ReplicaOptions;
+  readonly #deps: ReplicaDeps;
+  readonly #space: SpaceWaiter;
+  readonly #refs: Refs;
+  readonly #peers: Peers;
+  readonly #others: OtherClusters;
+  readonly #gossip: Gossip;
+  readonly #control: Control;
+  readonly #seeds: Seeds;
+  readonly #prober: AddressProber;
+  readonly #search: PeerSearch;
+  readonly #unused: UnusedCluster;
+  readonly #leaders: LeaderTracker;
+  readonly #report: SelfReport;
+  readonly #news: ChangeNotifier;
+  readonly #votes: VoteReport;
+  /** Remains when this server is a member, to answer bootstrap members that are late. */
+  #bootstrapRunner: BootstrapRunner | null = null;
+  /** Null once this server is a member. */
+  #formation: ClusterFormation | null = null;
+  /** Null before that. */
+  #member: Member | null = null;
+  #catchUp: CatchUp | null = null;
+  #removedAt: Index | null = null;
+  #hasServed = false;
+
+  constructor(options: ReplicaOptions, deps: ReplicaDeps) {
+    this.#options = options;
+    this.#space = new SpaceWaiter(deps.directory, deps);
+    this.#deps = { ...deps, directory: this.#space.directory };
+    this.#refs = new Refs(deps.rng);
+    const { transport, clock, log, directory } = deps;
+    const save = (addressBook: readonly PeerAddresses[]): void =>
+      directory.saveAddresses(addressBook);
+    const machineVersion = options.member.versions.newest;
+    const self = { ...options.self, machineVersion, clusterId: null, memberId: null };
+    this.#peers = new Peers(self, options.addressBook, { transport, clock, log, save });
+    const peers = this.#peers;
+    const { zone = null, host = null, role = 'any' } = options;
+    const reported = { ...self, zone, host, role };
+    this.#others = new OtherClusters({ clock, log, self: () => peers.self });
+    const world = { ...deps.gossip, clock, log, transport, peers, others: this.#others };
+    this.#gossip = new Gossip(reported, world);
+    const gossip = this.#gossip;
+    const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
+    const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
+    this.#seeds = seeds;
+    this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt });
+    const asMember = (): Member => this.#member as Member;
+    const searching = { ...world, gossip, seeds, prober: this.#prober, member: asMember };
+    this.#search = new PeerSearch(searching);
+    this.#unused = new UnusedCluster(options, { ...searching, gaveUp: deps.gaveUp });
+    this.#control = this.#makeControl();
+    this.#leaders = new LeaderTracker({ clock, log, meters: deps.meters });
+    const { loopDelayMillis } = deps.gossip;
+    const member = (): Member | null => this.#member;
+    this.#report = new SelfReport({
+      clock,
+      log,
+      gossip,
+      loopDelayMillis,
+      member,
+      backups: deps.backups,
+      settings: deps.settings,
+    });
+    const serving = (): Outcome<Member> => this.#serving();
+    this.#news = new ChangeNotifier({ clock, serving });
+    this.#votes = new VoteReport({ clock, log, status: () => this.#status() });
+    this.api = this.#makeApi();
+  }
+
+  #makeApi(): ReplicaApi {
+    const { clock, transport, meters } = this.#deps;
+    const member = (): Member | null => this.#member;
+    const status = (): ClusterStatus => this.#status();
+    return replicaApi({
+      clock,
+      transport,
+      meters,
+      member,
+      status,
+      serving: () => this.#serving(),
+      isEarly: () => this.#formation?.isEarly === true,
+      served: () => {
+        this.#hasServed = true;
+      },
+      notMember: () => this.#notMember(),
+      peers: this.#peers,
+      gossip: this.#gossip,
+      leaders: this.#leaders,
+      changes: this.#news,
+      operator: new Operator({ control: this.#control, member, status }),
+      control: this.#control,
+    });
+  }
+
+  /** All parts, in the order in which they receive link events. They stop in reverse order. */
+  get #parts(): readonly Part[] {
+    const parts = [
+      this.#deps.transport,
+      // Before `#peers` forgets the handshake of the peer.
+      this.#member,
+      this.#peers,
+      this.#gossip,
+      this.#report,
+      this.#control,
+      this.#search,
+      this.#bootstrapRunner,
+      this.#formation,
+      this.#space,
+      this.#seeds,
+      this.#prober,
+    ];
+    return parts.filter((part) => part !== null);
+  }
+
+  // ---- start and stop ----
+
+  /** Opens the network and takes part: as the given member, or to become one. */
+  async start(
+    member: { readonly membership: Membership; readonly opened: OpenedLog } | null,
+  ): Promise<void> {
+    this.#bootstrapRunner = this.#makeBootstrapRunner(member?.membership.clusterId ?? null);
+    if (member === null) this.#formation = this.#makeFormation();
+    else {
+      const { lastIndex } = member.opened.recovered;
+      this.#catchUp = new CatchUp('restarted', lastIndex, this.#deps);
+      this.#begin(member.membership, member.opened);
+    }
+    await this.#deps.transport.start(this.#handlers());
+    this.#gossip.start();
+    this.#report.start();
+    if (member === null) return this.#formation?.start();
+    this.#member?.start();
+    this.#search.start();
+    this.#unused.start();
+  }
+
+  /** Becomes the first member of a cluster that this server created alone. */
+  found(membership: Membership, opened: OpenedLog): void {
+    this.#formation?.stop();
+    this.#bootstrapRunner?.joined(membership.clusterId);
+    this.#became({ membership, opened, lastIndex: null });
+  }
+
+  /** Transfers leadership if this server has it and there is another voter. Then calls `done`, even
+   * if that failed. */
+  handOver(done: () => void): void {
+    const member = this.#member;
+    const status = member?.core.status();
+    const leads = status?.role === 'leader';
+    if (!leads || member === null || status.configuration.voters.length < 2) return done();
+    member.membership.transfer(noMember, () => done());
+  }
+
+  /** Stops: answers waiting requests, closes log and network. */
+  async stop(): Promise<void> {
+    // Otherwise the member would begin afterwards, in a directory that is not locked any more.
+    const entering = this.#formation?.close() ?? null;
+    if (entering !== null) await entering;
+    for (const part of this.#parts.toReversed()) await part.stop?.();
+  }
+
+  #makeBootstrapRunner(clusterId: string | null): BootstrapRunner | null {
+    const { bootstrap = null } = this.#options;
+    if (bootstrap === null) return null;
+    const { clock, log, transport, fatal } = this.#deps;
+    return new BootstrapRunner(bootstrap, clusterId, {
+      clock,
+      log,
+      transport,
+      fatal,
+      peers: this.#peers,
+      send: (peer, message) => this.#control.send(peer, message),
+      hasPeers: this.#seeds.areGiven,
+      discovered: (addresses) => this.#formation?.learnedOf(addresses),
+      bootstrapped: (cluster) => this.#formation?.bootstrapped(cluster),
+    });
+  }
+
+  #makeFormation(): ClusterFormation {
+    const { clock, log, transport, directory, create, takeClusterName, fatal } = this.#deps;
+    const options = { ...this.#options, seeds: this.#seeds };
+    return new ClusterFormation(options, {
+      clock,
+      log,
+      transport,
+      directory,
+      create,
+      takeClusterName,
+      fatal,
+      bootstrapRunner: this.#bootstrapRunner,
+      peers: this.#peers,
+      requests: this.#control.requests,
+      send: (peer, message) => this.#control.send(peer, message),
+      became: (membership) => this.#became(membership),
+      prober: this.#prober,
+    });
+  }
+
+  #makeControl(): Control {
+    const { clock, transport } = this.#deps;
+    return new Control({
+      clock,
+      transport,
+      peers: this.#peers,
+      refs: this.#refs,
+      member: () => this.#member,
+      bootstrap: (peer, message) =>
+        (this.#formation ?? this.#bootstrapRunner)?.message(peer, message),
+      isAboutToGiveUp: () => this.#unused.isAboutToGiveUp,
+      answerDiscovery: async (peer, seeds) => {
+        if (this.#member === null) return this.#formation?.state ?? 'waiting';
+        return this.#search.relationTo(peer, seeds);
+      },
+      removed: (index, isFree) => this.#removed(index, isFree),
+    });
+  }
+
+  /** This server has become a member, and that is on disk. */
+  #became({ membership, opened, lastIndex }: NewMembership): void {
+    const declined = this.#formation?.declined;
+    this.#formation = null;
+    if (lastIndex !== null) this.#catchUp = new CatchUp('joining', lastIndex, this.#deps);
+    this.#begin(membership, opened).start(lastIndex === null);
+    this.#search.start();
+    this.#unused.start(declined);
+  }
+
+  /** Creates the member for this log. It runs after its `start`. */
+  #begin(membership: Membership, opened: OpenedLog): Member {
+    const isNew = this.#member === null;
+    const { log, rng, transport, directory, distrusted, meters, diskSpace } = this.#deps;
+    const member: Member = new Member(this.#options.member, membership, opened, {
+      log,
+      rng,
+      transport,
+      directory,
+      distrusted,
+      meters,
+      diskSpace,
+      clock: this.#gossip.clock,
+      refs: this.#refs,
+      peers: this.#peers,
+      gossip: this.#gossip,
+      listener: this.#listener(() => member),
+    });
+    this.#member = member;
+    this.#news.renewed(member.machine);
+    if (isNew) {
+      const { incarnation } = this.#peers.self;
+      this.#peers.becameMember(membership.clusterId, membership.memberId, this.#unused.mayGiveUp);
+      this.#gossip.becameMember({ ...membership, incarnation });
+    }
+    return member;
+  }
+
+  // ---- transport events ----
+
+  #handlers(): TransportHandlers {
+    return {
+      handshake: (peer, path) => this.#peers.handshake(peer, path),
+      handshakeDone: (peer, handshake, path) => this.#handshakeDone(peer, handshake, path),
+      linkUp: (peer) => {
+        this.#hasServed = true;
+        for (const part of this.#parts) part.linkUp?.(peer);
+      },
+      linkDown: (peer) => {
+        for (const part of this.#parts) part.linkDown?.(peer);
+      },
+      rejected: (peer, address, reason) => this.#search.rejectedBy(peer, address, reason),
+      copyDetected: this.#deps.copyDetected,
+      frames: (peer, channel, frames) => this.#frames(peer, channel, frames),
+      published: (bytes) => this.#gossip.published(bytes),
+      discovered: (peer, addresses) => {
+        if (peer === this.#deps.transport.self) return addresses.forEach(this.#ownKeyAt, this);
+        (this.#formation ?? this.#search).discovered(peer, addresses);
+      },
+    };
+  }
+
+  #handshakeDone(peer: PeerId, handshake: Handshake, path: LinkPath): string | null {
+    const reason = this.#peers.handshakeDone(peer, handshake, path);
+    if (reason === null) this.#others.accepted(handshake);
+    else this.#search.rejected(peer, handshake, reason);
+    // The first handshake of a link precedes `linkUp`, which handles it.
+    if (reason !== null || !this.#deps.transport.isLinked(peer)) return reason;
+    this.#formation?.seen(peer, handshake);
+    this.#control.handshakeRepeated(peer);
+    this.#search.linkUp(peer);
+    return null;
+  }
+
+  #ownKeyAt(address: string): void {
+    const { transport, ownKeyAt } = this.#deps;
+    if (!transport.addresses().includes(address)) ownKeyAt?.(address);
+  }
+
+  #frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {
+    try {
+      if (channel === 'gossip') this.#gossip.frames(peer, frames);
+      else if (channel === 'control') for (const frame of frames) this.#control.frame(peer, frame);
+      else this.#member?.frames(peer, channel, frames);
+    } catch (error) {
+      if (handleStoreError(error, this.#deps.log)) return;
+      if (!(error instanceof WireError)) throw error;
+      this.#deps.log.warn({ peer, channel, error: error.message }, 'unreadable message dropped');
+    }
+  }
+
+  // ---- member events ----
+
+  #listener(member: () => Member): MemberListener {
+    const { log, fatal } = this.#deps;
+    return {
+      roleChanged: (role, term, leader) => {
+        const name = member().membership.nameOf(leader);
+        this.#leaders.changed(leader === noMember ? null : name, term);
+        log.debug({ role, term, leader: name, hasLeader: leader !== noMember }, 'role changed');
+      },
+      commandApplied: (reply, entry) => this.#news.commandApplied(reply, entry),
+      applied: (index) => this.#applied(index),
+      configurationApplied: (index, configuration) => {
+        this.#configured(member(), index, configuration);
+      },
+      hasListeners: () => this.#news.hasListeners,
+      campaigned: () => this.#leaders.campaigned(),
+      ticked: (leader) => {
+        this.#leaders.ticked(() => member().links.whyNoLeader());
+        if (leader === noMember) return;
+        this.#votes.ticked(member().reads.hasBeenCurrent, member().policy.policy.votersWanted);
+      },
+      replaced: (opened) => {
+        const next = this.#begin(member().identity, opened);
+        next.start();
+        // The snapshot contains entries that the former member had not applied.
+        this.#applied(next.machine.appliedIndex);
+      },
+      fatal,
+    };
+  }
+
+  #applied(index: Index): void {
+    this.#catchUp?.applied(index);
+    this.#news.applied();
+  }
+
+  #configured(
+    { identity: own, membership }: Member,
+    index: Index,
+    configuration: Configuration,
+  ): void {
+    this.#peers.committed(index, configuration);
+    this.#control.configured(index);
+    this.#votes.configured();
+    const joint = configuration.votersOutgoing.length > 0;
+    const voters = configuration.voters.map((id) => membership.nameOf(id));
+    const { log } = this.#deps;
+    const fields = { index, voters, joint, reason: configuration.reason };
+    // Not news: changes that are applied again after a start, and the first half of a joint one.
+    if (joint || this.#catchUp?.includes(index)) log.debug(fields, 'membership');
+    else log.info(fields, 'membership');
+    // Configurations before this server's admission do not show whether it is a member.
+    if (index < own.joinIndex) return;
+    this.#peers.reconcile(configuration);
+    if (configuration.members.some(({ id }) => id === own.memberId)) return;
+    this.#removed(index, mayRejoin(configuration.reason));
+  }
+
+  #removed(index: Index, isFree: boolean): void {
+    if (this.#removedAt !== null) return;
+    this.#removedAt = index;
+    this.#deps.removed(index, isFree);
+  }
+
+  // ---- for the API ----
+
+  /** The running member, or why there is none. */
+  #serving(): Outcome<Member> {
+    const member = this.#member;
+    if (member === null) return { ok: false, error: this.#notMember() };
+    if (member.stopped !== null) return { ok: false, error: member.stopped };
+    return { ok: true, value: member };
+  }
+
+  #status(): ClusterStatus {
+    const status = clusterStatus({
+      peers: this.#peers,
+      gossip: this.#gossip,
+      clock: this.#gossip.clock,
+      selfPeerId: this.#deps.transport.self,
+      member: this.#member,
+      waitingFor: this.#formation?.waitingFor() ?? null,
+      otherClusters: this.#others.list(),
+      leaderless: this.#leaders.leaderless(),
+      gossipSent: this.#deps.transport.gossipSent(),
+      clients: this.#deps.clients?.() ?? 0,
+      error: this.#deps.error?.() ?? null,
+    });
+    const { run: id } = this.#options;
+    const backup = backupStatus(status, this.#gossip, this.#deps.clock.wallMillis());
+    const run = id === undefined ? {} : { run: { id, hasServed: this.#hasServed } };
+    const waitingFor = status.self.waitingFor && this.#withSeedProblems(status.self.waitingFor);
+    const self = { ...status.self, waitingFor, ...run, ...this.#deps.security?.() };
+    return { ...status, ...(backup && { backup }), self };
+  }
+
+  /** Adds the problems of sources that the line does not name yet. */
+  #withSeedProblems(waitingFor: string): string {
+    const problems = this.#seeds.problems.filter((problem) => !waitingFor.includes(problem));
+    return [waitingFor, ...problems].join('; ');
+  }
+
+  #notMember(): ErrorInfo {
+    const waitingFor = this.#withSeedProblems(this.#formation?.waitingFor() ?? 'its start');
+    return {
+      code: 'NOT_MEMBER',
+      message: `this server has not joined a cluster yet; it waits for ${waitingFor}`,
+      retryAfterMillis: 500,
+    };
+  }
+}

@@ -1,0 +1,301 @@
+/**
+ * Builds the answers of `status` and `members` from the core, the configuration, and the links and
+ * gossip about each member. Every server can answer, with or without a leader, even before it is in
+ * a cluster.
+ */
+
+import { futureBackupMillisMax } from '../../base/limits.js';
+import type { ClusterStatus, Health, MemberStatus } from '../../proto/client/client-messages.js';
+import { isVoter } from '../../raft/configuration/quorum.js';
+import type { CoreStatus } from '../../raft/core.js';
+import { type Configuration, type MemberId, type MemberInfo, noMember } from '../../raft/types.js';
+import { whyNoLeader } from '../../replica/leader-tracker.js';
+import type { Peers } from '../../replica/links/peers.js';
+import type { MemberRecord, RecordSource } from '../../transport/messages/member-record.js';
+import { differingSettings } from '../gossip/differing-settings.js';
+import type { HealthSource } from '../membership/member-tracker.js';
+import { toleranceOf } from '../membership/planner/tolerance.js';
+import type { Member } from './member.js';
+
+/** A member without a link for this long counts as dead, milliseconds. */
+const deadAfterMillis = 10_000;
+
+/** The input of a status. */
+export interface StatusSources {
+  readonly peers: Peers;
+  readonly gossip: Pick<HealthSource, 'health'> & RecordSource;
+  /** How far the members' clocks are ahead, as measured by this server. */
+  readonly clock: { offsetMillis(peerId: string): number | null };
+  readonly selfPeerId: string;
+  /** Null while the server is in no cluster. */
+  readonly member: Member | null;
+  /** What the server waits for, or null. */
+  readonly waitingFor: string | null;
+  readonly otherClusters: ClusterStatus['otherClusters'];
+  /** How long there has been no leader, and who was the last one; or null. */
+  readonly leaderless: ClusterStatus['self']['leaderless'];
+  readonly gossipSent: ClusterStatus['self']['gossipSent'];
+  /** The number of this server's clients. */
+  readonly clients: number;
+  /** Why this server cannot start over yet, while that is being repaired; or null. */
+  readonly error: string | null;
+}
+
+/** The status as this server sees it. */
+export function clusterStatus(sources: StatusSources): ClusterStatus {
+  const { member, error } = sources;
+  const status = member === null ? statusOfNobody(sources) : statusOfMember(member, sources);
+  if (error === null) return status;
+  const waitingFor = 'a leader of its cluster, to join again';
+  return { ...status, leader: null, self: { ...status.self, waitingFor, alarm: error } };
+}
+
+function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
+  const { peers } = sources;
+  const { clusterName, version, name } = peers.self;
+  const core = own.core.status();
+  const { configuration } = core;
+  const leader = configuration.members.find(({ id }) => id === core.leader);
+  const verdicts = verdictsOf(own, core, sources.gossip);
+  const members = configuration.members.map((member) => {
+    return memberStatus(member, verdicts, { core, own, sources });
+  });
+  const differing = differingSettings(members, sources.gossip);
+  return {
+    cluster: clusterName,
+    clusterId: own.identity.clusterId,
+    version,
+    term: core.term,
+    leader: leader === undefined ? null : { name: leader.name, memberId: leader.id },
+    commitIndex: core.commit,
+    appliedIndex: core.applied,
+    lastIndex: core.lastIndex,
+    lastTerm: core.lastTerm,
+    ...tolerances(core, members),
+    joint: core.votersOutgoing.length > 0,
+    configurationIndex: core.configurationIndex,
+    machine: { ...own.versions.status(), alikeAt: own.states.alikeAt },
+    members,
+    otherClusters: sources.otherClusters,
+    ...(differing !== undefined && { differingSettings: differing }),
+    self: {
+      name,
+      memberId: own.identity.memberId,
+      peerId: sources.selfPeerId,
+      role: selfRole(core),
+      waitingFor: core.leader === noMember ? waitingForLeader(core, sources) : null,
+      leaderless: core.leader === noMember ? sources.leaderless : null,
+      alarm: alarmOf(own),
+      gossipSent: sources.gossipSent,
+      clients: sources.clients,
+      scrub: scrubOf(own),
+    },
+  };
+}
+
+/** The most serious alarm that needs an operator. */
+function alarmOf({ alarm, states, snapshots, quota }: Member): string | null {
+  return alarm.line ?? states.line ?? snapshots.scrub.line ?? snapshots.receiver.line ?? quota.line;
+}
+
+function scrubOf({ snapshots }: Member): ClusterStatus['self']['scrub'] {
+  const { status } = snapshots.scrub;
+  if (status === null) return null;
+  const { bytes, total, rounds } = status;
+  const percent = total === 0 ? 0 : Math.floor((bytes / total) * 100);
+  return { rounds, percent, damagedPlaces: snapshots.scrub.ranges };
+}
+
+/** The status of a server that is in no cluster yet. */
+function statusOfNobody(sources: StatusSources): ClusterStatus {
+  const { clusterName, version, name } = sources.peers.self;
+  return {
+    cluster: clusterName,
+    clusterId: null,
+    version,
+    term: 0,
+    leader: null,
+    commitIndex: 0,
+    appliedIndex: 0,
+    lastIndex: 0,
+    lastTerm: 0,
+    faultTolerance: 0,
+    hostTolerance: 0,
+    zoneTolerance: null,
+    joint: false,
+    configurationIndex: 0,
+    machine: null,
+    members: [],
+    otherClusters: sources.otherClusters,
+    self: {
+      name,
+      memberId: null,
+      peerId: sources.selfPeerId,
+      role: 'joining',
+      waitingFor: sources.waitingFor,
+      leaderless: null,
+      alarm: null,
+      gossipSent: sources.gossipSent,
+      clients: sources.clients,
+      scrub: null,
+    },
+  };
+}
+
+function memberStatus(
+  member: MemberInfo,
+  { standbys, unhealthy }: Verdicts,
+  { core, own, sources }: { core: CoreStatus; own: Member; sources: StatusSources },
+): MemberStatus {
+  const { peers, gossip, selfPeerId } = sources;
+  const { id, name, peerId } = member;
+  const said = gossip.record(peerId);
+  const progress = core.progress.get(id);
+  const isSelf = peerId === selfPeerId;
+  return {
+    name,
+    memberId: id,
+    peerId,
+    role: roleOf(id, core.configuration, said?.role === 'replica', standbys),
+    health: isSelf ? 'alive' : healthOf(sources, peerId, progress?.recentlyActive),
+    problem: unhealthy.find((one) => one.id === id)?.problem ?? null,
+    drained: member.drained === true,
+    addresses: peers.addressesOf(peerId),
+    // A leader has 0 for members that it has not heard from yet: the value is unknown.
+    matchIndex: isSelf && core.role === 'leader' ? core.lastIndex : progress?.match || null,
+    silentMillis: isSelf ? 0 : wholeMillis(peers.silentForMillis(peerId)),
+    zone: said?.zone ?? null,
+    host: said?.host ?? null,
+    disk: said?.disk ?? null,
+    version: isSelf ? peers.self.version : (said?.version ?? null),
+    clockOffsetMillis: sources.clock.offsetMillis(peerId),
+    snapshot: isSelf ? own.snapshots.receiver.status : own.snapshots.orders.statusOf(id),
+  };
+}
+
+/** If so many members fail to ship backups, the store is at fault. */
+const shippersMax = 3;
+
+/** The state of the continuous backups; undefined when no member has them. */
+export function backupStatus(
+  { members, leader }: Pick<ClusterStatus, 'members' | 'leader'>,
+  gossip: RecordSource,
+  wallMillis: number,
+): ClusterStatus['backup'] {
+  const configured = members.flatMap((member) => {
+    const { backupAt: at, backupError: error = null } = gossip.record(member.peerId) ?? {};
+    return at === undefined ? [] : [{ ...member, at, error }];
+  });
+  if (configured.length === 0) return undefined;
+  const [newest] = configured
+    .filter(({ at }) => at > 0 && at <= wallMillis + futureBackupMillisMax)
+    .sort((a, b) => b.at - a.at);
+  const rank = ({ memberId }: MemberStatus) => (memberId === leader?.memberId ? 0 : memberId);
+  const inOrder = configured
+    .filter(({ health }) => leader !== null && health === 'alive')
+    .sort((a, b) => rank(a) - rank(b))
+    .slice(0, shippersMax);
+  const working = inOrder.findIndex(({ error }) => error === null);
+  return {
+    ageMillis: newest === undefined ? null : Math.max(0, wallMillis - newest.at),
+    server: newest?.name ?? null,
+    shippers: inOrder.slice(0, working + 1 || shippersMax).map(({ name }) => name),
+    error:
+      inOrder[0] === undefined ? leader && 'no running server has backup-to' : inOrder[0].error,
+  };
+}
+
+/** How many voters, hosts or zones may fail. A change of voters needs a majority of both sets. */
+function tolerances(
+  { configuration, votersOutgoing }: CoreStatus,
+  members: readonly MemberStatus[],
+): Pick<ClusterStatus, 'faultTolerance' | 'hostTolerance' | 'zoneTolerance'> {
+  const working = members.filter(({ health, problem, drained, disk }) => {
+    return health === 'alive' && problem === null && !drained && disk !== 'full';
+  });
+  const all = [configuration.voters, votersOutgoing]
+    .filter((set) => set.length > 0)
+    .map((set) => {
+      const locations = working
+        .filter(({ memberId }) => set.includes(memberId))
+        .map(({ zone, host, peerId }) => ({ zone, host: host ?? peerId }));
+      return toleranceOf(locations, set.length);
+    });
+  const least = (kind: keyof (typeof all)[number]): number =>
+    Math.max(0, Math.min(...all.map((tolerance) => tolerance[kind])));
+  return {
+    faultTolerance: least('servers'),
+    hostTolerance: least('hosts'),
+    zoneTolerance: members.some(({ zone }) => zone !== null) ? least('zones') : null,
+  };
+}
+
+/** What only the leader knows about the members. */
+interface Verdicts extends Pick<MemberRecord, 'unhealthy'> {
+  readonly standbys: readonly MemberId[];
+}
+
+/** Other servers use the leader's record. Without a leader there are no standbys. */
+function verdictsOf(
+  { membership }: Member,
+  { role, leader, term, configuration }: CoreStatus,
+  gossip: RecordSource,
+): Verdicts {
+  if (role === 'leader') {
+    return { standbys: membership.standbys(), unhealthy: membership.unhealthy() };
+  }
+  const leading = configuration.members.find(({ id }) => id === leader);
+  const record = leading === undefined ? null : gossip.record(leading.peerId);
+  const standbys = record?.standbys?.term === term ? record.standbys.ids : [];
+  return { standbys, unhealthy: record?.unhealthy ?? [] };
+}
+
+/** A learner that has caught up is a standby. */
+function roleOf(
+  id: MemberId,
+  configuration: Configuration,
+  isReplica: boolean,
+  standbys: readonly MemberId[],
+): MemberStatus['role'] {
+  if (isVoter(configuration, id)) return 'voter';
+  if (isReplica) return 'replica';
+  return standbys.includes(id) ? 'standby' : 'learner';
+}
+
+/** Recent contact with the leader means alive. Otherwise gossip decides, or without gossip the
+ * silence of the member's link. */
+function healthOf(
+  { gossip, peers }: StatusSources,
+  peerId: string,
+  active: boolean | undefined,
+): Health {
+  if (active === true) return 'alive';
+  const { update } = gossip.health(peerId);
+  if (update === 'dead' || update === 'left') return update;
+  const silentMillis = peers.silentForMillis(peerId);
+  const isCutOff = silentMillis >= deadAfterMillis && silentMillis !== Number.POSITIVE_INFINITY;
+  if (update === 'suspect') return 'suspect';
+  if (update === 'alive') return active === false || isCutOff ? 'suspect' : 'alive';
+  if (silentMillis === 0) return active === false ? 'suspect' : 'alive';
+  if (silentMillis === Number.POSITIVE_INFINITY) return active === undefined ? 'unknown' : 'dead';
+  return isCutOff ? 'dead' : 'suspect';
+}
+
+function selfRole(core: CoreStatus): 'leader' | 'follower' | 'candidate' {
+  if (core.role === 'leader' || core.role === 'follower') return core.role;
+  return 'candidate';
+}
+
+function waitingForLeader(
+  { configuration }: CoreStatus,
+  { peers, selfPeerId }: StatusSources,
+): string {
+  const isReachable = ({ peerId }: MemberInfo): boolean =>
+    peerId === selfPeerId || peers.silentForMillis(peerId) === 0;
+  return whyNoLeader(configuration, isReachable).waitingFor;
+}
+
+/** Null when there never was a link. */
+function wholeMillis(millis: number): number | null {
+  return millis === Number.POSITIVE_INFINITY ? null : Math.round(millis);
+}

@@ -1,0 +1,82 @@
+/**
+ * The files of exports, for the command and the console: one line of JSON for each key. The fields
+ * are those of `quorate range --json`. Data that is not UTF-8 is in `keyBase64` or `valueBase64`.
+ *
+ * Invariant: a line means exactly one key and one value, or it is rejected. Nothing is repaired.
+ */
+
+import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
+
+/** What a line contains. */
+export interface KeyLine {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  /** 0: none. */
+  readonly lease: LeaseId;
+}
+
+/** Base64, for which Node and browsers have different fast functions. */
+export interface Base64 {
+  encode(bytes: Uint8Array): string;
+  /** If the text is not base64, it may throw, or return other bytes. */
+  decode(text: string): Uint8Array;
+}
+
+/** Other fields are rejected: etcdctl's keys would be taken as text, although they are base64. */
+const knownField = /^(?:(?:key|value)(?:Base64)?|lease|version|(?:create|mod)Revision)$/;
+
+/** The line for a key, with its newline. */
+export function formatKeyLine({ key, value, lease }: KeyLine, base64: Base64): string {
+  const field = (name: string, bytes: Uint8Array): string => {
+    const text = decodeUtf8(bytes);
+    if (text === null) return `"${name}Base64":"${base64.encode(bytes)}"`;
+    return `"${name}":${JSON.stringify(text)}`;
+  };
+  const more = lease === 0 ? '' : `,"lease":"${formatLeaseId(lease)}"`;
+  return `{${field('key', key)},${field('value', value)}${more}}\n`;
+}
+
+/** Reads a line; null: it is blank. @throws Error that says what is wrong */
+export function parseKeyLine(line: string, base64: Base64): KeyLine | null {
+  if (line.trim() === '') return null;
+  const fields = objectIn(line);
+  const unknown = Object.keys(fields).find((name) => !knownField.test(name));
+  if (unknown !== undefined) {
+    throw new Error(`an export has no field ${JSON.stringify(unknown.slice(0, 40))}`);
+  }
+  const key = bytesIn(fields, 'key', base64);
+  if (key.length === 0) throw new Error('the key is empty');
+  return { key, value: bytesIn(fields, 'value', base64), lease: leaseIn(fields) };
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+function objectIn(line: string): Fields {
+  try {
+    return Object(JSON.parse(line));
+  } catch {
+    throw new Error('it is not JSON such as {"key":"a","value":"b"}');
+  }
+}
+
+function bytesIn(fields: Fields, name: string, base64: Base64): Uint8Array {
+  const [text, encoded] = [fields[name], fields[`${name}Base64`]];
+  if (typeof text === 'string' && encoded === undefined) {
+    if (text.isWellFormed()) return utf8Bytes(text);
+    throw new Error(`"${name}" is not UTF-8: use "${name}Base64"`);
+  }
+  if (typeof encoded !== 'string' || text !== undefined) {
+    throw new Error(`it needs either "${name}" or "${name}Base64", as a string`);
+  }
+  const bytes = base64.decode(encoded);
+  if (base64.encode(bytes) === encoded) return bytes;
+  throw new Error(`"${name}Base64" is not valid base64`);
+}
+
+function leaseIn({ lease = null }: Fields): LeaseId {
+  if (lease === null) return 0;
+  const [id, other] = typeof lease === 'string' ? leaseIdsMeantBy(lease) : [];
+  if (id !== undefined && other === undefined) return id;
+  throw new Error('"lease" is not an id as quorate lease ls shows it');
+}

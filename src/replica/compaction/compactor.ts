@@ -1,0 +1,210 @@
+/**
+ * Decides when the log drops its beginning, and how much of it. The store's checkpoint covers all
+ * that is dropped. Every server keeps some entries before it, because it may lead soon. Files
+ * with records that are still needed become the archive. It is checked again regularly, because
+ * records are trimmed.
+ *
+ * A leader keeps more for followers that are behind. Only a snapshot can replace dropped entries,
+ * and the log must still have those after the snapshot, or the follower needs another one. This has
+ * a limit in bytes, because a dead member would fill the disk. Within the same limit, a server with
+ * continuous backups keeps the last minutes, which may not be shipped yet.
+ *
+ * Invariant: files are removed only according to a state whose last entry is on this disk. After a
+ * crash, the machine may have that old state again.
+ */
+
+import { assert } from '../../base/assert.js';
+import type { Index, LogBase } from '../../raft/types.js';
+import type { Machine } from '../../state/machine.js';
+import type { RetainedRanges } from '../../state/streams/retained-ranges.js';
+import type { LogStore } from '../../storage/log/log-store.js';
+import type { PartDeps } from '../part-deps.js';
+import { freeBytesOf, isDiskShort } from '../reads/read-holds.js';
+
+/** Entries are kept for followers that were heard within this time, milliseconds. A machine that
+ * restarts is back by then. */
+const laggardMillisMax = 5 * 60 * 1000;
+
+/** How often the archive is checked for trimmed records, milliseconds. */
+const sweepMillis = 60_000;
+
+/** The same while the disk is full, milliseconds: writers wait for the space that a trim frees. */
+const fullSweepMillis = 2000;
+
+/** How many streams are checked in one turn of the event loop: some hundred microseconds. */
+const streamsAtOnce = 500;
+
+export interface CompactorDeps
+  extends PartDeps<'clock' | 'log' | 'core' | 'hasSpace' | 'isHeld' | 'diskSpace'> {
+  readonly machine: Pick<Machine, 'appliedIndex' | 'countRecords'>;
+  readonly store: Pick<LogStore, 'rangesUpTo' | 'bytesAfter' | 'compact'>;
+  /** The size of the state, bytes. */
+  readonly stateBytes: () => number;
+  /** The core's log begins after `base` from now on. */
+  readonly taken: (base: LogBase) => void;
+  /** The log was compacted, or its archive was checked. */
+  readonly compacted?: () => void;
+  /** The lowest index of the snapshots that are being sent. The log after it is kept while the
+   * disk has room, or they would be sent in vain. Infinity: there are none. */
+  readonly keepAfter: () => Index;
+}
+
+/** How much of the log is kept. */
+export interface CompactorOptions {
+  /** For followers that are behind, bytes; at least the size of the state. */
+  readonly laggardBytesMax: number;
+  /** Every server keeps this many entries before its checkpoint, unless they exceed `keptBytes` or
+   * its disk is full. */
+  readonly keptEntries: number;
+  readonly keptBytes: number;
+  /** It also keeps the entries of this time, within `laggardBytesMax`, milliseconds. @default 0 */
+  readonly keptMillis?: number;
+  /** One tick of the core, milliseconds. */
+  readonly tickMillis: number;
+}
+
+/** A compaction in progress. */
+interface Work {
+  readonly base: LogBase;
+  readonly retainedRanges: RetainedRanges;
+  /** What the machine had applied when it had counted the records; 0: it still counts. */
+  askedIndex: Index;
+}
+
+export class Compactor {
+  readonly #options: CompactorOptions;
+  readonly #deps: CompactorDeps;
+  /** Possible bases of the log, rising: the present one, then checkpoints. */
+  #bases: LogBase[];
+  /** When each checkpoint was written, monotonic milliseconds. */
+  readonly #writtenAt = new WeakMap<LogBase, number>();
+  #sweptAt: number;
+  #hasNewBase = false;
+  #work: Work | null = null;
+  #isStopped = false;
+
+  /** @param base of the log as it was opened. */
+  constructor(options: CompactorOptions, base: LogBase, deps: CompactorDeps) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#bases = [base];
+    this.#sweptAt = deps.clock.monotonicMillis();
+  }
+
+  /** The store has a checkpoint at this entry. */
+  checkpointed(base: LogBase): void {
+    if (base.index <= (this.#bases.at(-1) as LogBase).index) return;
+    this.#bases.push(base);
+    this.#writtenAt.set(base, this.#deps.clock.monotonicMillis());
+    this.#hasNewBase = true;
+  }
+
+  /** Once a tick. */
+  ticked(): void {
+    if (this.#work !== null) return this.#goOn(this.#work);
+    const { clock, isHeld, hasSpace } = this.#deps;
+    const now = clock.monotonicMillis();
+    if (isHeld()) return;
+    const pauseMillis = hasSpace() ? sweepMillis : fullSweepMillis;
+    if (this.#hasNewBase || now - this.#sweptAt >= pauseMillis) this.#begin(now);
+  }
+
+  /** Begins nothing more. What the log is doing ends by itself. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #begin(now: number): void {
+    this.#sweptAt = now;
+    this.#hasNewBase = false;
+    const base = this.#choose();
+    const files = this.#deps.store.rangesUpTo(base.index);
+    if (files.length === 0) return;
+    const retainedRanges = this.#deps.machine.countRecords(files);
+    this.#work = { base, retainedRanges, askedIndex: 0 };
+    this.#count(this.#work);
+  }
+
+  #count(work: Work): void {
+    if (this.#isStopped) return;
+    if (this.#deps.isHeld()) {
+      // A backup has begun. It needs records that may be trimmed before they are counted.
+      this.#work = null;
+      this.#hasNewBase = true;
+      return;
+    }
+    if (work.retainedRanges.look(streamsAtOnce)) work.askedIndex = this.#deps.machine.appliedIndex;
+    else this.#deps.clock.afterTurn(() => this.#count(work));
+  }
+
+  /** Compacts the log once this server's disk has all that the machine had applied. */
+  #goOn(work: Work): void {
+    const { core, store, log } = this.#deps;
+    const { base, retainedRanges, askedIndex } = work;
+    if (askedIndex === 0 || core.status().persisted < askedIndex) return;
+    assert(base.index <= askedIndex, 'the log drops only applied entries');
+    // Called only once: the log reports when it has finished.
+    work.askedIndex = Number.POSITIVE_INFINITY;
+    const [before] = this.#bases as [LogBase];
+    const isFurther = base.index > before.index;
+    if (isFurther) {
+      this.#bases = this.#bases.filter(({ index }) => index >= base.index);
+      this.#deps.taken(base);
+    }
+    store.compact(base, retainedRanges.holdsRecords(), (freedBytes) => {
+      this.#work = null;
+      this.#deps.compacted?.();
+      if (isFurther || freedBytes > 0)
+        log.debug({ index: base.index, freedBytes }, 'log compacted');
+    });
+  }
+
+  /** The furthest base that leaves the followers what they need, within the limit. */
+  #choose(): LogBase {
+    const { store, stateBytes, hasSpace } = this.#deps;
+    const { keptEntries, keptBytes } = this.#options;
+    const newest = (this.#bases.at(-1) as LogBase).index;
+    const needed = Math.min(this.#neededAfter(), this.#unshippedAfter());
+    const indexMax = this.#snapshotsNeedAfter();
+    const bytesMax = Math.max(this.#options.laggardBytesMax, stateBytes());
+    let chosen = this.#bases[0] as LogBase;
+    for (const base of this.#bases) {
+      if (base.index > indexMax) break;
+      const isRecent = newest - base.index < keptEntries && hasSpace();
+      if (isRecent && store.bytesAfter(base.index) <= keptBytes) break;
+      const isTooLong = store.bytesAfter(chosen.index) > bytesMax;
+      if (base.index <= needed || isTooLong) chosen = base;
+    }
+    return chosen;
+  }
+
+  /** Followers that receive a snapshot will need the entries after this one. */
+  #snapshotsNeedAfter(): Index {
+    const { keepAfter, store } = this.#deps;
+    const index = keepAfter();
+    const isShort = isDiskShort(store.bytesAfter(index), freeBytesOf(this.#deps));
+    return isShort ? Number.POSITIVE_INFINITY : index;
+  }
+
+  /** Continuous backups may need the entries after this one. */
+  #unshippedAfter(): Index {
+    const { clock, hasSpace } = this.#deps;
+    const since = clock.monotonicMillis() - (this.#options.keptMillis ?? 0);
+    const young = this.#bases.find((base) => (this.#writtenAt.get(base) ?? since) > since);
+    return young !== undefined && hasSpace() ? young.index - 1 : Number.POSITIVE_INFINITY;
+  }
+
+  /** Followers need the entries after this one, as far as this server leads and knows. */
+  #neededAfter(): Index {
+    const { progress, ticksLeading } = this.#deps.core.status();
+    const ticksMax = laggardMillisMax / this.#options.tickMillis;
+    let needed = Number.POSITIVE_INFINITY;
+    for (const { state, match, ticksSinceContact } of progress.values()) {
+      // It continues where its snapshot ends.
+      if (state === 'snapshot') continue;
+      // A follower that was not heard in this term may have been heard just before it.
+      if (Math.min(ticksSinceContact, ticksLeading) <= ticksMax) needed = Math.min(needed, match);
+    }
+    return needed;
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * Marks a data directory of which a copy was in use: another process with the same key was found.
+ * From then on it is unknown whether the directory contains all votes and acknowledgements made in
+ * its name. If it were started after the other process had stopped, that would look like an
+ * ordinary restart. So it does not start again until an operator removes the mark.
+ *
+ * Invariant: the mark is on disk when `markCopied` returns. It applies to one incarnation: a
+ * directory that has started over since then belongs to a new server.
+ */
+
+import * as fs from 'node:fs';
+import * as v from 'valibot';
+import { parseJson } from '../../base/encoding/schemas.js';
+import { QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import { syncDirectory } from '../../storage/store/store-files.js';
+
+const markSchema = v.object({ incarnation: v.string(), reason: v.string() });
+
+/** The contents of the mark. Its time is only for people. */
+type Mark = v.InferOutput<typeof markSchema> & { readonly time?: string };
+
+const nameOf = (directory: string): string => `${directory}/ran-twice.json`;
+
+/** Marks the directory, synchronously: the process must send nothing more, and ends afterwards. */
+export function markCopied(directory: string, mark: Mark, log: Log): void {
+  try {
+    const text = `${JSON.stringify(mark, null, 2)}\n`;
+    fs.writeFileSync(nameOf(directory), text, { mode: 0o600, flush: true });
+    syncDirectory(directory);
+  } catch (error) {
+    // Ending the process matters more.
+    log.error({ error: (error as Error).message }, 'the data directory could not be marked');
+  }
+}
+
+/**
+ * Rejects a marked directory, unless an operator has removed the mark.
+ * @throws QuorateError with one line that says what to do.
+ */
+export function rejectIfCopied(directory: string, incarnation: string): void {
+  const path = nameOf(directory);
+  if (!fs.existsSync(path)) return;
+  const mark = readMark(path);
+  if (mark !== null && mark.incarnation !== incarnation) return;
+  const why = mark === null ? '' : `: ${mark.reason}`;
+  throw new QuorateError(
+    'CONFLICT',
+    `a copy of data directory ${directory} was in use${why} (${path}); move the directory away ` +
+      'and start with an empty one, or, if you want to keep this copy, move that file away',
+  );
+}
+
+/** Null: the mark is unreadable, so it may be of this incarnation. */
+function readMark(path: string): Mark | null {
+  try {
+    return parseJson(markSchema, fs.readFileSync(path), path);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Copies the rows of the store into a snapshot, in runs, and checks those that come back.
+ */
+
+import { ByteWriter } from '../../base/encoding/byte-writer.js';
+import { PackedRows, packedLength, packRow } from '../../base/encoding/packed-rows.js';
+import type { RowReader, RowSpan, TakeRow } from '../../base/store.js';
+import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
+import type { FreezeScope, FrozenPart, StatePart } from '../state-part.js';
+import type { Rows } from './rows.js';
+import { allTables, replicatedTables } from './tables.js';
+
+/** Only a run of one row is longer, bytes. */
+const runBytesMax = 32 * 1024;
+
+/** The rows of all tables, as a part of the state. */
+export class StoredRows implements StatePart<never, RowOf<'stored'>> {
+  readonly #rows: Rows;
+  /** The key of the last restored row. */
+  #last = '';
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  freeze(scope: FreezeScope): FrozenPart {
+    const view = this.#rows.view();
+    return {
+      rows: runsIn(view, scope === 'all' ? [allTables] : replicatedTables),
+      done: () => view.release(),
+    };
+  }
+
+  /** Only checks a run. `MachineRestoring` knows where its rows go. */
+  restore({ table, run }: RowOf<'stored'>): void {
+    for (const [key, value] of new PackedRows([run])) {
+      const isInOrder = key > this.#last && key >= allTables.from && key.charCodeAt(0) === table;
+      if (!isInOrder || value === null) throw new StateRowError('a stored row out of order');
+      this.#last = key;
+    }
+  }
+}
+
+/** Where a run ends depends on the rows alone, because the digest of the state covers the runs. */
+function* runsIn(view: RowReader, spans: readonly RowSpan[]): Generator<RowOf<'stored'>> {
+  const run = new ByteWriter(8 * runBytesMax, runBytesMax / 2);
+  for (const span of spans) {
+    for (let from: string | null = span.from; from !== null; ) {
+      const rest = { from, end: span.end };
+      let table = 0;
+      from = null;
+      const pack: TakeRow = (key, value) => {
+        const fits = run.length + packedLength(key, value) <= runBytesMax;
+        if (run.length === 0) table = key.charCodeAt(0);
+        else if (!fits || key.charCodeAt(0) !== table) from = key;
+        if (from === null) packRow(run, key, value);
+        return from === null;
+      };
+      view.scan(rest, 'ascending', pack, 'borrowed');
+      if (run.length > 0) yield { kind: 'stored', table, run: run.finish() };
+    }
+  }
+}

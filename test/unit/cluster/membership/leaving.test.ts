@@ -1,0 +1,127 @@
+/**
+ * The way out of a cluster, step by step: for the living, the dead, the leader, and with too few
+ * left.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { planLeave } from '../../../../src/cluster/membership/planner/leaving.js';
+import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
+import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
+import type { MemberId } from '../../../../src/raft/types.js';
+import { dead, reporting, silent, stepsOf, well, world } from './planner-world.js';
+
+const young = { ...well, healthyForMillis: 4999 };
+
+/** The step as text: `-3 +4`, `hand over`, or the rule. */
+function step(input: PlannerInput, member: MemberId, force = false): string {
+  const made = planLeave(input, { member, why: 'removed by the operator', force });
+  if (made.kind === 'handOver') return 'hand over';
+  if (made.kind === 'done') return made.message;
+  return made.kind === 'change' ? stepsOf(made) : `${made.kind}: ${made.rule}`;
+}
+
+test('each step leaves an odd number of voters', () => {
+  const rows: readonly [string, PlannerInput, MemberId, string][] = [
+    ['a learner goes alone', world([1, 2, 3], [4]), 4, 'x4'],
+    ['a voter steps back first, a standby steps in', world([1, 2, 3], [4]), 3, '-3 +4'],
+    ['a dead one goes at once', world([1, 2, 3], [4], { 2: dead }), 2, 'x2 +4'],
+    ['so does a silent one', world([1, 2, 3], [4], { 2: silent }), 2, 'x2 +4'],
+    ['from an even number nobody else moves', world([1, 2, 3, 4], []), 3, '-3'],
+    [
+      'no standby: a silent one becomes a learner too',
+      world([1, 2, 3, 4, 5], [], { 4: silent }),
+      2,
+      '-2 -4',
+    ],
+    ['no standby: the youngest of equals', world([1, 2, 3, 4, 5], []), 2, '-2 -5'],
+    ['one that is not ready is no standby', world([1, 2, 3, 4, 5], [6], { 6: silent }), 2, '-2 -5'],
+    ['the leader hands over first', world([1, 2, 3], [4]), 1, 'hand over'],
+  ];
+  for (const [what, input, id, expected] of rows) assert.is(step(input, id), expected, what);
+});
+
+test('a removal leaves the voters that survive the loss of a zone', () => {
+  const zones = (text: string) =>
+    Object.fromEntries([...text].map((zone, at) => [at + 1, reporting({ zone })]));
+  assert.is(step(world([1, 2, 3], [4, 5], zones('abcac')), 3), '-3 +5', 'the standby of its zone');
+  assert.is(step(world([1, 2, 3, 4, 5], [], zones('aabbc')), 4), '-4 -2', 'one of each zone stays');
+});
+
+test('a read replica or a drained learner is not waited for', () => {
+  const views = { 4: reporting({ role: 'replica' }) };
+  assert.match(step(world([1, 2, 3], [4], views), 3), /start another server first/);
+  assert.match(step(world([1, 2, 3], [4], {}, { drained: [4] }), 3), /start another server first/);
+});
+
+test('one that is about to be a standby is waited for, unless the operator will not wait', () => {
+  const input = world([1, 2, 3], [4], { 4: young });
+  assert.is(step(input, 3), 'wait: s4 will soon be ready to replace it');
+  assert.is(step(input, 3, true), '-3');
+  const behind = { ...young, matchIndex: 3 };
+  const late = world([1, 2, 3], [4], { 4: behind });
+  assert.is(step(late, 3), 'wait: s4 is still catching up to replace it');
+  assert.is(step(late, 3, true), '-3');
+  assert.is(step(world([1, 2, 3, 4, 5], [6], { 6: behind }), 5), '-5 -4', 'three are enough');
+  assert.match(step(world([1, 2, 3], [4], { 4: silent }), 3), /s4 is still catching up/);
+  assert.match(step(world([1, 2, 3], [4], { 4: dead }), 3), /start another server first/);
+});
+
+test('fewer voters than the least are left only by force', () => {
+  const least = (votersLeast: number) => ({ policy: { ...defaultPolicy, votersLeast } });
+  const rows: readonly [string, PlannerInput, MemberId, boolean, string | RegExp][] = [
+    ['three to two', world([1, 2, 3], []), 3, false, /2 of 3 voters would remain.*remove --force/],
+    ['and a dead one', world([1, 2, 3], [], { 3: dead }), 3, false, /start another server first/],
+    ['and the leader: it need not hand over for that', world([1, 2, 3], []), 1, false, /--force/],
+    ['by force', world([1, 2, 3], []), 3, true, '-3'],
+    ['the dead one by force', world([1, 2, 3], [], { 3: dead }), 3, true, 'x3'],
+    ['by a policy that reports it', world([1, 2, 3], [], {}, least(1)), 3, false, '-3'],
+    ['five to three', world([1, 2, 3, 4, 5], []), 5, false, '-5 -4'],
+    [
+      'five to three when five are the least',
+      world([1, 2, 3, 4, 5], [], {}, least(5)),
+      5,
+      false,
+      /the minimum is 5/,
+    ],
+    ['three that should be five', world([1, 2, 3], [], {}, least(5)), 3, false, /the minimum is 3/],
+    ['the same with a standby', world([1, 2, 3], [4], {}, least(5)), 3, false, '-3 +4'],
+    ['two to one: there were fewer already', world([1, 2], []), 2, false, '-2'],
+  ];
+  for (const [what, input, id, force, expected] of rows) {
+    const text = step(input, id, force);
+    if (typeof expected === 'string') assert.is(text, expected, what);
+    else assert.match(text, expected, what);
+  }
+});
+
+test('the only voter is removed by force, after a standby has got a vote', () => {
+  assert.is(step(world([1], [2]), 1, true), '+2');
+  assert.is(step(world([1, 2], []), 1, true), 'hand over');
+  assert.match(step(world([1], [2], { 2: young }), 1, true), /^wait/);
+  assert.match(step(world([1], [2], { 2: silent }), 1, true), /only voter/);
+});
+
+test('a removal is rejected where nobody could decide afterwards', () => {
+  const rows: readonly [PlannerInput, MemberId, RegExp][] = [
+    [world([1], [2]), 1, /only voter/],
+    [world([1, 2, 3, 4, 5], [], { 2: dead, 3: dead, 4: dead }), 5, /only 2 of 5/],
+    [world([1, 2, 3], [4], { 2: dead }), 3, /only 1 of the 3 voters/],
+  ];
+  for (const [input, id, pattern] of rows) assert.match(step(input, id), pattern);
+  const joint = world([1, 2, 3], [4]);
+  const configuration = { ...joint.configuration, votersOutgoing: [1, 2, 3] };
+  assert.match(step({ ...joint, configuration }, 4), /wait: a membership change is in progress/);
+});
+
+test('not even force makes the majority depend on a drained voter', () => {
+  const drained = { drained: [3] };
+  const three = world([1, 2, 3], [], {}, drained);
+  for (const member of [1, 2]) assert.match(step(three, member, true), /^rest: .*undrain s3 first/);
+  assert.is(step(three, 3, true), '-3');
+  assert.is(step(world([1, 2, 3], [4], {}, drained), 2), '-2 +4');
+  assert.is(step(world([1, 2, 3, 4, 5], [], {}, drained), 2), '-2 -3');
+  assert.is(step(world([1, 2, 3], [], { 2: dead }, drained), 2, true), 'x2', 'it did before');
+});
+
+test.run();

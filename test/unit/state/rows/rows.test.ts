@@ -1,0 +1,80 @@
+/**
+ * The rows of a machine read the same, whenever their changes are written to the store.
+ */
+
+import fc from 'fast-check';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { RowReader, RowSpan } from '../../../../src/base/store.js';
+import { type RowBatch, Rows, rowsIn } from '../../../../src/state/rows/rows.js';
+import { numberInKey, numberKey, withPrefix } from '../../../../src/state/rows/tables.js';
+import { MemoryStore } from '../../../sim/env/memory-store.js';
+
+const key = fc.string({ unit: fc.constantFrom('\0', 'a', '\xff'), minLength: 1, maxLength: 3 });
+const span = fc.record({ from: key, end: fc.option(key) });
+const step = fc.oneof(
+  { weight: 6, arbitrary: fc.record({ key, value: fc.option(fc.nat(255), { freq: 3 }) }) },
+  { weight: 3, arbitrary: fc.constantFrom('take', 'write', 'confirm', 'view') },
+);
+
+function expectRows(reader: RowReader, model: Map<string, number>, { from, end }: RowSpan): void {
+  const keys = [...model.keys()].sort().filter((one) => one >= from && (end ?? '\u0100') > one);
+  assert.is(reader.get(from)?.[0], model.get(from));
+  for (const direction of ['ascending', 'descending'] as const) {
+    for (const limit of [1, 2, 100]) {
+      const found: unknown[] = [];
+      reader.scan({ from, end }, direction, (one, value) => found.push([one, value[0]]) < limit);
+      const wanted = (direction === 'ascending' ? keys : keys.toReversed()).slice(0, limit);
+      assert.equal(
+        found,
+        wanted.map((one) => [one, model.get(one)]),
+      );
+    }
+  }
+}
+
+test('reads and views equal a map, whenever batches are taken and written', () => {
+  const property = fc.property(fc.array(step, { size: 'medium' }), span, (steps, asked) => {
+    const store = new MemoryStore();
+    const rows = new Rows(store);
+    const model = new Map<string, number>();
+    const taken: RowBatch[] = [];
+    const written: RowBatch[] = [];
+    const views: (readonly [RowReader, Map<string, number>])[] = [];
+    for (const one of steps) {
+      if (one === 'take') taken.push(rows.takeBatch());
+      else if (one === 'confirm') written.shift()?.written();
+      else if (one === 'view') views.push([rows.view(), new Map(model)]);
+      else if (one === 'write') {
+        const batch = taken.shift();
+        if (batch !== undefined) store.write(batch.changes, () => written.push(batch));
+      } else if (one.value === null) {
+        rows.delete(one.key);
+        model.delete(one.key);
+      } else {
+        rows.put(one.key, Uint8Array.of(one.value));
+        model.set(one.key, one.value);
+      }
+      expectRows(rows, model, asked);
+    }
+    for (const [view, then] of views) expectRows(view, then, asked);
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
+test('rows that are deleted while they are listed come once each', () => {
+  const rows = new Rows();
+  for (let i = 0; i < 1000; i++) rows.put(`t${numberKey(i * 2 ** 31)}`, new Uint8Array(0));
+  let count = 0;
+  for (const [one] of rowsIn(rows, withPrefix('t'))) {
+    assert.is(numberInKey(one, 1), count++ * 2 ** 31);
+    rows.delete(one);
+  }
+  assert.is(count, 1000);
+});
+
+test('a prefix that ends in the highest byte has an end', () => {
+  assert.equal(withPrefix('ta\xff\xff'), { from: 'ta\xff\xff', end: 'tb' });
+});
+
+test.run();
