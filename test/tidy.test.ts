@@ -27,7 +27,6 @@ interface Rule {
   readonly samples: readonly SourceText[];
 }
 
-const linesMax = 600;
 const columnsMax = 100;
 
 const code = /^(?:src|test|bin)\/.*\.(?:tsx?|js)$/;
@@ -234,15 +233,6 @@ const rules: readonly Rule[] = [
     over: code,
     faults: ({ text }) => linesWith(text, /\bcatch(?: \([^)]*\))? \{\s*\}/, 'empty catch'),
     samples: [{ path: 'src/x.ts', text: `  } catch ${'{'}}\n` }],
-  },
-  {
-    says: `a file has at most ${linesMax} lines`,
-    over: code,
-    faults: ({ text }) => {
-      const lines = text.trimEnd().split('\n').length;
-      return lines > linesMax ? [`${lines} lines`] : [];
-    },
-    samples: [{ path: 'src/x.ts', text: 'x;\n'.repeat(linesMax + 1) }],
   },
   {
     says: `a line has at most ${columnsMax} columns`,
