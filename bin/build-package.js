@@ -38,8 +38,9 @@ function copyTypes(path) {
 
 /** Turns the descriptions of the settings into doc comments, which editors show. */
 async function commentSettings() {
-  const { settings, withoutLinks } = await import(pathToFileURL('dist/server/settings.js'));
-  const path = `${program}/types/server/settings.d.ts`;
+  const settingsModule = 'dist/server/settings/settings.js';
+  const { settings, withoutLinks } = await import(pathToFileURL(settingsModule));
+  const path = `${program}/types/server/settings/settings.d.ts`;
   const text = fs.readFileSync(path, 'utf8').replace(/\b(\w+): Setting</g, (declaration, name) => {
     const { help, details, byDefault = 'none' } = settings[name];
     const comment = `${[help, details].filter(Boolean).join('. ')}. @default ${byDefault}`;

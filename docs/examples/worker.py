@@ -2,7 +2,7 @@
 
 Generate its modules first, after `pip install grpcio-tools`:
 
-    python3 -m grpc_tools.protoc -I ../../src/proto/quorate/v1 --python_out=. --grpc_python_out=. quorate.proto
+    python3 -m grpc_tools.protoc -I ../../src/proto/schemas/quorate/v1 --python_out=. --grpc_python_out=. quorate.proto
 """
 
 import os

@@ -53,7 +53,7 @@ function frame(functionName: string, url: string): object {
 test('only samples between the two moments count, each until the next one', () => {
   const nodes = [
     { id: 1, ...frame('step', 'file:///a/dist/raft/core.js') },
-    { id: 2, ...frame('put', 'file:///a/dist/machine/machine.js') },
+    { id: 2, ...frame('put', 'file:///a/dist/state/machine.js') },
   ];
   const samples = { samples: [1, 1, 2, 1], timeDeltas: [0, 10, 20, 40] };
   const spent = spentIn({ nodes, ...samples }, 1005, 1060);
@@ -61,7 +61,7 @@ test('only samples between the two moments count, each until the next one', () =
     [...spent.parts],
     [
       ['raft', 20],
-      ['machine', 40],
+      ['state', 40],
     ],
   );
   assert.is(spent.functions.get('step raft/core.js:1'), 20);

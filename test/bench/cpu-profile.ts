@@ -38,7 +38,7 @@ const packages: readonly (readonly [pattern: RegExp, part: string])[] = [
   [/yamux/, 'Yamux: streams'],
   [/@libp2p\/tcp/, 'libp2p TCP'],
   [/uint8array/, 'libp2p byte lists'],
-  [/sorted-btree/, 'machine'],
+  [/sorted-btree/, 'state'],
 ];
 
 const nativeFunctions = 'built-in functions';

@@ -4,7 +4,7 @@
  */
 
 import { createServer } from '../../dist/program/index.js';
-import { translateEtcdFlags } from '../../dist/server/etcd-flags.js';
+import { translateEtcdFlags } from '../../dist/tools/migrate/etcd/etcd-flags.js';
 
 const print = (fields, event) => console.error(event, JSON.stringify(fields));
 const log = { error: print, warn: print, info() {}, debug() {} };

@@ -74,7 +74,7 @@ export const bootstrapClass = 'together';
 export const streamsClass = 'streams';
 
 /** Not a fault: servers send their run in the handshake. A restarted server then waits until the
- * connections of its previous run have ended (src/transport/libp2p/connections/copy-detector.ts). */
+ * connections of its previous run have ended (copy-detector.ts). */
 export const livesClass = 'lives';
 
 /** Not a fault: clients have leases. */

@@ -97,7 +97,7 @@ export function stepsOf(commit: string): readonly Step[] {
     { name: 'lab-steady', command: 'make lab SCENARIO=steady SECONDS=600' },
     ...['etcd', 'zookeeper'].map((system) => ({
       name: `like-${system}`,
-      command: `COUNT=100000 ${node} test/${system}/reference.test.ts`,
+      command: `COUNT=100000 ${node} test/integration/${system}/reference.test.ts`,
       counts: ofOneFile,
     })),
     { name: 'packages', command: 'make check-package release' },

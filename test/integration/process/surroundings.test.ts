@@ -3,8 +3,8 @@
  * jumps, and a log whose reader has died.
  */
 
-// soak only: storage/directory-lock, replica/leases/cluster-clock and server/process/log-output cover the rules
-// time limit: 300 s
+// soak only: storage/directory-lock, replica/leases/cluster-clock and server/process/log-output
+// cover the rules time limit: 300 s
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

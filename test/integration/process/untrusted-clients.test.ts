@@ -3,8 +3,8 @@
  * cannot fill the heap or the quota, and see no data after a power cut.
  */
 
-// soak only: integration/api/admission.test.ts and the tests in access cover these rules in one process
-// time limit: 600 s
+// soak only: integration/api/admission.test.ts and the tests in access cover these rules in one
+// process time limit: 600 s
 
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

@@ -3,8 +3,8 @@
  * a restore has replaced.
  */
 
-// soak only: unit/api/zookeeper/front.test.ts and integration/server/restored-start.test.ts cover these rules
-// time limit: 240 s
+// soak only: unit/api/zookeeper/front.test.ts and integration/server/restored-start.test.ts cover
+// these rules time limit: 240 s
 
 import { rmSync } from 'node:fs';
 import { createConnection } from 'node:net';

@@ -1,7 +1,7 @@
 /**
  * How simulated servers create a cluster: alone, with a record like that of
- * src/server/data-directory/bootstrap.ts but without randomness, or together, with the file in their
- * data directory (src/server/data-directory/data-directory.ts).
+ * src/server/data-directory/bootstrap.ts but without randomness, or together, with the file in
+ * their data directory (src/server/data-directory/data-directory.ts).
  */
 
 import {

@@ -1,7 +1,7 @@
 /**
  * The `Transport` of one process over the simulated network: handshakes, links of one or several
- * connections, dialling with back-off, bounded queues. It guarantees only what src/transport/libp2p does:
- * frames are lost when a connection breaks, and two connections of a pair can overlap.
+ * connections, dialling with back-off, bounded queues. It guarantees only what src/transport/libp2p
+ * does: frames are lost when a connection breaks, and two connections of a pair can overlap.
  */
 
 import type { Timer } from '../../../src/base/clock.js';

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '2e2ef89635add871eee57e627677ec1b5a5acb33';
+const pinnedCommit = 'a45f2f4fc12433280cb7ddfffb8c88440e91071f';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 

@@ -11,7 +11,8 @@ These are all RPCs and fields of etcd 3.7. [Use etcd's clients](etcd.md#differen
 differences that concern no single field. In each column, the fields of the request come before the
 arrow, and those of the response after it.
 
-\`test/integration/etcd/api-page/api-page.test.ts\` writes this page. It makes the same calls to Quorate and to
+\`test/integration/etcd/api-page/api-page.test.ts\` writes this page.
+It makes the same calls to Quorate and to
 etcd, and compares the answers. A field is *supported* only if these calls or another test have used
 it. Do not edit the page: run that test with \`REWRITE=1\`.
 

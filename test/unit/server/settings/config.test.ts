@@ -112,6 +112,7 @@ test('nothing said gives the defaults', () => {
     scrubBytesPerSecond: 4_194_304,
     stateBytesMax: null,
     memoryBytesMax: null,
+    oldEtcdClients: false,
   });
 });
 
