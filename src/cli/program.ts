@@ -6,8 +6,7 @@
 import { Command } from 'commander';
 import { programVersion } from '../server/program-version.js';
 import { snapshot } from './backup/snapshot.js';
-import { clusterCommands } from './cluster/cluster-commands.js';
-import { consoleLink } from './cluster/console.js';
+import { clusterCommands, consoleLink } from './cluster/cluster-commands.js';
 import { policy } from './cluster/operator-commands.js';
 import { secret } from './cluster/secret.js';
 import { disconnect, top } from './cluster/top.js';

@@ -59,10 +59,10 @@ export class ClientCore {
   readonly follows: Follows;
   readonly watches: Watches;
   readonly binding: ClusterBinding;
+  readonly serverChoice: ServerChoice;
   /** Called when the client has moved to another cluster, before it sends any request there. */
   onMoved: (move: ClusterMove) => void = () => {};
   readonly #deps: ClientDeps;
-  readonly #serverChoice: ServerChoice;
   readonly #awaited: (isAwaited: boolean) => void;
   #second: ClientCore | null = null;
   #ticking: Timer | null = null;
@@ -91,8 +91,8 @@ export class ClientCore {
         opened: () => this.#opened(),
         closed: (isReplaced) => this.#closed(isReplaced),
         drained: () => this.#drained(),
-        askedToLeave: () => this.#serverChoice.askedToLeave(),
-        statusChanged: () => this.#serverChoice.statusChanged(),
+        askedToLeave: () => this.serverChoice.askedToLeave(),
+        statusChanged: () => this.serverChoice.statusChanged(),
         rejected: (error) => this.#rejected(error),
         isNeeded: () => this.#firstOpening !== null || this.#isBusy,
       },
@@ -112,7 +112,7 @@ export class ClientCore {
     this.follows = new Follows({ link, clock, rng });
     const { session, requests } = this;
     this.watches = new Watches({ link, clock, rng, session, requests });
-    this.#serverChoice = new ServerChoice(settings, { link, clock, targets, rng });
+    this.serverChoice = new ServerChoice(settings, { link, clock, targets, rng });
   }
 
   get isEnded(): boolean {
@@ -175,11 +175,6 @@ export class ClientCore {
   holdProcess(isHeld: boolean): void {
     this.#holds += isHeld ? 1 : -1;
     this.watch();
-  }
-
-  /** Called for each request that only the leader can answer. */
-  askedLeader(): void {
-    this.#serverChoice.askedLeader(this.clock.monotonicMillis());
   }
 
   /** Ends the client: open calls fail, readers end, queued requests are sent, the session is
@@ -266,17 +261,17 @@ export class ClientCore {
   #opened(): void {
     this.#reportConnection(true);
     this.#firstOpening?.(true);
-    this.session.opened();
-    this.requests.opened();
+    this.session.resume();
+    this.requests.sendAll();
     this.follows.opened();
     this.watches.opened();
-    this.#serverChoice.opened();
+    this.serverChoice.opened();
     this.#tickSoon();
   }
 
   #drained(): void {
     this.requests.drained();
-    this.session.drained();
+    this.session.pump();
   }
 
   /** A client that was connected before goes on trying: an operator may be changing the secret. */
@@ -303,7 +298,7 @@ export class ClientCore {
     this.requests.closed();
     this.follows.closed();
     this.watches.closed();
-    this.#serverChoice.closed(isReplaced);
+    this.serverChoice.closed(isReplaced);
   }
 
   #tick(): void {
@@ -323,7 +318,7 @@ export class ClientCore {
     const isAwaited = session.isAwaited || follows.isAwaited || requests.size + watches.size > 0;
     this.#awaited(isAwaited || this.#holds > 0);
     if (!this.#isBusy) return;
-    this.#serverChoice.check(nowMillis);
+    this.serverChoice.check(nowMillis);
     this.#tickSoon();
   }
 

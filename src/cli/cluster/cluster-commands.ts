@@ -162,3 +162,21 @@ const transferLeader = command({
 
 /** The commands for the cluster and its members. */
 export const clusterCommands = { status, members, 'transfer-leader': transferLeader };
+
+/** The command `console`. */
+export const consoleLink = command({
+  description: 'print a link to the web console; with a secret, it works once',
+  examples: ['console', 'console -t localhost:5556 --secret-file secret.key'],
+  async run(_given, { connect, limits, json }) {
+    const client = await connect(anyCluster);
+    const url = new URL(await client.consoleLink(limits()));
+    if (json) return printJson({ url });
+    print(url.href);
+    if (url.hash === '' || /^(?:localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname)) return;
+    const { port, hostname, protocol, hash } = url;
+    console.error(
+      'A server with a secret may reject browsers on other machines. If so, run ' +
+        `"ssh -L ${port}:${hostname}:${port} ${hostname}", and open ${protocol}//localhost:${port}/${hash}`,
+    );
+  },
+});

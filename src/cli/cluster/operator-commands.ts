@@ -5,7 +5,13 @@
 
 import { CommandError } from '../../base/errors.js';
 import { printable } from '../../base/text/one-line.js';
-import type { Client } from '../../client/client.js';
+import type {
+  HistoryRow,
+  PlanReport,
+  PolicyReport,
+  QuorumReport,
+  WhyReport,
+} from '../../proto/client/client-messages.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { type CommandContext, print, printJson } from '../common/context.js';
@@ -14,14 +20,8 @@ import { labelled } from '../text/folded.js';
 import { table } from '../text/table.js';
 import { failures } from './status-text.js';
 
-type Plan = Awaited<ReturnType<Client['plan']>>;
-type Quorum = Plan['now'];
-type Why = Awaited<ReturnType<Client['why']>>;
-type HistoryRow = Awaited<ReturnType<Client['history']>>[number];
-type Policy = Awaited<ReturnType<Client['policy']>>;
-
 /** What a state means, for people. */
-const states: Readonly<Record<Why['state'], string>> = {
+const states: Readonly<Record<WhyReport['state'], string>> = {
   voter: 'is a voter',
   standby: 'is a standby',
   learner: 'is a learner',
@@ -60,7 +60,7 @@ export const why = command({
 });
 
 /** The error for a server that is not known; the exit code is the same as for `members remove`. */
-export function unknownServer({ name, lines }: Why): CommandError {
+export function unknownServer({ name, lines }: WhyReport): CommandError {
   const [reported = `no member is named "${name}"`] = lines;
   return new CommandError(`${printable(reported)}: use one of these names or a member id`);
 }
@@ -117,7 +117,7 @@ export const policy = command({
 });
 
 /** What `members plan` prints. */
-export function planText(plan: Plan): string {
+export function planText(plan: PlanReport): string {
   const { leader, term, configurationIndex } = plan;
   const [changes, evidence] = [plan.changes.map(printable), plan.evidence.map(printable)];
   const lines = [
@@ -144,7 +144,7 @@ export function planText(plan: Plan): string {
 }
 
 /** What `members why` prints. */
-export function whyText({ name, memberId, state, lines }: Why): string {
+export function whyText({ name, memberId, state, lines }: WhyReport): string {
   const who = memberId === null ? printable(name) : `${printable(name)} (member ${memberId})`;
   return [`${who} ${states[state]}`, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
 }
@@ -163,7 +163,7 @@ export async function historyText(rows: readonly HistoryRow[]): Promise<string> 
 }
 
 /** What `policy` prints. */
-export async function policyText({ index, words }: Policy): Promise<string> {
+export async function policyText({ index, words }: PolicyReport): Promise<string> {
   const from = {
     default: 'default',
     log: 'policy',
@@ -179,7 +179,7 @@ export async function policyText({ index, words }: Policy): Promise<string> {
 }
 
 /** One line: the voters, how many are alive, and how many more failures are tolerated. */
-function quorumText({ voters, alive, majority, tolerates }: Quorum): string {
+function quorumText({ voters, alive, majority, tolerates }: QuorumReport): string {
   const isAlive = new Set(alive);
   const names = voters.map((name) => `${printable(name)}${isAlive.has(name) ? '' : ' (silent)'}`);
   const count = `${alive.length} of ${voters.length} alive`;

@@ -3,17 +3,12 @@
  */
 
 import { printable } from '../../base/text/one-line.js';
-import type { Client } from '../../client/client.js';
 import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.js';
+import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
 import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
 import { toleranceText } from '../../proto/client/tolerance-text.js';
 import { counted, cut, folded } from '../text/folded.js';
 import { table } from '../text/table.js';
-
-/** What a server says about the cluster. */
-export type Status = Awaited<ReturnType<Client['status']>>;
-/** What it says about one member. */
-export type Member = Status['members'][number];
 
 /** Larger clock differences are shown, milliseconds. The servers also warn about them. */
 const clockOffsetShownMillis = 1000;
@@ -25,7 +20,7 @@ const idDigits = 12;
 const serversWanted = 3;
 
 /** The text of `status`. Whether the cluster is healthy comes first. */
-export async function statusText(status: Status): Promise<string> {
+export async function statusText(status: ClusterStatus): Promise<string> {
   const { leader, self } = status;
   const clusterId = status.clusterId?.slice(0, idDigits) ?? 'not in a cluster yet';
   const rows: [string, string][] = [
@@ -70,7 +65,7 @@ function expiryText({ of, validUntil }: CertificateExpiry): string {
 }
 
 /** Whether everything works. If not: whether writes still do, and what is wrong. */
-function verdict(status: Status): string {
+function verdict(status: ClusterStatus): string {
   const { leader, members, self, faultTolerance, otherClusters } = status;
   if (members.length === 0) return 'starting: this server is not in a cluster yet';
   if (leader === null) return 'unavailable, writes fail: this server knows no leader';
@@ -89,7 +84,7 @@ function verdict(status: Status): string {
 }
 
 /** Whether the leader and a majority of the voters run, and can write to their disks. */
-function canStore({ leader, members }: Status): boolean {
+function canStore({ leader, members }: ClusterStatus): boolean {
   const voters = members.filter(({ role }) => role === 'voter');
   const failed = voters.filter(({ health, disk }) => {
     const isGone = health === 'dead' || health === 'left';
@@ -99,7 +94,7 @@ function canStore({ leader, members }: Status): boolean {
   return !hasLeaderFailed && 2 * failed.length < voters.length;
 }
 
-function errorOf(member: Member): readonly string[] {
+function errorOf(member: MemberStatus): readonly string[] {
   const { name, health } = member;
   const disk = diskTrouble(member).slice(2);
   if (member.drained) return [`${printable(name)} is drained`];
@@ -111,7 +106,7 @@ function errorOf(member: Member): readonly string[] {
 }
 
 /** The text of `members`. @param isBrief only the columns that `status` shows */
-export async function membersText(status: Status, isBrief = false): Promise<string> {
+export async function membersText(status: ClusterStatus, isBrief = false): Promise<string> {
   if (status.members.length === 0) return 'no members: this server has not joined a cluster yet';
   const columns = allColumns.filter(({ isWanted, isDetail, cell }) => {
     const isEmpty = status.members.every((member) => cell(member, status) === '-');
@@ -129,8 +124,8 @@ interface Column {
   /** Only in `members`, not in `status`. */
   readonly isDetail?: true;
   /** @default whenever a member has a value */
-  readonly isWanted?: (status: Status) => boolean;
-  readonly cell: (member: Member, status: Status) => string;
+  readonly isWanted?: (status: ClusterStatus) => boolean;
+  readonly cell: (member: MemberStatus, status: ClusterStatus) => string;
 }
 
 const allColumns: readonly Column[] = [
@@ -163,27 +158,27 @@ const allColumns: readonly Column[] = [
 ];
 
 /** The health, for how long the member has been silent, and any other trouble. */
-function healthOf(member: Member): string {
+function healthOf(member: MemberStatus): string {
   const { health, silentMillis } = member;
   const silence = silentMillis === null || silentMillis === 0 ? '' : `, ${ago(silentMillis)}`;
   return `${health}${silence}${troubles(member)}`;
 }
 
 /** Its last log entry on disk, and the progress of a snapshot that it receives. */
-function onDisk({ matchIndex, snapshot }: Member): string {
+function onDisk({ matchIndex, snapshot }: MemberStatus): string {
   const log = String(matchIndex ?? '-');
   return snapshot === null ? log : `${log}, snapshot ${snapshot.percent} %`;
 }
 
 /** What else is wrong with a member, each after a comma; empty: nothing. */
-export function troubles(member: Member): string {
+export function troubles(member: MemberStatus): string {
   const { problem, drained } = member;
   const more = [problem === 'full' ? null : problem, drained ? 'drained' : null];
   return diskTrouble(member) + more.map((text) => (text === null ? '' : `, ${text}`)).join('');
 }
 
 /** The state of a running server's disk; empty when it is well. */
-function diskTrouble({ health, disk }: Member): string {
+function diskTrouble({ health, disk }: MemberStatus): string {
   const isThere = health === 'alive' || health === 'suspect';
   return isThere && disk !== null && disk !== 'well' ? `, disk ${disk}` : '';
 }
@@ -192,13 +187,13 @@ function isOff(clockOffsetMillis: number | null): boolean {
   return clockOffsetMillis !== null && Math.abs(clockOffsetMillis) > clockOffsetShownMillis;
 }
 
-function clockText({ name, clockOffsetMillis }: Member): string {
+function clockText({ name, clockOffsetMillis }: MemberStatus): string {
   const seconds = Math.round((clockOffsetMillis ?? 0) / 1000);
   const far = ago(Math.abs(seconds) * 1000);
   return `${printable(name)} is ${far} ${seconds > 0 ? 'ahead' : 'behind'}`;
 }
 
-function noLeader({ leaderless }: Status['self']): string {
+function noLeader({ leaderless }: ClusterStatus['self']): string {
   if (leaderless === null) return 'none';
   const { millis, lastLeader } = leaderless;
   const before =
@@ -208,14 +203,14 @@ function noLeader({ leaderless }: Status['self']): string {
   return `none for ${ago(millis)} (${before})`;
 }
 
-function backupText({ ageMillis, shippers, error }: NonNullable<Status['backup']>): string {
+function backupText({ ageMillis, shippers, error }: NonNullable<ClusterStatus['backup']>): string {
   const full = ageMillis === null ? 'no full one yet' : `last full one ${ago(ageMillis)} ago`;
   const [shipper] = shippers;
   if (shipper === undefined || error !== null) return full;
   return `${full}, ${printable(shipper)} ships the log`;
 }
 
-function countsOf({ members, joint }: Status): string {
+function countsOf({ members, joint }: ClusterStatus): string {
   const voting = members.filter(({ role }) => role === 'voter').length;
   const change = joint ? ', a change of voters is in progress' : '';
   return `${counted(voting, 'voter')}, ${members.length - voting} non-voting${change}`;

@@ -10,19 +10,13 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { printable } from '../../base/text/one-line.js';
 import type { Client } from '../../client/client.js';
 import type { CallOptions } from '../../client/types/calls.js';
+import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
 import { anyCluster, type CommandContext, taken, warn } from '../common/context.js';
 import { describeError } from '../common/error-text.js';
-import {
-  failures,
-  type Member,
-  membersText,
-  type Status,
-  statusText,
-  troubles,
-} from './status-text.js';
+import { failures, membersText, statusText, troubles } from './status-text.js';
 
 /** What to ask for, and what to show of each answer. */
-export interface Watched<State = Status> {
+export interface Watched<State = ClusterStatus> {
   /** Interval of the polls, milliseconds. */
   readonly askMillis: number;
   ask(client: Client, limits: CallOptions): Promise<State>;
@@ -109,7 +103,7 @@ class Screen {
 }
 
 /** Members that were added, were removed, or have a different line. */
-function changedMembers(before: Status | null, now: Status): readonly Change[] {
+function changedMembers(before: ClusterStatus | null, now: ClusterStatus): readonly Change[] {
   const old = new Map(before?.members.map((each) => [each.memberId, memberLine(each, before)]));
   const present = new Set(now.members.map(({ memberId }) => memberId));
   const changed = now.members.filter((each) => old.get(each.memberId) !== memberLine(each, now));
@@ -122,12 +116,12 @@ function changedMembers(before: Status | null, now: Status): readonly Change[] {
 
 /** Includes the id: a server that returns with an empty directory is a new member of the same
  * name. */
-function goneLine({ name, memberId }: Member): string {
+function goneLine({ name, memberId }: MemberStatus): string {
   return printable(`${name} (member ${memberId}) is no longer a member`);
 }
 
 /** One line, without values that change with every log entry. */
-function memberLine(member: Member, status: Status): string {
+function memberLine(member: MemberStatus, status: ClusterStatus): string {
   const { name, memberId, role, health, zone, addresses } = member;
   const leads = status.leader?.memberId === memberId ? ', leader' : '';
   const where = addresses.length === 0 ? '' : `, at ${addresses.join(' ')}`;
@@ -136,7 +130,7 @@ function memberLine(member: Member, status: Status): string {
   return printable(`${name} (member ${memberId}): ${role}${leads}, ${how}${where}`);
 }
 
-function statusLine({ leader, term, members, faultTolerance, joint, self }: Status): string {
+function statusLine({ leader, term, members, faultTolerance, joint, self }: ClusterStatus): string {
   const voters = members.filter(({ role }) => role === 'voter');
   const alive = voters.filter(({ health }) => health === 'alive').length;
   const others = members.length - voters.length;

@@ -4,13 +4,13 @@
  * it, or take it away from its holder.
  */
 
-import { once } from 'node:events';
 import { CommandError, QuorateError } from '../../base/errors.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { leaseTtlMillisDefault } from '../../base/limits.js';
 import { printable } from '../../base/text/one-line.js';
 import type { Leadership, Lock } from '../../client/calls/lock-calls.js';
 import { processName } from '../../client/process-name.js';
+import { until } from '../../client/support/abort.js';
 import type { Leader, LockOptions } from '../../client/types/calls.js';
 import { fenceEnvironment, kind, passable } from '../common/arguments.js';
 import { ChildCommand, exitCodeFor, graceShare, onEndSignals } from '../common/child-command.js';
@@ -194,7 +194,7 @@ async function hold(
     }
     const { key, token } = held;
     report({ name, key, token }, `holding "${printable(name)}" until Ctrl-C, token ${token}`);
-    await Promise.race([aborted(interrupt.signal), aborted(held.signal)]);
+    await Promise.race([interrupt.signal, held.signal].map((signal) => until(signal, () => {})));
     if (interrupt.signal.aborted) return interruptCode;
     throw new CommandError('the lock was lost');
   } catch (error) {
@@ -205,11 +205,6 @@ async function hold(
     // If this fails, the lock is released when its lease expires.
     await held?.[Symbol.asyncDispose]().catch(() => {});
   }
-}
-
-/** Resolves when the signal is aborted. */
-async function aborted(signal: AbortSignal): Promise<void> {
-  if (!signal.aborted) await once(signal, 'abort');
 }
 
 /**

@@ -24,7 +24,7 @@ export const killLeader = command({
     const { address } = client;
     const files = process.platform === 'linux' ? filesInProc() : filesByLsof();
     const { self } = await client.status();
-    if (self.role !== 'leader' || address === null || client.address !== address) {
+    if (self.role !== 'leader' || client.address !== address) {
       throw new CommandError('the leader has changed; try again');
     }
     const name = printable(self.name);
@@ -45,7 +45,7 @@ async function connectToLeader(context: CommandContext) {
   const status = await client.status();
   const leader = status.members.find(({ memberId }) => memberId === status.leader?.memberId);
   if (leader === undefined) throw new CommandError('there is no leader at the moment; try again');
-  const isHere = leader.memberId === status.self.memberId && client.address !== null;
+  const isHere = leader.memberId === status.self.memberId;
   const targets = isHere ? [client.address] : leader.addresses;
   await context.close();
   return context.connect({ targets, clusterId: status.clusterId ?? 'any' });

@@ -6,7 +6,7 @@
  */
 
 import type { Command } from 'commander';
-import { CommandError, QuorateError } from '../../base/errors.js';
+import { CommandError, hasCode } from '../../base/errors.js';
 import { printable } from '../../base/text/one-line.js';
 import type { Lock } from '../../client/calls/lock-calls.js';
 import type { Client } from '../../client/client.js';
@@ -20,7 +20,6 @@ import { streamOption } from '../streams/read.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
 import { terminalText } from '../text/printable.js';
-import { splitLine } from './shell-line.js';
 
 /** The key of `write`, `value` and `guess`. */
 const guessedKey = 'value';
@@ -212,7 +211,7 @@ export class ShellCommands {
       this.#locks.set(name, lock);
       return `held, token ${lock.token}`;
     } catch (error) {
-      if (!(error instanceof QuorateError) || error.code !== 'LOCKED') throw error;
+      if (!hasCode(error, 'LOCKED')) throw error;
       throw new CommandError(`${error.message}; lock "${name}" --wait 30s waits for it`);
     }
   }
@@ -263,5 +262,31 @@ function meantBy(typed: readonly string[]): readonly string[] {
   }
   if (first === 'read' && args.length === 1) return ['value'];
   if (first === 'lock' && args.length === 2 && !name.startsWith('-')) return ['hold', name];
+  return args;
+}
+
+/** The contents of '…', of "…", an escaped character, plain text, spaces, an unclosed quote. */
+const parts = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\]+)|(\s+)|(.)/gs;
+
+/**
+ * The arguments of a line. '…' is taken literally; in "…" only \" and \\ are escapes.
+ * @throws UsageError for an unclosed quote
+ */
+export function splitLine(line: string): readonly string[] {
+  const args: string[] = [];
+  let isWithin = false;
+  for (const [, single, double, escaped, plain, space, open] of line.matchAll(parts)) {
+    if (open !== undefined) {
+      throw new UsageError(`missing closing ${open}; for the character itself, write \\${open}`);
+    }
+    if (space !== undefined) {
+      isWithin = false;
+      continue;
+    }
+    const part = single ?? double?.replace(/\\(["\\])/g, '$1') ?? escaped ?? plain ?? '';
+    if (isWithin) args.push(`${args.pop() ?? ''}${part}`);
+    else args.push(part);
+    isWithin = true;
+  }
   return args;
 }

@@ -162,38 +162,26 @@ const ls = command({
   },
 });
 
-const pause = command({
-  description: 'deliver no more records to a group; its workers finish theirs, and wait',
-  parameters: groupName,
-  examples: ['group pause jobs workers'],
-  async run({ stream, group }, { connect, limits, report }) {
-    const client = await connect();
-    await client.pauseGroup(group, { stream, ...limits() });
-    report({ stream, paused: group }, `paused the group "${printable(group)}"`);
-  },
-});
+/** The command that pauses, resumes or deletes a group. */
+function groupChange(verb: 'pause' | 'resume' | 'delete', description: string) {
+  return command({
+    description,
+    parameters: groupName,
+    examples: [`group ${verb} jobs workers`],
+    async run({ stream, group }, { connect, limits, report }) {
+      const client = await connect();
+      await client[`${verb}Group`](group, { stream, ...limits() });
+      report({ stream, [`${verb}d`]: group }, `${verb}d the group "${printable(group)}"`);
+    },
+  });
+}
 
-const resume = command({
-  description: 'deliver records to a paused group again',
-  parameters: groupName,
-  examples: ['group resume jobs workers'],
-  async run({ stream, group }, { connect, limits, report }) {
-    const client = await connect();
-    await client.resumeGroup(group, { stream, ...limits() });
-    report({ stream, resumed: group }, `resumed the group "${printable(group)}"`);
-  },
-});
-
-const deleteGroup = command({
-  description: 'delete a group, but no record',
-  parameters: groupName,
-  examples: ['group delete jobs workers'],
-  async run({ stream, group }, { connect, limits, report }) {
-    const client = await connect();
-    await client.deleteGroup(group, { stream, ...limits() });
-    report({ stream, deleted: group }, `deleted the group "${printable(group)}"`);
-  },
-});
+const pause = groupChange(
+  'pause',
+  'deliver no more records to a group; its workers finish theirs, and wait',
+);
+const resume = groupChange('resume', 'deliver records to a paused group again');
+const deleteGroup = groupChange('delete', 'delete a group, but no record');
 
 const deadLetterSource = {
   ...groupName,

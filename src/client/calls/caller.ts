@@ -13,25 +13,20 @@ import type { Decoded, Writable } from '../../proto/protobuf.js';
 import { lengthOf, type SharedRecord } from '../connection/backlog.js';
 import type { RequestLimits } from '../connection/requests.js';
 import type { ClientCore } from '../core.js';
-
-/** Time limit and abort signal of a call. */
-export interface CallLimits {
-  readonly timeoutMillis: number | undefined;
-  readonly signal: AbortSignal | undefined;
-}
+import type { CallOptions } from '../types/calls.js';
 
 /** A write with its checked arguments. @internal */
 export interface Write<Request, Response, T> {
   readonly request: Writable<Request>;
   /** The same as an append that may share its command with others. @default it may not */
   readonly shared?: SharedRecord;
-  readonly options: CallLimits;
+  readonly options: CallOptions;
   /** Turns the response into a result. @param position of a shared record in its command */
   readonly result: (response: Decoded<Response>, position: number) => T;
 }
 
 /** The options of a request outside the session. See `Question` for the last two. */
-export interface AskOptions extends CallLimits {
+export interface AskOptions extends CallOptions {
   readonly consistency?: Consistency;
   readonly removes?: string;
 }
@@ -101,19 +96,19 @@ export class Caller {
     this.core.watch();
   }
 
-  #begin(options: CallLimits, asksLeader: boolean, bytes = 0): RequestLimits {
+  #begin(options: CallOptions, asksLeader: boolean, bytes = 0): RequestLimits {
     const { settings, session } = this.core;
     const wayMillis = bytes === 0 ? 0 : transmissionMillis(session.bytes + bytes);
     const { timeoutMillis = settings.timeoutMillis + wayMillis, signal } = options;
     this.begin();
-    if (asksLeader) this.core.askedLeader();
+    if (asksLeader) this.core.serverChoice.askedLeader(this.core.clock.monotonicMillis());
     return { deadlineMillis: this.core.runningClock.monotonicMillis() + timeoutMillis, signal };
   }
 }
 
 /** For a call that begins now and may need several requests. Returns a function that gives the
  * limits of a further request: the time that the call has left. @internal */
-export function remainingLimits(core: ClientCore, limits: CallLimits): () => CallLimits {
+export function remainingLimits(core: ClientCore, limits: CallOptions): () => CallOptions {
   const { runningClock, settings } = core;
   const { timeoutMillis = settings.timeoutMillis, signal } = limits;
   const deadlineMillis = runningClock.monotonicMillis() + timeoutMillis;

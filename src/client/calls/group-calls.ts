@@ -32,8 +32,6 @@ const restartMillis = 100;
 /** How long `close` waits for the last acknowledgements, milliseconds. */
 const closeMillisMax = 1000;
 
-const defaultLimits = { timeoutMillis: undefined, signal: undefined };
-
 /** Calls about consumer groups. */
 export class GroupCalls {
   readonly #caller: Caller;
@@ -71,8 +69,7 @@ export class GroupCalls {
     const { ttlMillis = Math.ceil(Math.min(read.ackTimeoutMillis, leaseTtlMillisDefault)) } = read;
     this.#caller.begin();
     const failed = new AbortController();
-    const others = read.signal === undefined ? [] : [read.signal];
-    const stopped = new FirstAbort([this.#consumers.closing, failed.signal, ...others]);
+    const stopped = new FirstAbort([this.#consumers.closing, failed.signal, read.signal]);
     const { signal } = stopped;
     const fail = (error: unknown): void => failed.abort(error);
     const handlers: RunningHandlers = { count: 0, onFree: () => {}, fail };
@@ -176,7 +173,7 @@ export class GroupCalls {
 
   #depsOf({ stream, group }: ConsumerSettings, lease: Lease): ConsumerDeps {
     // A consumer can work for as long as its lease is valid.
-    const limits = { timeoutMillis: lease.ttlMillis, signal: undefined };
+    const limits = { timeoutMillis: lease.ttlMillis };
     return {
       clock: this.#caller.core.clock,
       lease,
@@ -189,7 +186,7 @@ export class GroupCalls {
       write: (success) =>
         this.#caller.write(methods.txn, () => ({
           request: this.#fenceOrigins.tiedIn({ success }),
-          options: defaultLimits,
+          options: {},
           result: (done) => this.#fenceOrigins.acceptedIn({ success }, done, done.index),
         })),
       read: async (seq, limit, streamId) => {

@@ -34,7 +34,7 @@ export async function runWhileHolding<Holder extends Held>(
   core: ClientCore,
   loop: HoldingLoop<Holder>,
 ): Promise<void> {
-  const stopped = new FirstAbort(loop.stops.filter((stop) => stop !== undefined));
+  const stopped = new FirstAbort(loop.stops);
   const { signal } = stopped;
   core.holdProcess(true);
   try {

@@ -78,7 +78,7 @@ export class InitialWatch implements Watch {
 
   async *#all(): AsyncGenerator<WatchedRevision, void, undefined> {
     const { signal: own, first } = this.#keys;
-    const either = new FirstAbort([this.#closing.signal, ...(own ? [own] : [])]);
+    const either = new FirstAbort([this.#closing.signal, own]);
     const { signal } = either;
     try {
       for (let limits = first; ; limits = null) {

@@ -24,7 +24,7 @@ import type {
   WhileLeadingOptions,
   WhileLockedOptions,
 } from '../types/calls.js';
-import { type Caller, type CallLimits, remainingLimits } from './caller.js';
+import { type Caller, remainingLimits } from './caller.js';
 import { runWhileHolding } from './holding-loop.js';
 import type { KeyCalls } from './key-calls.js';
 import type { Lease, LeaseKeeper } from './lease.js';
@@ -210,13 +210,12 @@ export class LockCalls {
   }
 
   /** @param lockHolders 0: the name is that of an election */
-  async #first(name: string, lockHolders: number, limits: CallLimits): Promise<Leader | null> {
+  async #first(name: string, lockHolders: number, limits: CallOptions): Promise<Leader | null> {
     const how = { ...limits, consistency: 'linearizable' } as const;
     return leaderOf(await this.#caller.ask(methods.getLeader, { name, lockHolders }, how));
   }
 
   #line(queue: QueueName): LockQueue {
-    const usual = { timeoutMillis: undefined, signal: undefined };
     return new LockQueue(queue, {
       keys: this.#keys,
       leases: this.#leases,
@@ -224,7 +223,7 @@ export class LockCalls {
       core: this.#caller.core,
       join: (request, options) =>
         this.#caller.write(methods.joinQueue, () => ({ request, options, result: (done) => done })),
-      first: () => this.#first(queue.name, queue.isElection ? 0 : queue.holders, usual),
+      first: () => this.#first(queue.name, queue.isElection ? 0 : queue.holders, {}),
     });
   }
 }
@@ -309,8 +308,7 @@ export class Leadership extends Holder {
 
   /** Replaces the value that observers see. Rejects with FENCED if this client leads no more. */
   async proclaim(value: Data, options?: CallOptions): Promise<void> {
-    const { timeoutMillis, signal } = leadershipTakes.proclaim.options(options);
-    const limits = { timeoutMillis, signal };
+    const limits = leadershipTakes.proclaim.options(options);
     const bytes = leadershipTakes.proclaim.value(value);
     await this.#keys.put(this.key, bytes, { ...limits, lease: 'keep', fence: this });
   }

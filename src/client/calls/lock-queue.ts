@@ -13,8 +13,8 @@ import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Writable } from '../../proto/protobuf.js';
 import type { ClientCore } from '../core.js';
 import { AbortWatch, abortReason, FirstAbort } from '../support/abort.js';
-import type { Leader } from '../types/calls.js';
-import { type CallLimits, remainingLimits } from './caller.js';
+import type { CallOptions, Leader } from '../types/calls.js';
+import { remainingLimits } from './caller.js';
 import type { KeyCalls } from './key-calls.js';
 import type { Lease, LeaseKeeper } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
@@ -26,7 +26,7 @@ export interface LockQueueDeps {
   readonly keeper: LeaseKeeper;
   readonly core: ClientCore;
   /** Takes a place, as a write of the client's session. */
-  join(request: Writable<v1.QueueRequest>, limits: CallLimits): Promise<v1.JoinQueueResponse>;
+  join(request: Writable<v1.QueueRequest>, limits: CallOptions): Promise<v1.JoinQueueResponse>;
   /** Reads who holds the first place. */
   first(): Promise<Leader | null>;
 }
@@ -43,7 +43,7 @@ export interface Standing extends Omit<Waiter, 'hasTurn'> {
 }
 
 /** How a place is taken and waited for. */
-export interface LockQueueOptions extends CallLimits {
+export interface LockQueueOptions extends CallOptions {
   readonly ttlMillis: number;
   /** Undefined: forever. */
   readonly waitMillis: number | undefined;
@@ -80,7 +80,7 @@ export class LockQueue {
    */
   async stand(value: Uint8Array, options: LockQueueOptions): Promise<Standing> {
     const { waitMillis } = options;
-    const waitLimit = new FirstAbort(options.signal ? [options.signal] : []);
+    const waitLimit = new FirstAbort([options.signal]);
     const timeIsUp = () => waitLimit.abort(new QuorateError('LOCKED', notFreeText));
     if (waitMillis === 0) timeIsUp();
     const timer = waitMillis ? this.#deps.core.clock.after(waitMillis, timeIsUp) : null;
@@ -160,7 +160,11 @@ export class LockQueue {
     this.#persist(revoke, waiting).then(ended, ended);
   }
 
-  async #put(value: Uint8Array, lease: number, limits: CallLimits): Promise<Omit<Waiter, 'lease'>> {
+  async #put(
+    value: Uint8Array,
+    lease: number,
+    limits: CallOptions,
+  ): Promise<Omit<Waiter, 'lease'>> {
     const request = { ...this.#name, value, lease: String(lease) };
     const { position, hasTurn } = await this.#deps.join(request, limits);
     return { key: decoder.decode(position?.key), token: position?.token ?? 0, hasTurn };

@@ -27,7 +27,7 @@ import {
 import { takes } from '../arguments.js';
 import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.js';
 import type { DisconnectOptions, TopOptions, TopReport } from '../types/top-shapes.js';
-import { type Caller, type CallLimits, strange } from './caller.js';
+import { type Caller, strange } from './caller.js';
 
 /** A backup made by a server. */
 export interface ServerBackup {
@@ -245,12 +245,15 @@ export class OperatorCalls {
   }
 
   /** All users and roles, without passwords. @internal */
-  auth(limits: CallLimits): Promise<Decoded<v1.GetAuthResponse>> {
+  auth(limits: CallOptions): Promise<Decoded<v1.GetAuthResponse>> {
     return this.#caller.ask(methods.getAuth, {}, { ...limits, consistency: 'linearizable' });
   }
 
   /** Makes one change. Rejects with BAD_REQUEST if it is not possible. @internal */
-  changeAuth(change: Writable<v1.ChangeAuthRequest['change']>, options: CallLimits): Promise<void> {
+  changeAuth(
+    change: Writable<v1.ChangeAuthRequest['change']>,
+    options: CallOptions,
+  ): Promise<void> {
     return this.#caller.write(methods.changeAuth, () => ({
       request: { change },
       options,

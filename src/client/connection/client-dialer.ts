@@ -33,8 +33,6 @@ export interface ClientDialerOptions {
   readonly tls?: Pick<SecureContextOptions, 'ca' | 'cert' | 'key'> | null;
 }
 
-const defaults = { secret: null, tls: null };
-
 /** Limit until the connection is accepted, milliseconds. */
 const acceptMillisMax = 3000;
 
@@ -64,7 +62,7 @@ export function createClientDialer(
   options: ClientDialerOptions,
   deps: { readonly clock: Clock },
 ): ClientDialer {
-  return new TlsClientDialer({ ...defaults, ...options }, deps.clock);
+  return new TlsClientDialer({ secret: null, tls: null, ...options }, deps.clock);
 }
 
 class TlsClientDialer implements ClientDialer {

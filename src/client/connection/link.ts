@@ -101,6 +101,13 @@ interface LinkDeps {
   readonly login?: Login | undefined;
 }
 
+/** What the parts of a client that send requests over the link work with. */
+export interface LinkUserDeps {
+  readonly link: Link;
+  readonly clock: Clock;
+  readonly rng: Rng;
+}
+
 /** The connection to the server in use. */
 export class Link {
   readonly window: Window;
@@ -108,10 +115,8 @@ export class Link {
   serverAddresses: readonly string[] = [];
   readonly #settings: ClientSettings;
   readonly #clock: Clock;
-  readonly #dialer: ClientDialer;
+  readonly #deps: LinkDeps;
   readonly #targets: Targets;
-  readonly #binding: ClusterBinding;
-  readonly #login: Login | undefined;
   readonly #handlers: LinkHandlers;
   #stream: ClientStream | null = null;
   #address = '';
@@ -145,10 +150,8 @@ export class Link {
   constructor(settings: ClientSettings, deps: LinkDeps, handlers: LinkHandlers) {
     this.#settings = settings;
     this.#clock = deps.clock;
-    this.#dialer = deps.dialer;
+    this.#deps = deps;
     this.#targets = deps.targets;
-    this.#binding = deps.binding;
-    this.#login = deps.login;
     this.#handlers = handlers;
     const opened = (): void => handlers.drained();
     this.window = new Window(settings.timeoutMillis, { clock: deps.clock, rng: deps.rng, opened });
@@ -289,7 +292,7 @@ export class Link {
     if (this.#trouble === untried) this.#trouble = `${address}: no answer yet`;
     const dialledMillis = this.#clock.monotonicMillis();
     let connectMillis = 0;
-    const stream = await this.#dialer.dial(address, signal, () => {
+    const stream = await this.#deps.dialer.dial(address, signal, () => {
       connectMillis = this.#clock.monotonicMillis() - dialledMillis;
       accepted();
     });
@@ -414,7 +417,7 @@ export class Link {
     const serverHello = readMessage(first)?.hello ?? null;
     if (serverHello === null) return new Error('it answers, but not as a Quorate server');
     if (this.#ended) return new Error('the client is closed');
-    return this.#binding.error(address, serverHello) ?? serverHello;
+    return this.#deps.binding.error(address, serverHello) ?? serverHello;
   }
 
   #take(stream: ClientStream, address: string, serverHello: ServerHello): void {
@@ -431,13 +434,13 @@ export class Link {
     this.#openedAtMillis = this.#clock.monotonicMillis();
     this.#fresh = true;
     this.#blocked = false;
-    const move = this.#binding.enter(serverHello);
+    const move = this.#deps.binding.enter(serverHello);
     // A new cluster has log indexes of its own.
     if (move !== null) this.#seenIndex = 0;
     const first = {
       clientId: stream.clientId,
       seenIndex: this.#seenIndex,
-      login: loginOf(this.#login),
+      login: loginOf(this.#deps.login),
     };
     // Before the login, a server takes only small messages.
     this.#out.unshift(encode(v1.BatchRequest, first));

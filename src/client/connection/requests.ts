@@ -7,15 +7,14 @@
  * Otherwise a program would read, miss its write, and repeat it, and both would take effect.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
-import type { Rng } from '../../base/rng.js';
 import { type EncodedCall, responseOf } from '../../proto/client/api.js';
 import type { Consistency } from '../../proto/client/client-messages.js';
 import { withPriority } from '../../proto/client/priority.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
-import type { Link, Receiver, Reply } from './link.js';
+import type { Link, LinkUserDeps, Receiver, Reply } from './link.js';
 import { isFinal, nextStep, timeoutOf } from './routing.js';
 
 /** A request before it has an id. */
@@ -58,17 +57,10 @@ interface PlainRequest extends Receiver {
   watch?: AbortWatch;
 }
 
-/** What requests and sessions work with. */
-export interface RequestsDeps {
-  readonly link: Link;
-  readonly clock: Clock;
-  readonly rng: Rng;
-}
-
 /** All open requests outside sessions. */
 export class Requests {
   readonly #link: Link;
-  readonly #deps: RequestsDeps;
+  readonly #deps: LinkUserDeps;
   readonly #writes: Writes;
   readonly #open = new Set<PlainRequest>();
   /** Requests that wait for room in the window, the oldest first. Some may have ended since. */
@@ -76,7 +68,7 @@ export class Requests {
   #again: Timer | null = null;
   #failures = 0;
 
-  constructor(deps: RequestsDeps, writes: Writes) {
+  constructor(deps: LinkUserDeps, writes: Writes) {
     this.#writes = writes;
     this.#link = deps.link;
     this.#deps = deps;
@@ -120,8 +112,9 @@ export class Requests {
   }
 
   /** A new stream is open: sends every open request again. */
-  opened(): void {
-    this.#putAll();
+  sendAll(): void {
+    this.#unsent.drain();
+    for (const request of this.#open) if (request.id === 0) this.#put(request);
   }
 
   /** Sends the requests for which the window has room. */
@@ -217,11 +210,6 @@ export class Requests {
     }
   }
 
-  #putAll(): void {
-    this.#unsent.drain();
-    for (const request of this.#open) if (request.id === 0) this.#put(request);
-  }
-
   #send(request: PlainRequest): void {
     request.id = this.#link.expect(request);
     request.attempts += 1;
@@ -233,7 +221,7 @@ export class Requests {
   #putLater(delayMillis: number): void {
     this.#again ??= this.#deps.clock.after(delayMillis, () => {
       this.#again = null;
-      this.#putAll();
+      this.sendAll();
     });
   }
 

@@ -64,7 +64,7 @@ export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep
       const { retryAfterMillis } = error;
       const delayMillis =
         retryAfterMillis === undefined
-          ? someOf(grown, rng)
+          ? withJitter(grown, rng)
           : rng.between(retryAfterMillis, 2 * retryAfterMillis);
       return { move: false, delayMillis };
     }
@@ -74,13 +74,13 @@ export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep
       // An election takes a few hundred milliseconds: frequent attempts find its end soon.
       return {
         move: failures % leaderlessMax === 0,
-        delayMillis: someOf(Math.min(grown, 50), rng),
+        delayMillis: withJitter(Math.min(grown, 50), rng),
       };
     case 'OUT_OF_ORDER':
     case 'LEADER_CHANGED':
-      return { move: false, delayMillis: failures === 1 ? 0 : someOf(grown, rng) };
+      return { move: false, delayMillis: failures === 1 ? 0 : withJitter(grown, rng) };
     default:
-      return { move: false, delayMillis: someOf(grown, rng) };
+      return { move: false, delayMillis: withJitter(grown, rng) };
   }
 }
 
@@ -89,7 +89,7 @@ export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep
  * here. */
 export function nextStepOfCommand(error: ErrorInfo, failures: number, rng: Rng): NextStep {
   if (error.code !== 'DISK_FAILED') return nextStep(error, failures, rng);
-  return { move: false, delayMillis: someOf(grownMillis(failures), rng) };
+  return { move: false, delayMillis: withJitter(grownMillis(failures), rng) };
 }
 
 /** `BatchCall.timeout_millis` of a call that is sent now. Both times are monotonic milliseconds. */
@@ -103,6 +103,6 @@ function grownMillis(failures: number): number {
 }
 
 /** A random time, at least half of the given one. */
-function someOf(fullMillis: number, rng: Rng): number {
+export function withJitter(fullMillis: number, rng: Rng): number {
   return rng.between(Math.ceil(fullMillis / 2), fullMillis);
 }

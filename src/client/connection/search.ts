@@ -11,6 +11,7 @@ import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import { hasCode, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 import type { ClientSettings } from '../options.js';
+import { withJitter } from './routing.js';
 
 /** The pauses between dials are this many times longer once the client's cluster seems to be gone:
  * five seconds at most. Servers of another cluster have clients of their own to accept. */
@@ -193,7 +194,8 @@ const foreignRounds = 5;
 /** The addresses to try, in rounds. Invariant: a client that has to leave one server after the
  * other tries every address, whatever else these servers have answered (docs/adr/0024). */
 export class Targets {
-  readonly #given: readonly string[];
+  /** The addresses that the program named. */
+  readonly given: readonly string[];
   readonly #inOrder: boolean;
   readonly #rng: Rng;
   #learned: string[] = [];
@@ -213,14 +215,9 @@ export class Targets {
 
   /** @param inOrder whether to try the addresses of each kind in the given order */
   constructor(given: readonly string[], inOrder: boolean, rng: Rng) {
-    this.#given = [...new Set(given)];
+    this.given = [...new Set(given)];
     this.#inOrder = inOrder;
     this.#rng = rng;
-  }
-
-  /** The addresses that the program named, for messages. */
-  get given(): readonly string[] {
-    return this.#given;
   }
 
   /** The next address to dial, and how long to wait before. It counts as tried. */
@@ -314,7 +311,7 @@ export class Targets {
   #untried(): readonly string[] {
     const isDue = (address: string): boolean =>
       !this.isTried(address) && !this.#left.has(address) && !this.#foreign.has(address);
-    const kinds = [this.#recommended, this.#given, this.#learned].map((list) => list.filter(isDue));
+    const kinds = [this.#recommended, this.given, this.#learned].map((list) => list.filter(isDue));
     const preferred = kinds.map((list) => list.filter((address) => !this.#avoided.has(address)));
     return [...preferred, ...kinds].find(({ length }) => length > 0) ?? [];
   }
@@ -325,10 +322,10 @@ export class Targets {
       this.#isFull = false;
       const full = Math.min(fullPauseMillisFirst * 2 ** this.#fullRounds, fullPauseMillisMax);
       this.#fullRounds = Math.min(this.#fullRounds + 1, 16);
-      return this.#rng.between(Math.floor(full / 2), full);
+      return withJitter(full, this.#rng);
     }
     const exponent = Math.min(this.#roundsInVain - 1, 16);
     const full = Math.min(pauseMillisFirst * 2 ** exponent, pauseMillisMax);
-    return this.#rng.between(Math.floor(full / 2), full);
+    return withJitter(full, this.#rng);
   }
 }

@@ -9,13 +9,13 @@
  * harm: any server accepts any request.
  */
 
-import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
+import { afterEvents, type Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
 import { methods, responseOf, statusOf } from '../../proto/client/api.js';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
 import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.js';
 import type { ClientSettings } from '../options.js';
-import type { Link, Receiver, Reply } from './link.js';
+import type { LinkUserDeps, Receiver, Reply } from './link.js';
 import type { Targets } from './search.js';
 
 const probeEveryMillis = 2000;
@@ -45,11 +45,8 @@ const goals = ['away', 'leader', 'near'] as const;
 type Goal = (typeof goals)[number];
 
 /** What the choice works with. */
-export interface ServerChoiceDeps {
-  readonly link: Link;
-  readonly clock: Clock;
+export interface ServerChoiceDeps extends LinkUserDeps {
   readonly targets: Targets;
-  readonly rng: Rng;
 }
 
 /** Chooses the server of one client, and moves the client there. */

@@ -23,8 +23,7 @@ import {
   type Work,
 } from './backlog.js';
 import type { ClusterMove } from './cluster-binding.js';
-import type { Link, Receiver, Reply } from './link.js';
-import type { RequestsDeps } from './requests.js';
+import type { Link, LinkUserDeps, Receiver, Reply } from './link.js';
 import { isFinal, nextStepOfCommand, timeoutOf } from './routing.js';
 
 /** See `SenderLimits`. */
@@ -57,7 +56,7 @@ export class Session implements CommandOwner {
   #roundError: ErrorInfo | null = null;
 
   /** @param doubtsEnded called when writes are no longer in doubt */
-  constructor(settings: ClientSettings, deps: RequestsDeps, doubtsEnded: () => void) {
+  constructor(settings: ClientSettings, deps: LinkUserDeps, doubtsEnded: () => void) {
     this.#doubtsEnded = doubtsEnded;
     this.#settings = settings;
     this.#link = deps.link;
@@ -143,21 +142,11 @@ export class Session implements CommandOwner {
     if (this.isBusy) this.#pumpSoon();
   }
 
-  /** A new stream is open: everything without an outcome is sent again, in order. */
-  opened(): void {
-    this.#resume();
-  }
-
   closed(): void {
     this.#isRegistering = false;
     for (const command of this.#sender.writes) {
       if (command.isInFlight) this.#sender.failed(command, disconnected);
     }
-  }
-
-  /** Requests may be sent again. */
-  drained(): void {
-    this.#pump();
   }
 
   /** The client has moved to another cluster, which does not know what was sent in the old one. */
@@ -195,11 +184,12 @@ export class Session implements CommandOwner {
     this.#willPump = true;
     this.#clock.afterTurn(() => {
       this.#willPump = false;
-      this.#pump();
+      this.pump();
     });
   }
 
-  #pump(): void {
+  /** Sends what may be sent now. Opens the session first, if there is none. */
+  pump(): void {
     if (this.#again || !this.#link.isWritable || !this.isBusy) return;
     if (this.id !== 0) this.#sender.pump();
     else if (!this.#isRegistering) this.#register();
@@ -227,7 +217,7 @@ export class Session implements CommandOwner {
       this.#sender.session = responseOf(methods.openSession.responseType, response).session;
       this.#failures = 0;
       this.#link.served();
-      this.#pump();
+      this.pump();
     } else if (isFinal(error.code)) this.#waiting.failAll(QuorateError.from(error));
     else {
       this.#error = error;
@@ -262,10 +252,11 @@ export class Session implements CommandOwner {
     if (!this.#link.isOpen) return;
     const step = error && nextStepOfCommand(error, ++this.#failures, this.#rng);
     if (error && step?.move) return this.#link.move(error.message);
-    this.#again = this.#clock.after(step?.delayMillis ?? 0, () => this.#resume());
+    this.#again = this.#clock.after(step?.delayMillis ?? 0, () => this.resume());
   }
 
-  #resume(): void {
+  /** Sends all writes without an outcome again, in order: after a pause, or on a new stream. */
+  resume(): void {
     this.#again?.cancel();
     this.#again = null;
     this.#sender.resume();

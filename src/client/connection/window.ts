@@ -15,7 +15,7 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
-import { isFinal } from './routing.js';
+import { isFinal, withJitter } from './routing.js';
 
 /** Calls. A server works on far fewer reads at once, and a session has no more writes. */
 const sizeMax = 2048;
@@ -163,8 +163,7 @@ export class Window {
     if (this.#pause !== null) return;
     const { clock, rng } = this.#deps;
     this.#pauseMillis = Math.min(Math.max(2 * this.#pauseMillis, pauseMillisMin), pauseMillisMax);
-    const fullMillis = Math.ceil(this.#pauseMillis);
-    this.#pause = clock.after(rng.between(Math.ceil(fullMillis / 2), fullMillis), () => {
+    this.#pause = clock.after(withJitter(Math.ceil(this.#pauseMillis), rng), () => {
       this.#pause = null;
       this.wake();
     });

@@ -15,9 +15,10 @@ import type {
   StreamRecord,
 } from '../../proto/client/client-messages.js';
 import type { ClusterMove } from '../connection/cluster-binding.js';
+import type { LinkUserDeps } from '../connection/link.js';
 import { leaderOf, recordOf } from '../support/messages.js';
 import type { Leader, PrefixRecord, StreamFollow } from '../types/calls.js';
-import { Reader, type ReaderDeps, Readers } from './reader.js';
+import { Reader, Readers } from './reader.js';
 
 /** The memory of a record besides its data, bytes. */
 const recordBytes = 128;
@@ -44,10 +45,10 @@ type Ended = (gone: Open) => void;
 
 /** All follows of a client, and its calls that wait. */
 export class Follows extends Readers<Open> {
-  readonly #deps: ReaderDeps;
+  readonly #deps: LinkUserDeps;
   readonly #inBackground = new Set<Open>();
 
-  constructor(deps: ReaderDeps) {
+  constructor(deps: LinkUserDeps) {
     super();
     this.#deps = deps;
   }
@@ -111,7 +112,7 @@ class Follow extends Reader<StreamRecord> {
    * this one. Null: they came from this cluster, as far as is known. */
   #sharedIndex: number | null = null;
 
-  constructor(plan: FollowPlan, deps: ReaderDeps, ended: Ended) {
+  constructor(plan: FollowPlan, deps: LinkUserDeps, ended: Ended) {
     super(deps, plan.signal, ended);
     this.#plan = plan;
     this.#nextSeq = plan.fromSeq;
@@ -156,7 +157,7 @@ class PrefixFollow extends Reader<PrefixRecord> {
   readonly #prefix: string;
   #position: PrefixPosition;
 
-  constructor({ prefix, after, signal }: PrefixPlan, deps: ReaderDeps, ended: Ended) {
+  constructor({ prefix, after, signal }: PrefixPlan, deps: LinkUserDeps, ended: Ended) {
     super(deps, signal, ended);
     this.#prefix = prefix;
     this.#position = after ?? { index: 0, stream: '', seq: 0, beganAt: null };
@@ -199,7 +200,7 @@ class LeaderFollow extends Reader<Leader | null> {
 
   constructor(
     plan: { readonly name: string; readonly signal: AbortSignal | undefined },
-    deps: ReaderDeps,
+    deps: LinkUserDeps,
     ended: Ended,
   ) {
     super(deps, plan.signal, ended);
@@ -227,15 +228,14 @@ class LeaderFollow extends Reader<Leader | null> {
 
 function isSame(now: Leader | null, before: Leader | null | undefined): boolean {
   if (now === null || !before) return now === before;
-  const mayBe = now.token === before.token && now.value.length === before.value.length;
-  return mayBe && now.value.every((byte, at) => byte === before.value[at]);
+  return now.token === before.token && Buffer.compare(now.value, before.value) === 0;
 }
 
 /** Has one item: the call has its response. */
 class Wait extends Reader<true> {
   readonly #call: EncodedCall;
 
-  constructor(call: EncodedCall, deps: ReaderDeps, ended: Ended) {
+  constructor(call: EncodedCall, deps: LinkUserDeps, ended: Ended) {
     super(deps, undefined, ended);
     this.#call = call;
   }

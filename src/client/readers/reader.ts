@@ -9,25 +9,16 @@
  * the program's loops.
  */
 
-import type { Clock } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import { QuorateError } from '../../base/errors.js';
-import type { Rng } from '../../base/rng.js';
 import type { EncodedCall } from '../../proto/client/api.js';
-import type { Link, Receiver, Reply } from '../connection/link.js';
+import type { LinkUserDeps, Receiver, Reply } from '../connection/link.js';
 import { isFinalForReader, nextStep } from '../connection/routing.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
 
 /** Most bytes that are on their way to a reader or wait for its program. One response may exceed
  * it, and so may a revision. */
 const spaceBytes = 1024 * 1024;
-
-/** What readers work with. */
-export interface ReaderDeps {
-  readonly link: Link;
-  readonly clock: Clock;
-  readonly rng: Rng;
-}
 
 type Result<Item> = IteratorResult<Item, undefined>;
 
@@ -86,7 +77,7 @@ export async function* untilClosed<Item>(
 
 export abstract class Reader<Item> implements Receiver {
   readonly kind = 'follow';
-  protected readonly deps: ReaderDeps;
+  protected readonly deps: LinkUserDeps;
   readonly #ended: (gone: this) => void;
   readonly #abort: AbortWatch | null = null;
   readonly #items = new Queue<Item>();
@@ -103,7 +94,7 @@ export abstract class Reader<Item> implements Receiver {
   #isOpen = true;
 
   /** @param ended called once, when the reader has ended. */
-  constructor(deps: ReaderDeps, signal: AbortSignal | undefined, ended: (gone: never) => void) {
+  constructor(deps: LinkUserDeps, signal: AbortSignal | undefined, ended: (gone: never) => void) {
     this.deps = deps;
     this.#ended = ended as (gone: this) => void;
     if (signal?.aborted) this.fail(abortReason(signal));

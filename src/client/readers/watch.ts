@@ -14,11 +14,12 @@ import { callOf, type EncodedCall, methods, responseOf } from '../../proto/clien
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Decoded, Writable } from '../../proto/protobuf.js';
 import type { ClusterMove } from '../connection/cluster-binding.js';
+import type { LinkUserDeps } from '../connection/link.js';
 import type { Requests } from '../connection/requests.js';
 import type { Session } from '../connection/session.js';
 import { keyValueOf } from '../support/messages.js';
 import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.js';
-import { Reader, type ReaderDeps, Readers } from './reader.js';
+import { Reader, Readers } from './reader.js';
 
 /** How often the server reports its progress, unless a watch wants that more often,
  * milliseconds. */
@@ -52,7 +53,7 @@ class OpenWatch extends Reader<WatchedRevision> implements Watch {
 
   constructor(
     { request, revision, progressMillis, signal }: WatchPlan,
-    deps: ReaderDeps,
+    deps: LinkUserDeps,
     ended: (gone: OpenWatch) => void,
   ) {
     super(deps, signal, ended);
@@ -114,7 +115,7 @@ function eventOf({ key, deleted, previous }: Decoded<v1.Change>): KeyEvent {
 }
 
 /** What watches work with. */
-interface WatchesDeps extends ReaderDeps {
+interface WatchesDeps extends LinkUserDeps {
   readonly requests: Requests;
   readonly session: Session;
 }

@@ -47,23 +47,16 @@ export class AbortWatch {
 /** A signal that is aborted with the first of several, until stopped. `AbortSignal.any` is no
  * substitute: Node keeps each such signal that has a listener, and all that the listener refers to,
  * until one of its sources is aborted. */
-export class FirstAbort {
-  readonly #controller = new AbortController();
+export class FirstAbort extends AbortController {
   readonly #watches: readonly AbortWatch[];
 
-  constructor(signals: readonly AbortSignal[]) {
-    this.#watches = signals.map((signal) => {
+  constructor(signals: readonly (AbortSignal | undefined)[]) {
+    super();
+    const given = signals.filter((signal) => signal !== undefined);
+    this.#watches = given.map((signal) => {
       if (signal.aborted) this.abort(abortReason(signal));
       return new AbortWatch(signal, () => this.abort(abortReason(signal)));
     });
-  }
-
-  get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
-  abort(reason?: unknown): void {
-    this.#controller.abort(reason);
   }
 
   stop(): void {

@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { splitLine } from '../../../src/cli/shell/shell-line.js';
+import { splitLine } from '../../../src/cli/shell/shell-commands.js';
 import { closeStages } from '../../support/cli/command-stage.js';
 import { ShellStage } from '../../support/cli/shell-stage.js';
 
