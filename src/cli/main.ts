@@ -7,7 +7,7 @@ import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
 import { exitCodeFor } from './common/child-command.js';
-import { taken, warn } from './common/context.js';
+import { outputFlushed, warn } from './common/context.js';
 import { describeError, type Ending, exitCodeOf, exitCodes } from './common/error-text.js';
 import { runCommandLine } from './common/usage.js';
 import { etcdVersionText, withTwoDashes } from './etcd/etcd.js';
@@ -35,7 +35,7 @@ export async function main(args: readonly string[]): Promise<void> {
     warn(describeError(error));
     ending.code = exitCodeOf(error);
   }
-  await taken();
+  await outputFlushed();
   process.exit(ending.code);
 }
 

@@ -177,14 +177,14 @@ const ofQueue = {
 };
 const fencing = { fence: v.exactOptional(claim) };
 const conditions = { ...fencing, expectedModRevision: v.exactOptional(whole) };
-const standing = { ttlMillis: v.optional(ttl, leaseTtlMillisDefault) };
-const waiting = { ...limits, ...standing, waitMillis: v.optional(waitLimit) };
+const withTtl = { ttlMillis: v.optional(ttl, leaseTtlMillisDefault) };
+const waiting = { ...limits, ...withTtl, waitMillis: v.optional(waitLimit) };
 const ofLock = {
   value: v.optional(ownBytes),
   holders: v.optional(wholeFrom(1, lockHoldersMax), 1),
 };
 const repeating = {
-  ...standing,
+  ...withTtl,
   signal: v.optional(signal),
   onError: v.optional(callback<(error: unknown) => void>()),
 };
@@ -199,7 +199,7 @@ const once = {
   idempotencyMillis: v.optional(ttl, idempotencyMillisDefault),
 };
 const appendOptions = optionsOf<AppendOptions>()({ ...limits, ...appendOpOptions, ...once });
-const leaseOptions = optionsOf<LeaseOptions>()({ ...limits, ...standing, id: v.optional(count) });
+const leaseOptions = optionsOf<LeaseOptions>()({ ...limits, ...withTtl, id: v.optional(count) });
 const rangeOptions = optionsOf<RangeOptions>()({ ...reading, ...rangeOpOptions });
 
 /** A schema, or a reader of options, as its call uses it. */

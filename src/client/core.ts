@@ -165,7 +165,7 @@ export class ClientCore {
   }
 
   /** Called when something is opened: ticks until nothing is open. */
-  watch(): void {
+  startTicking(): void {
     if (this.#isEnded) return;
     this.#awaited(true);
     this.#tickSoon();
@@ -174,7 +174,7 @@ export class ClientCore {
   /** Keeps the process alive although no caller waits, or undoes one such call. */
   holdProcess(isHeld: boolean): void {
     this.#holds += isHeld ? 1 : -1;
-    this.watch();
+    this.startTicking();
   }
 
   /** Ends the client: open calls fail, readers end, queued requests are sent, the session is
@@ -242,9 +242,9 @@ export class ClientCore {
   }
 
   #postLast(call: EncodedCall): void {
-    const noMember = { kind: 'priority', replied: () => {} } as const;
+    const ignoring = { kind: 'priority', replied: () => {} } as const;
     const { link } = this;
-    link.post({ id: link.expect(noMember), ...call });
+    link.post({ id: link.expect(ignoring), ...call });
   }
 
   /** Tells the program in a later turn, so that its code cannot break into ours. */

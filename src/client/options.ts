@@ -188,8 +188,8 @@ export function resolveOptions(options?: ConnectOptions) {
   const named = read.targets ?? local?.addresses;
   // If two clusters run on this machine, use the first one.
   const inOrder = read.inOrder || named === undefined;
-  const habits = { preferLeader, preferNear, inOrder };
-  return Object.freeze({ ...read, targets: named ?? targetsOfMachine(), ...habits });
+  const preferences = { preferLeader, preferNear, inOrder };
+  return Object.freeze({ ...read, targets: named ?? targetsOfMachine(), ...preferences });
 }
 
 /** @throws QuorateError BAD_REQUEST if QUORATE_TARGETS is wrong. */

@@ -174,7 +174,7 @@ const restoreOnce = command({
   async run(given) {
     const { location, data, id, cluster } = given as Required<typeof given>;
     endWithServer();
-    const order = await import('../../tools/backup/continuous/restore-order.js');
+    const restoring = await import('../../tools/backup/continuous/restore-order.js');
     const report: (line: RestoreReport) => void = printJson;
     const target = { timeMillis: given.toTime, revision: given.toRevision };
     const listener: RecoveryListener = {
@@ -182,7 +182,7 @@ const restoreOnce = command({
       warn: (warning) => report({ warning }),
     };
     const folder = await open(location, given.keyFile);
-    report(await order.restoreOnce(folder, { data, id, cluster, target }, listener));
+    report(await restoring.restoreOnce(folder, { data, id, cluster, target }, listener));
   },
 });
 

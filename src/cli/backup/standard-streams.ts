@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { CommandError } from '../../base/errors.js';
 import { temporaryPath } from '../../tools/temporary-path.js';
-import { type CommandContext, taken, warn } from '../common/context.js';
+import { type CommandContext, outputFlushed, warn } from '../common/context.js';
 import { exitCodes } from '../common/error-text.js';
 import { redirectedInput } from '../text/input.js';
 
@@ -38,7 +38,7 @@ export function toStandardOutput<T>(write: (path: string) => Promise<T>): Promis
     };
     process.stdout.prependOnceListener('error', cutOff);
     await pipeline(fs.createReadStream(path), process.stdout, { end: false });
-    await taken();
+    await outputFlushed();
     process.stdout.off('error', cutOff);
     return result;
   });

@@ -11,7 +11,7 @@ import { printable } from '../../base/text/one-line.js';
 import type { Client } from '../../client/client.js';
 import type { CallOptions } from '../../client/types/calls.js';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
-import { anyCluster, type CommandContext, taken, warn } from '../common/context.js';
+import { anyCluster, type CommandContext, outputFlushed, warn } from '../common/context.js';
 import { describeError } from '../common/error-text.js';
 import { failures, membersText, statusText, troubles } from './status-text.js';
 
@@ -82,7 +82,7 @@ export async function watchCluster<State>(
       else if (text !== trouble) warn(text);
       trouble = text;
     }
-    await taken();
+    await outputFlushed();
     await pause(watched.askMillis, undefined, { signal });
   }
 }

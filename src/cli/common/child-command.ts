@@ -56,7 +56,7 @@ export class ChildCommand {
   /** Its exit code. Rejects with a CommandError if the file exists but cannot be run. */
   readonly exited: Promise<number>;
   readonly #child: ChildProcess;
-  readonly #isInFront: boolean;
+  readonly #isForeground: boolean;
   #killing: NodeJS.Timeout | undefined;
   #wasSignalled = false;
   #wasKilled = false;
@@ -65,10 +65,10 @@ export class ChildCommand {
 
   constructor([file = '', ...args]: readonly string[], options: ChildOptions) {
     const { environment, input, output = 'inherit' } = options;
-    this.#isInFront = input === undefined && process.stdin.isTTY === true;
+    this.#isForeground = input === undefined && process.stdin.isTTY === true;
     this.#child = spawn(file, args, {
       stdio: [input === undefined ? 'inherit' : 'pipe', output, 'inherit'],
-      detached: !this.#isInFront,
+      detached: !this.#isForeground,
       env: { ...process.env, ...environment },
     });
     // A command does not have to read its input.
@@ -87,7 +87,7 @@ export class ChildCommand {
   /** Passes on a signal that this process got, unless the terminal has sent it to both. */
   pass(signal: NodeJS.Signals): void {
     this.#wasSignalled = true;
-    if (!this.#isInFront || signal === 'SIGTERM') this.#send(signal);
+    if (!this.#isForeground || signal === 'SIGTERM') this.#send(signal);
   }
 
   /** Sends SIGTERM now, and SIGKILL after `graceMillis`. Repeating it has no effect. */
@@ -123,7 +123,7 @@ export class ChildCommand {
   #send(signal: NodeJS.Signals | 0): boolean {
     const { pid } = this.#child;
     if (pid === undefined) return false;
-    if (!this.#isInFront) return sendTo(-pid, signal);
+    if (!this.#isForeground) return sendTo(-pid, signal);
     // To keep the terminal, it shares the process group of this process.
     if (signal !== 0) this.#descendants = descendantsOf([pid, ...this.#descendants]);
     return [pid, ...this.#descendants].filter((each) => sendTo(each, signal)).length > 0;

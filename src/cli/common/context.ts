@@ -114,10 +114,10 @@ export async function openClient(options: GlobalOptions, signal?: AbortSignal): 
   const secret = await credentialsOf(options);
   const timeoutMillis = timeLimitOf(options);
   // A command is too short for a move to the leader to pay off. People mean the first server.
-  const habits = { preferLeader: false, inOrder: true };
+  const preferences = { preferLeader: false, inOrder: true };
   // Null: the first cluster that it reaches.
   const clusterId = options.clusterId ?? (process.env['QUORATE_CLUSTER_ID'] || null);
-  return await connect({ targets, timeoutMillis, clusterId, signal, ...habits, ...secret });
+  return await connect({ targets, timeoutMillis, clusterId, signal, ...preferences, ...secret });
 }
 
 /** The time limit of a command, milliseconds. */
@@ -189,7 +189,7 @@ export function printJson(value: unknown): void {
  * Waits until all output has been written. Writes to a pipe are asynchronous: without this, a slow
  * reader would lose the end, or the waiting output would fill the memory.
  */
-export function taken(): Promise<void> {
+export function outputFlushed(): Promise<void> {
   const { stdout } = process;
   if (stdout.writableLength === 0) return Promise.resolve();
   return new Promise((resolve) => stdout.write('', () => resolve()));

@@ -83,7 +83,7 @@ const addressSpaceAdvice =
   'does not measure memory, or set NODE_OPTIONS=--disable-wasm-trap-handler';
 
 /** Advice for messages that are more specific than their code; null: the message needs none. */
-const clearer: readonly (readonly [RegExp, string | null])[] = [
+const specificAdvice: readonly (readonly [RegExp, string | null])[] = [
   [
     /--secret-file|--to-all-groups|not a whole number$|the sum is not|one reply: |--stale|see "quorate members"/,
     null,
@@ -101,7 +101,7 @@ const clearer: readonly (readonly [RegExp, string | null])[] = [
 function hintFor({ code, message }: QuorateError): string | null {
   // It may quote any other error, whose advice would be to repeat the write.
   if (message.includes('may still take effect')) return advice[code] ?? null;
-  const found = clearer.find(([pattern]) => pattern.test(message));
+  const found = specificAdvice.find(([pattern]) => pattern.test(message));
   return found === undefined ? (advice[code] ?? null) : found[1];
 }
 

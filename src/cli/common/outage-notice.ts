@@ -29,15 +29,15 @@ export async function withOutageNotice(
 
 /** Reports an outage at the second failed check in a row: by then an election has ended. */
 async function notice(client: Client, everyMillis: number, signal: AbortSignal): Promise<void> {
-  let looksInVain = 0;
+  let failedChecks = 0;
   for (;;) {
     await new Promise((resolve) => setTimeout(resolve, everyMillis).unref());
     if (signal.aborted) return;
     const outage = await outageAt(client, everyMillis);
     if (signal.aborted) return;
-    if (outage === null && looksInVain > 1) warn(`${client.address} is available again`);
-    looksInVain = outage === null ? 0 : looksInVain + 1;
-    if (outage !== null && looksInVain === 2) warn(outage);
+    if (outage === null && failedChecks > 1) warn(`${client.address} is available again`);
+    failedChecks = outage === null ? 0 : failedChecks + 1;
+    if (outage !== null && failedChecks === 2) warn(outage);
   }
 }
 

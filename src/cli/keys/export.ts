@@ -8,7 +8,7 @@ import { formatKeyLine } from '../../proto/client/key-lines.js';
 import { validateOutputFile } from '../backup/standard-streams.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
-import { taken } from '../common/context.js';
+import { outputFlushed } from '../common/context.js';
 import { withProgress } from '../common/progress.js';
 import { counted } from '../text/folded.js';
 import { base64 } from '../text/printable.js';
@@ -62,7 +62,7 @@ export const exportKeys = command({
 async function printAll(chunks: AsyncIterable<Uint8Array>): Promise<void> {
   for await (const chunk of chunks) {
     process.stdout.write(chunk);
-    await taken();
+    await outputFlushed();
   }
 }
 

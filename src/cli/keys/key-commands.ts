@@ -22,7 +22,7 @@ import {
   readLeaseId,
 } from '../common/arguments.js';
 import { command } from '../common/command.js';
-import { type CommandContext, print, printJson, taken, warn } from '../common/context.js';
+import { type CommandContext, outputFlushed, print, printJson, warn } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
 import { withOutageNotice } from '../common/outage-notice.js';
 import { oneOf } from '../common/parameters.js';
@@ -245,7 +245,7 @@ const watch = command({
       for await (const item of client.watch({ ...chosen, ...options })) {
         if (json) printJson(revisionJson(item));
         else for (const line of revisionLines(item)) print(line);
-        await taken();
+        await outputFlushed();
       }
     });
   },

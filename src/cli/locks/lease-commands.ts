@@ -7,7 +7,7 @@ import { CommandError } from '../../base/errors.js';
 import { formatLeaseId, type LeaseId, leaseNotFound } from '../../base/lease-id.js';
 import { consistencyOf, freshness, kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
-import { print, printJson, taken } from '../common/context.js';
+import { outputFlushed, print, printJson } from '../common/context.js';
 import { counted } from '../text/folded.js';
 import { shownKey } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';
@@ -32,7 +32,7 @@ const ls = command({
       const page = await client.leases({ after, consistency: consistencyOf(given), ...limits() });
       for (const lease of page.leases.map(formatLeaseId)) report({ lease }, lease);
       if (page.leases.length === 0 && after === 0 && !json) print('no leases');
-      await taken();
+      await outputFlushed();
       if (!page.more) return;
       after = page.leases.at(-1) ?? after;
     }
@@ -91,7 +91,7 @@ const keepAlive = command({
       if (ttlMillis === 0) throw new CommandError(leaseNotFound(id).message);
       report({ lease, ttlMillis }, `lease ${lease} renewed for ${seconds(ttlMillis)}`);
       if (once) return;
-      await taken();
+      await outputFlushed();
       await pause(keepalivePauseMillis(ttlMillis), undefined, { signal });
     }
   },

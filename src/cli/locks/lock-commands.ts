@@ -15,7 +15,7 @@ import type { Leader, LockOptions } from '../../client/types/calls.js';
 import { fenceEnvironment, kind, passable } from '../common/arguments.js';
 import { ChildCommand, exitCodeFor, graceShare, onEndSignals } from '../common/child-command.js';
 import { command } from '../common/command.js';
-import { type CommandContext, print, printJson, taken, warn } from '../common/context.js';
+import { type CommandContext, outputFlushed, print, printJson, warn } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
 import { withOutageNotice } from '../common/outage-notice.js';
 import type { Values } from '../common/parameters.js';
@@ -25,7 +25,7 @@ import { jsonBytes } from '../text/printable.js';
 import { table } from '../text/table.js';
 
 /** Time between two looks at how long a lock is still held. */
-const lookMillis = 50;
+const checkMillis = 50;
 
 const holdOptions = {
   '--ttl <time>': kind.age('time until others can take over if this process fails; at least 1s', {
@@ -154,7 +154,7 @@ async function observeLeader(context: CommandContext, name: string): Promise<voi
       const text =
         leader === null ? 'there is no leader' : `${shownData(leader.value)} is the leader`;
       context.report(leaderJson(name, leader), text);
-      await taken();
+      await outputFlushed();
     }
   });
 }
@@ -217,10 +217,10 @@ async function exitWhileHeld(
   held: Lock | Leadership,
   ttlMillis: number,
 ): Promise<number> {
-  const looking = setInterval(() => {
+  const checking = setInterval(() => {
     if (held.remainingMillis <= ttlMillis * graceShare) child.stop(held.remainingMillis);
-  }, lookMillis);
-  const code = await child.exited.finally(() => clearInterval(looking));
+  }, checkMillis);
+  const code = await child.exited.finally(() => clearInterval(checking));
   if (!child.wasStopped) return code;
   throw new CommandError('the lock was lost, so the command was stopped');
 }

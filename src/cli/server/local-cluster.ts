@@ -116,8 +116,7 @@ class LocalCluster {
   #fail = (_: Error): void => {};
   /** The term of the leader that was named last. */
   #term = 0;
-  #isReady = false;
-  #isStopping = false;
+  #state: 'starting' | 'ready' | 'stopping' = 'starting';
 
   constructor(addresses: readonly string[], directory: string) {
     this.#addresses = addresses;
@@ -135,7 +134,7 @@ class LocalCluster {
   async ready(): Promise<string> {
     const { leader, term } = await this.#statusWithLeader();
     this.#term = term;
-    this.#isReady = true;
+    if (this.#state === 'starting') this.#state = 'ready';
     return leader?.name ?? 'one of them';
   }
 
@@ -150,7 +149,7 @@ class LocalCluster {
 
   /** Sends a signal to all servers. @returns those that still run */
   kill(signal: NodeJS.Signals): readonly ChildProcess[] {
-    this.#isStopping = true;
+    this.#state = 'stopping';
     const running = [...this.#children.values()].filter(
       ({ exitCode, signalCode }) => exitCode === null && signalCode === null,
     );
@@ -179,7 +178,7 @@ class LocalCluster {
   async #nameNewLeader(): Promise<void> {
     // The read fails if too many servers were stopped, or if the user has turned on authentication.
     const status = await this.#statusWithLeader().catch(() => null);
-    if (this.#isStopping || !status?.leader || status.term <= this.#term) return;
+    if (this.#state === 'stopping' || !status?.leader || status.term <= this.#term) return;
     this.#term = status.term;
     print(`${status.leader.name} is the leader now, in term ${status.term}`);
   }
@@ -207,8 +206,8 @@ class LocalCluster {
   }
 
   #ended(address: string, name: string, how: number | string | null): void {
-    if (this.#isStopping) return;
-    if (!this.#isReady) {
+    if (this.#state === 'stopping') return;
+    if (this.#state === 'starting') {
       this.#fail(new CommandError(`${name} did not start (${how})`));
       return;
     }
@@ -218,7 +217,7 @@ class LocalCluster {
     } else {
       print(`${name} ended (${how}). It starts again in ${restartMillis / 1000} seconds`);
       setTimeout(() => {
-        if (!this.#isStopping) this.#startOne(address);
+        if (this.#state !== 'stopping') this.#startOne(address);
       }, restartMillis);
     }
   }

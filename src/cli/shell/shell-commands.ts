@@ -11,7 +11,7 @@ import { printable } from '../../base/text/one-line.js';
 import type { Lock } from '../../client/calls/lock-calls.js';
 import type { Client } from '../../client/client.js';
 import { heldFence, readName, readTargets } from '../common/arguments.js';
-import { print, type ShellSide, taken } from '../common/context.js';
+import { outputFlushed, print, type ShellSide } from '../common/context.js';
 import { describeError, type Ending, exitCodes, UsageError } from '../common/error-text.js';
 import type { GlobalOptions } from '../common/global-options.js';
 import { unlessAborted } from '../common/interruptible.js';
@@ -41,7 +41,7 @@ export class ShellCommands {
   #client: Promise<Client> | null = null;
   readonly #locks = new Map<string, Lock>();
   /** Aborts the current line. */
-  #ending = new AbortController();
+  #lineAbort = new AbortController();
   /** The default stream. */
   #stream = 'log';
   /** Set by `exit`. */
@@ -55,23 +55,23 @@ export class ShellCommands {
 
   /** Runs one line to its end, and prints its result or error. */
   async run(line: string): Promise<void> {
-    this.#ending = new AbortController();
+    this.#lineAbort = new AbortController();
     const ending: Ending = { code: exitCodes.done };
     try {
-      await runCommandLine(this.#program(ending), meantBy(splitLine(line)));
+      await runCommandLine(this.#program(ending), parserArguments(splitLine(line)));
       // After the ^C that the terminal shows.
       if (ending.code === exitCodes.interrupted) print('');
     } catch (error) {
       // After Ctrl-C, no message is needed.
-      if (!this.#ending.signal.aborted) print(`error: ${describeError(error)}`);
+      if (!this.#lineAbort.signal.aborted) print(`error: ${describeError(error)}`);
     }
-    await taken();
+    await outputFlushed();
   }
 
   /** Interrupts the current line only. @returns false: it was interrupted before, but still runs */
   interrupt(): boolean {
-    if (this.#ending.signal.aborted) return false;
-    this.#ending.abort();
+    if (this.#lineAbort.signal.aborted) return false;
+    this.#lineAbort.abort();
     return true;
   }
 
@@ -97,7 +97,7 @@ export class ShellCommands {
       options: this.#options,
       defaults: { [streamOption]: this.#stream },
       client: () => this.#connected(),
-      signal: this.#ending.signal,
+      signal: this.#lineAbort.signal,
     };
     const program = this.#deps.program(ending, shell);
     this.#addOwn(program.commandsGroup('Only in the shell:'));
@@ -150,7 +150,7 @@ export class ShellCommands {
       targets: await this.#addressesOf(readTargets(servers, [])),
     };
     const opening = this.#deps.open(options);
-    const client = await unlessAborted(opening, this.#ending.signal).catch((error: unknown) => {
+    const client = await unlessAborted(opening, this.#lineAbort.signal).catch((error: unknown) => {
       // After Ctrl-C it may still connect.
       opening.then((late) => late.close()).catch(() => {});
       throw error;
@@ -170,7 +170,7 @@ export class ShellCommands {
       .then((client) => client.status(this.#limits))
       // The present servers may be gone.
       .catch(() => null);
-    this.#ending.signal.throwIfAborted();
+    this.#lineAbort.signal.throwIfAborted();
     return targets.flatMap((target) => {
       const member = status?.members.findLast(({ name }) => name === target);
       if (member === undefined || !mayBeName(target)) return [target];
@@ -205,7 +205,7 @@ export class ShellCommands {
   async #hold(name: string): Promise<string> {
     if (this.#locks.get(name)?.signal.aborted === false) return 'already held';
     const client = await this.#connected();
-    const { signal } = this.#ending;
+    const { signal } = this.#lineAbort;
     try {
       const lock = await client.lock(readName(name), { waitMillis: 0, signal });
       this.#locks.set(name, lock);
@@ -231,12 +231,12 @@ export class ShellCommands {
 
   /** The options that let Ctrl-C abort a request of the current line. */
   get #limits(): { readonly signal: AbortSignal } {
-    return { signal: this.#ending.signal };
+    return { signal: this.#lineAbort.signal };
   }
 
   /** The client that all lines share. An interrupted line no longer waits for it. */
   #connected(): Promise<Client> {
-    return unlessAborted(this.#opened(), this.#ending.signal);
+    return unlessAborted(this.#opened(), this.#lineAbort.signal);
   }
 
   /** Opens the client on first use, and again after a failure. */
@@ -252,7 +252,7 @@ export class ShellCommands {
 }
 
 /** The arguments for the parser. Alone, `read` and `lock NAME` are commands of the shell. */
-function meantBy(typed: readonly string[]): readonly string[] {
+function parserArguments(typed: readonly string[]): readonly string[] {
   const args = typed[0] === 'quorate' ? typed.slice(1) : typed;
   const [first = '', name = '-'] = args;
   if (outside.includes(first)) {

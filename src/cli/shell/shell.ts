@@ -68,7 +68,7 @@ async function readTerminal(commands: ShellCommands): Promise<void> {
       if (text.includes('\ufffd'))
         print('error: the line is not UTF-8: write these bytes as base64:…');
       else if (text !== '') {
-        if (isOpen) await runInFront(readline, commands, text);
+        if (isOpen) await runInForeground(readline, commands, text);
         else await commands.run(text);
         if (commands.isClosed) break;
         remember(text);
@@ -84,7 +84,7 @@ async function readTerminal(commands: ShellCommands): Promise<void> {
  * Runs a line that has the terminal to itself, as in any shell: a command that it starts can read
  * from the terminal, and Ctrl-C is a signal. The first Ctrl-C ends the line, the second the shell.
  */
-async function runInFront(
+async function runInForeground(
   readline: Interface,
   commands: ShellCommands,
   line: string,

@@ -28,8 +28,8 @@ import { dataOf } from '../text/notation.js';
 import { streamTo } from './read.js';
 
 /** Limits for requests in progress: enough records to fill every batch, and a number of bytes. */
-const underWayRecordsMax = 4096;
-const underWayBytesMax = 8 * 1024 * 1024;
+const inFlightRecordsMax = 4096;
+const inFlightBytesMax = 8 * 1024 * 1024;
 
 const parameters = {
   '[data]': kind.data('the record'),
@@ -122,8 +122,8 @@ export async function appendLines(
     if (context.json) printJson(result);
   };
   /** The appends that were not yet waited for, oldest first. Each gives its bytes. */
-  const underWay: Promise<number>[] = [];
-  let [line, readBytes, underWayBytes] = [0, 0, 0];
+  const inFlight: Promise<number>[] = [];
+  let [line, readBytes, inFlightBytes] = [0, 0, 0];
   const send = async (record: Uint8Array, line: number): Promise<number> => {
     const appending = client.append(record, optionsOfLine(options, line));
     await appending.then(count, (error: Error) => errors.push({ line, error }));
@@ -135,19 +135,19 @@ export async function appendLines(
       for await (const text of lines(input)) {
         if (errors.length > 0) break;
         const record = isEncoded ? dataOf(textOfBytes(text)) : text;
-        underWay.push(send(record, ++line));
-        underWayBytes += record.length;
+        inFlight.push(send(record, ++line));
+        inFlightBytes += record.length;
         readBytes += text.length + 1;
         // A bar would overwrite what somebody types.
         if (!process.stdin.isTTY) update(readBytes, totalBytes, counted(appended.count, 'record'));
-        while (underWay.length >= underWayRecordsMax || underWayBytes >= underWayBytesMax) {
-          underWayBytes -= (await underWay.shift()) ?? 0;
+        while (inFlight.length >= inFlightRecordsMax || inFlightBytes >= inFlightBytesMax) {
+          inFlightBytes -= (await inFlight.shift()) ?? 0;
         }
       }
     } catch (error) {
       errors.push({ line: line + 1, error: error as Error });
     }
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
   });
   // An earlier line may fail later, and be in doubt.
   const [first] = errors.sort((a, b) => a.line - b.line);

@@ -7,7 +7,7 @@ import { printable } from '../../base/text/one-line.js';
 import type { FollowOptions, ReadOptions, ReadResult } from '../../client/types/calls.js';
 import { consistencyOf, defined, freshness, kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
-import { type CommandContext, print, printJson, taken } from '../common/context.js';
+import { type CommandContext, outputFlushed, print, printJson } from '../common/context.js';
 import { withOutageNotice } from '../common/outage-notice.js';
 import { shownData } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';
@@ -121,7 +121,7 @@ async function* pagesOf(
     end ??= page.nextSeq;
     const records = page.records.slice(0, left);
     yield { ...page, records };
-    await taken();
+    await outputFlushed();
     left -= records.length;
     const last = records.at(-1);
     if (last === undefined) return;
@@ -143,7 +143,7 @@ async function followRecords(
   await withOutageNotice(client, async () => {
     for await (const record of client.follow({ ...source, signal })) {
       show(record, json, lineOf);
-      await taken();
+      await outputFlushed();
       left -= 1;
       if (left === 0) return;
     }

@@ -8,7 +8,7 @@ import { formatDuration } from '../../base/text/units.js';
 import type { StreamsResult } from '../../client/types/calls.js';
 import { consistencyOf, defined, freshness, kind, readSize } from '../common/arguments.js';
 import { command } from '../common/command.js';
-import { print, printJson, taken } from '../common/context.js';
+import { outputFlushed, print, printJson } from '../common/context.js';
 import { kindOf } from '../common/parameters.js';
 import { labelled } from '../text/folded.js';
 import { table } from '../text/table.js';
@@ -42,7 +42,7 @@ const ls = command({
       const page = await client.streams({ ...options, ...limits() });
       if (json) for (const { name, state } of page.streams) printJson({ name, ...state });
       else found.push(...page.streams);
-      await taken();
+      await outputFlushed();
       left -= page.streams.length;
       after = page.streams.at(-1)?.name ?? after;
       if (!page.more) break;

@@ -93,7 +93,7 @@ export class Caller {
   /** Prepares a call, follow or watch. @throws QuorateError if the client is closed. */
   begin(): void {
     if (this.core.isEnded) throw new QuorateError('STOPPING', closedText);
-    this.core.watch();
+    this.core.startTicking();
   }
 
   #begin(options: CallOptions, asksLeader: boolean, bytes = 0): RequestLimits {
@@ -121,7 +121,7 @@ export function remainingLimits(core: ClientCore, limits: CallOptions): () => Ca
 const closedText = 'this client is closed, and nothing was done: connect again';
 
 /** The error for a reply that does not match the request. */
-export function strange(what: string): QuorateError {
+export function unexpectedReply(what: string): QuorateError {
   const message = `the server sent an unexpected reply: "${what}"`;
   return new QuorateError('BAD_REQUEST', message);
 }

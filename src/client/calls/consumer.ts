@@ -113,8 +113,8 @@ export class Consumer {
   #isSending = false;
   /** Whether results must be sent at once, because a handler waits for that or they are old. */
   #isUrgent = false;
-  #isStopping = false;
-  #isEnded = false;
+  /** `stopping`: no further handler starts, and the consumer ends when the running ones have. */
+  #state: 'running' | 'stopping' | 'ended' = 'running';
   /** Cancels the wait at the server; null: the group may have records. */
   #cancelWait: (() => void) | null = null;
   #check: Timer;
@@ -125,7 +125,7 @@ export class Consumer {
   /** Monotonic: when the last handler returned. */
   #finishedAt = 0;
   /** The last command delivered a record again: get no other before a handler is free. */
-  #isCareful = false;
+  #sawRedelivery = false;
   /** The cluster has rejected a request because of a limit: ask again with results, or later. */
   #isAtLimit = false;
 
@@ -151,7 +151,7 @@ export class Consumer {
 
   /** Begins no further handler. It ends when the running ones have returned. */
   stop(): void {
-    this.#isStopping = true;
+    if (this.#state === 'running') this.#state = 'stopping';
     this.#returnPrefetched(Number.POSITIVE_INFINITY);
     this.#continue();
   }
@@ -194,7 +194,7 @@ export class Consumer {
 
   /** Starts handlers while there are records and free places. */
   #continue(): void {
-    if (this.#isEnded) return;
+    if (this.#state === 'ended') return;
     while (this.#handlers.count < this.#settings.concurrency && this.#prefetched.length > 0) {
       // The process may have been paused: the keeper aborts the lease at its next check.
       if (this.#deps.lease.remainingMillis === 0) return;
@@ -233,7 +233,7 @@ export class Consumer {
 
   /** How many more records it should ask for. */
   get #wanted(): number {
-    if (this.#isStopping || this.#cancelWait !== null) return 0;
+    if (this.#state === 'stopping' || this.#cancelWait !== null) return 0;
     if (this.#isAtLimit && this.#results.size === 0) return 0;
     const nowMillis = this.#deps.clock.monotonicMillis();
     const periods = (nowMillis - this.#countedAt) / prefetchMillis;
@@ -243,7 +243,7 @@ export class Consumer {
       this.#countedAt = nowMillis;
     }
     // A crash counts as a delivery of the prefetched records too. It must not be their last one.
-    const mayPrefetch = !this.#isCareful && this.#settings.deliveriesMax > 1;
+    const mayPrefetch = !this.#sawRedelivery && this.#settings.deliveriesMax > 1;
     const ahead = mayPrefetch ? Math.max(this.#finished - 1, this.#finishedBefore - 1, 0) : 0;
     const free = this.#settings.concurrency - this.#handlers.count;
     const target = Math.min(free + ahead, deliveredAtOnceMax);
@@ -251,7 +251,7 @@ export class Consumer {
   }
 
   #sendSoon(): void {
-    if (this.#isSending || this.#isEnded) return;
+    if (this.#isSending || this.#state === 'ended') return;
     this.#isSending = true;
     this.#deps.clock.afterTurn(() => void this.#send().catch((error) => this.#end(error)));
   }
@@ -262,9 +262,9 @@ export class Consumer {
     // Results wait for the next request for records, unless that may take long.
     const mayWait = this.#prefetched.length > 0 && !this.#isUrgent;
     const isEmpty = results.size === 0 && !results.needsTrim;
-    if (this.#isEnded || (limit === 0 && (isEmpty || mayWait))) {
+    if (this.#state === 'ended' || (limit === 0 && (isEmpty || mayWait))) {
       this.#isSending = false;
-      if (this.#isStopping && this.#running.size === 0) this.#end();
+      if (this.#state === 'stopping' && this.#running.size === 0) this.#end();
       return;
     }
     this.#results = new Results();
@@ -314,13 +314,13 @@ export class Consumer {
   /** Reads the delivered records from the server. */
   async #receive({ seqs, deliveries, index }: Delivered): Promise<void> {
     if (seqs.length === 0) return;
-    this.#isCareful = deliveries > 1;
+    this.#sawRedelivery = deliveries > 1;
     const nowMillis = this.#deps.clock.monotonicMillis();
     const runs = await Promise.all(runsOf(seqs).map(([from, end]) => this.#read(from, end, index)));
     for (const record of runs.flat()) {
       this.#prefetched.push(new Delivery(this, record, deliveries, nowMillis));
     }
-    if (this.#isStopping) this.#returnPrefetched(Number.POSITIVE_INFINITY);
+    if (this.#state === 'stopping') this.#returnPrefetched(Number.POSITIVE_INFINITY);
   }
 
   async #read(first: number, end: number, index: number): Promise<readonly StreamRecord[]> {
@@ -341,7 +341,7 @@ export class Consumer {
   }
 
   #wait(): void {
-    if (this.#isEnded || this.#isStopping) return;
+    if (this.#state !== 'running') return;
     this.#cancelWait = this.#deps.wait((error) => {
       this.#cancelWait = null;
       if (error === undefined) this.#sendSoon();
@@ -372,8 +372,8 @@ export class Consumer {
   }
 
   #end(error?: unknown): void {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
+    if (this.#state === 'ended') return;
+    this.#state = 'ended';
     this.#check.cancel();
     this.#cancelWait?.();
     const why = error instanceof Error ? error.message : 'the consumer has ended';

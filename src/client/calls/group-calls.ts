@@ -13,7 +13,7 @@ import { AbortWatch, FirstAbort, until } from '../support/abort.js';
 import { recordOf } from '../support/messages.js';
 import type { LeaseOptions, StreamOptions, StreamReadOptions } from '../types/calls.js';
 import type { ConsumeOptions, Job, JobHandler } from '../types/group-shapes.js';
-import { type Caller, strange } from './caller.js';
+import { type Caller, unexpectedReply } from './caller.js';
 import {
   Consumer,
   type ConsumerDeps,
@@ -197,7 +197,7 @@ export class GroupCalls {
           consistency: 'stale',
         });
         lease.signal.throwIfAborted();
-        if (records[0]?.seq !== seq) throw strange(`no record ${seq}`);
+        if (records[0]?.seq !== seq) throw unexpectedReply(`no record ${seq}`);
         return records.map(recordOf);
       },
       wait: (then) => {

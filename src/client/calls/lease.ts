@@ -23,7 +23,7 @@ const driftShare = 1 / 100;
 
 /** Checks in the shortest time to live, and the longest time between two checks. */
 const checksPerTtl = 20;
-const lookMillisMax = 1000;
+const checkMillisMax = 1000;
 
 /** What a keeper needs of its client. */
 export interface LeaseRequests {
@@ -125,9 +125,9 @@ export class LeaseKeeper {
   readonly #reusable = new WeakSet<Lease>();
   /** The renewals without an answer, and their leases. */
   readonly #renewals = new Map<AbortController, ReadonlySet<Lease>>();
-  #look: Timer | null = null;
+  #checkTimer: Timer | null = null;
   /** Monotonic: the time of the next check. */
-  #lookAt = 0;
+  #checkAt = 0;
   #isEnded = false;
 
   constructor(clock: Clock, requests: LeaseRequests) {
@@ -142,7 +142,7 @@ export class LeaseKeeper {
     this.#leases.add(lease);
     this.#leaving.delete(lease.id);
     this.ref(lease, true);
-    this.#lookWithin(lease.ttlMillis / checksPerTtl);
+    this.#checkWithin(lease.ttlMillis / checksPerTtl);
     return lease;
   }
 
@@ -191,7 +191,7 @@ export class LeaseKeeper {
   /** @returns the leases to revoke: all that the servers may still have. */
   end(): readonly number[] {
     this.#isEnded = true;
-    this.#look?.cancel();
+    this.#checkTimer?.cancel();
     const own = [...this.#leases].filter((lease) => this.isOwn(lease));
     const ids = [...this.#expected, ...this.#leaving, ...own.map(({ id }) => id)];
     this.loseAll('its client was closed');
@@ -199,31 +199,31 @@ export class LeaseKeeper {
   }
 
   /** Checks the leases after this time, or earlier. */
-  #lookWithin(millis: number): void {
+  #checkWithin(millis: number): void {
     if (this.#isEnded) return;
-    const lookAt = this.now() + Math.min(millis, lookMillisMax);
-    if (this.#look !== null && this.#lookAt <= lookAt) return;
-    this.#look?.cancel();
-    this.#lookAt = lookAt;
-    this.#look = this.#clock.after(lookAt - this.now(), () => {
-      this.#look = null;
-      this.#lookAtAll();
-      this.#lookAgain();
+    const checkAt = this.now() + Math.min(millis, checkMillisMax);
+    if (this.#checkTimer !== null && this.#checkAt <= checkAt) return;
+    this.#checkTimer?.cancel();
+    this.#checkAt = checkAt;
+    this.#checkTimer = this.#clock.after(checkAt - this.now(), () => {
+      this.#checkTimer = null;
+      this.#checkAll();
+      this.#scheduleCheck();
     });
   }
 
   /** Never later than a lease expires: its holder must notice the loss before another client can
    * get what it had. */
-  #lookAgain(): void {
+  #scheduleCheck(): void {
     if (this.#leases.size === 0) return;
-    let wait = lookMillisMax;
+    let wait = checkMillisMax;
     for (const { ttlMillis, remainingMillis } of this.#leases) {
       wait = Math.min(wait, ttlMillis / checksPerTtl, remainingMillis);
     }
-    this.#lookWithin(Math.max(wait, 1));
+    this.#checkWithin(Math.max(wait, 1));
   }
 
-  #lookAtAll(): void {
+  #checkAll(): void {
     const now = this.now();
     let due: Lease[] = [];
     for (const lease of this.#leases) {

@@ -29,7 +29,7 @@ import { runWhileHolding } from './holding-loop.js';
 import type { KeyCalls } from './key-calls.js';
 import type { Lease, LeaseKeeper } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
-import { LockQueue, type QueueName, type Standing } from './lock-queue.js';
+import { type Acquired, LockQueue, type QueueName } from './lock-queue.js';
 
 /** Calls about locks and elections. */
 export class LockCalls {
@@ -70,9 +70,9 @@ export class LockCalls {
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     const checked = takes.lock.name(name);
     const read = takes.lock.options(options);
-    const line = this.#line({ name: checked, isElection: false, holders: read.holders });
+    const queue = this.#queue({ name: checked, isElection: false, holders: read.holders });
     const value = read.value ?? utf8Bytes(this.#caller.core.processName);
-    return new Lock(await line.stand(value, read));
+    return new Lock(await queue.acquire(value, read));
   }
 
   /**
@@ -143,10 +143,10 @@ export class LockCalls {
    * leadership.signal.addEventListener('abort', () => console.log('no longer the leader'));
    */
   async elect(name: string, value: Data, options?: ElectOptions): Promise<Leadership> {
-    const line = this.#line({ name: takes.elect.name(name), isElection: true, holders: 1 });
+    const queue = this.#queue({ name: takes.elect.name(name), isElection: true, holders: 1 });
     const own = takes.elect.value(value);
-    const standing = await line.stand(own, takes.elect.options(options));
-    return new Leadership(standing, this.#keys);
+    const acquired = await queue.acquire(own, takes.elect.options(options));
+    return new Leadership(acquired, this.#keys);
   }
 
   /**
@@ -215,7 +215,7 @@ export class LockCalls {
     return leaderOf(await this.#caller.ask(methods.getLeader, { name, lockHolders }, how));
   }
 
-  #line(queue: QueueName): LockQueue {
+  #queue(queue: QueueName): LockQueue {
     return new LockQueue(queue, {
       keys: this.#keys,
       leases: this.#leases,
@@ -252,7 +252,7 @@ abstract class Holder implements Fence {
   readonly #stopWatching: () => void;
 
   /** @internal */
-  constructor({ key, token, lease, signal, stopWatching }: Standing) {
+  constructor({ key, token, lease, signal, stopWatching }: Acquired) {
     this.key = key;
     this.token = token;
     this.signal = signal;
@@ -301,8 +301,8 @@ export class Leadership extends Holder {
   readonly #keys: KeyCalls;
 
   /** For `client.elect`. @internal */
-  constructor(standing: Standing, keys: KeyCalls) {
-    super(standing);
+  constructor(acquired: Acquired, keys: KeyCalls) {
+    super(acquired);
     this.#keys = keys;
   }
 

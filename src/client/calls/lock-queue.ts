@@ -35,7 +35,7 @@ export interface LockQueueDeps {
 export type QueueName = Pick<v1.QueueRequest, 'name' | 'isElection' | 'holders'>;
 
 /** The first place in a queue, which holds the name. */
-export interface Standing extends Omit<Waiter, 'hasTurn'> {
+export interface Acquired extends Omit<Waiter, 'hasTurn'> {
   /** Aborted when the lease is lost, or the key is deleted. */
   readonly signal: AbortSignal;
   /** Call it before the holder itself deletes the key. */
@@ -78,7 +78,7 @@ export class LockQueue {
    * @throws QuorateError LOCKED if this took too long. If aborted, the signal's reason. In both
    *   cases the place is given up.
    */
-  async stand(value: Uint8Array, options: LockQueueOptions): Promise<Standing> {
+  async acquire(value: Uint8Array, options: LockQueueOptions): Promise<Acquired> {
     const { waitMillis } = options;
     const waitLimit = new FirstAbort([options.signal]);
     const timeIsUp = () => waitLimit.abort(new QuorateError('LOCKED', notFreeText));
@@ -199,7 +199,7 @@ export class LockQueue {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const call = callOf(methods.awaitTurn, { ...this.#name, position: { token } });
-      core.watch();
+      core.startTicking();
       const cancel = core.follows.await(call, (error) => {
         watch.stop();
         if (error === undefined) resolve();
@@ -213,7 +213,7 @@ export class LockQueue {
   }
 
   /** Watches the key of a holder, because someone else may delete it while the lease lives on. */
-  #watched({ key, token, lease }: Waiter): Standing {
+  #watched({ key, token, lease }: Waiter): Acquired {
     const { core, keys } = this.#deps;
     const lost = new FirstAbort([lease.signal]);
     let cancel = (): void => {};
@@ -225,7 +225,7 @@ export class LockQueue {
     const watch = (): void => {
       if (lease.remainingMillis === 0) return;
       const call = callOf(methods.awaitRelease, { key: utf8Bytes(key), token });
-      core.watch();
+      core.startTicking();
       cancel = core.follows.await(call, (error) => (error ? readLater() : released()), true);
     };
     // The server may reject the wait, for example at a limit of watches.

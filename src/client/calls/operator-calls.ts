@@ -27,7 +27,7 @@ import {
 import { takes } from '../arguments.js';
 import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.js';
 import type { DisconnectOptions, TopOptions, TopReport } from '../types/top-shapes.js';
-import { type Caller, strange } from './caller.js';
+import { type Caller, unexpectedReply } from './caller.js';
 
 /** A backup made by a server. */
 export interface ServerBackup {
@@ -278,7 +278,7 @@ export class OperatorCalls {
     const read = takes.backup.options(options);
     const backup = 1 + this.#caller.core.rng.uint32();
     const offer = await this.#ask(backup, null, read);
-    if (offer.type !== 'offer') throw strange(offer.type);
+    if (offer.type !== 'offer') throw unexpectedReply(offer.type);
     return { offer, parts: this.#parts(offer, read) };
   }
 
@@ -295,9 +295,9 @@ export class OperatorCalls {
     let position: TransferPosition = { entriesAfter: 0, fileOffset: 0 };
     for (;;) {
       const part = await this.#ask(offer.transfer, position, options);
-      if (part.type !== 'entries' && part.type !== 'piece') throw strange(part.type);
+      if (part.type !== 'entries' && part.type !== 'piece') throw unexpectedReply(part.type);
       const next = positionAfter(part, position, offer.header.base.index);
-      if (next === null) throw strange(`${part.type} of another place`);
+      if (next === null) throw unexpectedReply(`${part.type} of another place`);
       if (isLastPart(part)) return;
       position = next;
       yield part;
@@ -313,7 +313,7 @@ export class OperatorCalls {
     try {
       return decodeTransfer(frame);
     } catch (error) {
-      throw error instanceof WireError ? strange(error.message) : error;
+      throw error instanceof WireError ? unexpectedReply(error.message) : error;
     }
   }
 }

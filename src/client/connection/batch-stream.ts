@@ -141,10 +141,10 @@ export class BatchStream implements ClientStream {
 }
 
 /** Shows the first bytes of a socket, and leaves it paused with these unread. */
-function peek(socket: TLSSocket, look: (first: Uint8Array) => void): void {
+function peek(socket: TLSSocket, inspect: (first: Uint8Array) => void): void {
   socket.once('data', (first) => {
     socket.pause().unshift(first);
-    look(first);
+    inspect(first);
   });
 }
 

@@ -136,13 +136,13 @@ export class Link {
   /** While that stream is without progress: which limit it has exceeded, and what to dial. */
   #stall: { readonly cause: keyof Waits; readonly mayRedial: boolean } | null = null;
   /** How often the client has left a server for a stall, since a call or a write last succeeded. */
-  #stallsInVain = 0;
-  #writeStallsInVain = 0;
+  #stallMoves = 0;
+  #writeStallMoves = 0;
   /** True from the opening of a stream to the first reply that shows that its server serves. */
   #fresh = false;
   #trouble = untried;
   /** Why the client left the last server that answered but did not serve. */
-  #leftFor: { readonly address: string; readonly reason: string } | null = null;
+  #lastLeft: { readonly address: string; readonly reason: string } | null = null;
   /** The last log entry whose effect this client may have seen, at any server. */
   #seenIndex = 0;
   #ended = false;
@@ -160,7 +160,7 @@ export class Link {
       targets: deps.targets,
       reach: (address, signal, accepted) => this.reach(address, signal, accepted),
       failed: (address, error) => {
-        if (this.#leftFor?.address === address) this.#leftFor = null;
+        if (this.#lastLeft?.address === address) this.#lastLeft = null;
         const trouble = describe(address, error);
         // An answer of another server explains more than a refused connection at this address.
         const isKnown = this.#trouble !== untried && !this.#trouble.startsWith(address);
@@ -205,13 +205,13 @@ export class Link {
 
   /** Why no server serves, one line. A server's answer explains more than a failed connection. */
   get trouble(): string {
-    return this.said ?? this.#trouble;
+    return this.leaveReason ?? this.#trouble;
   }
 
   /** The reason for leaving the last server that answered but did not serve; null: one has served
    * since, or that one is gone. */
-  get said(): string | null {
-    return this.#leftFor === null ? null : `${this.#leftFor.address}: ${this.#leftFor.reason}`;
+  get leaveReason(): string | null {
+    return this.#lastLeft === null ? null : `${this.#lastLeft.address}: ${this.#lastLeft.reason}`;
   }
 
   /** As in `Search`. */
@@ -273,7 +273,7 @@ export class Link {
   move(reason: string): void {
     const stream = this.#stream;
     if (stream) {
-      this.#leftFor = { address: this.#address, reason };
+      this.#lastLeft = { address: this.#address, reason };
       this.#trouble = '';
       this.#lose();
       this.#targets.left(this.#address);
@@ -356,7 +356,7 @@ export class Link {
     }
     const waited = `no reply for ${Math.round(limits[cause])} ms`;
     const reason = cause === 'writeMillis' ? 'writes are not answered' : waited;
-    this.#leftFor = { address: this.#address, reason };
+    this.#lastLeft = { address: this.#address, reason };
     const { timeoutMillis, attemptTimeoutMillis } = this.#settings;
     const isLong = waits[cause] - limits[cause] >= redialAttempts * attemptTimeoutMillis;
     this.#stall = { cause, mayRedial: isLong || waits.silentMillis >= timeoutMillis / 2 };
@@ -366,9 +366,9 @@ export class Link {
   /** The limits double while moves do not help: then all servers are slow. */
   #waitLimits(bytes: number): Waits {
     const { attemptTimeoutMillis } = this.#settings;
-    const rounds = Math.floor(this.#stallsInVain / this.#targets.given.length);
+    const rounds = Math.floor(this.#stallMoves / this.#targets.given.length);
     const silentMillis = attemptTimeoutMillis * 2 ** Math.min(rounds, 3);
-    const writeMillis = attemptTimeoutMillis * 2 ** Math.min(this.#writeStallsInVain, 4);
+    const writeMillis = attemptTimeoutMillis * 2 ** Math.min(this.#writeStallMoves, 4);
     return {
       silentMillis,
       replyMillis: busyAttempts * silentMillis + transmissionMillis(bytes),
@@ -379,18 +379,18 @@ export class Link {
   #endStall(): void {
     if (this.#stall === null) return;
     this.#stall = null;
-    this.#leftFor = null;
+    this.#lastLeft = null;
     this.#search.end();
   }
 
   /** A reply has shown that the server in use serves: the next search starts from scratch. */
   served(kind?: 'write'): void {
-    if (kind === 'write') this.#writeStallsInVain = 0;
+    if (kind === 'write') this.#writeStallMoves = 0;
     if (this.#stall?.cause === 'writeMillis') return;
-    this.#leftFor = null;
-    if (this.#stallsInVain === 0 && !this.#fresh) return;
+    this.#lastLeft = null;
+    if (this.#stallMoves === 0 && !this.#fresh) return;
     this.#fresh = false;
-    this.#stallsInVain = 0;
+    this.#stallMoves = 0;
     this.#targets.succeeded(this.#address);
   }
 
@@ -423,8 +423,8 @@ export class Link {
   #take(stream: ClientStream, address: string, serverHello: ServerHello): void {
     const old = this.#stream;
     const cause = this.#stall?.cause;
-    if (cause === 'writeMillis') this.#writeStallsInVain += 1;
-    else if (cause !== undefined) this.#stallsInVain += 1;
+    if (cause === 'writeMillis') this.#writeStallMoves += 1;
+    else if (cause !== undefined) this.#stallMoves += 1;
     if (old) this.#lose(cause === undefined);
     this.#search.end();
     this.#stream = stream;

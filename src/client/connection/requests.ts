@@ -65,7 +65,7 @@ export class Requests {
   readonly #open = new Set<PlainRequest>();
   /** Requests that wait for room in the window, the oldest first. Some may have ended since. */
   readonly #unsent = new Queue<PlainRequest>();
-  #again: Timer | null = null;
+  #retryTimer: Timer | null = null;
   #failures = 0;
 
   constructor(deps: LinkUserDeps, writes: Writes) {
@@ -165,7 +165,7 @@ export class Requests {
 
   /** Rejects all requests. */
   end(error: QuorateError): void {
-    this.#again?.cancel();
+    this.#retryTimer?.cancel();
     for (const request of this.#open) this.#fail(request, error);
   }
 
@@ -188,7 +188,7 @@ export class Requests {
     // A leader that stops may have proposed the change already.
     request.isInDoubt ||= errorTable[error.code].retry === 'session' || error.code === 'STOPPING';
     // Errors that come together count as one failure.
-    if (this.#again === null) this.#failures += 1;
+    if (this.#retryTimer === null) this.#failures += 1;
     const step = nextStep(error, this.#failures, this.#deps.rng);
     if (step.move) this.#link.move(error.message);
     else this.#putLater(step.delayMillis);
@@ -219,8 +219,8 @@ export class Requests {
   }
 
   #putLater(delayMillis: number): void {
-    this.#again ??= this.#deps.clock.after(delayMillis, () => {
-      this.#again = null;
+    this.#retryTimer ??= this.#deps.clock.after(delayMillis, () => {
+      this.#retryTimer = null;
       this.sendAll();
     });
   }
@@ -239,9 +239,9 @@ export class Requests {
 
   #lateness(request: PlainRequest): QuorateError {
     const { error, query } = request;
-    const { said } = this.#link;
+    const { leaveReason } = this.#link;
     if (changes.has(query.method) && (request.isInDoubt || request.id !== 0)) {
-      const why = error?.message ?? said ?? `no answer from ${this.#link.address}`;
+      const why = error?.message ?? leaveReason ?? `no answer from ${this.#link.address}`;
       return new QuorateError(
         'TIMEOUT',
         `not confirmed in time; it may still take effect (${why})`,
@@ -256,7 +256,7 @@ export class Requests {
     if (error?.code === 'NO_LEADER')
       return QuorateError.from({ ...error, message: `${error.message}${other}` });
     if (error) return QuorateError.from(error);
-    if (said !== null) return new QuorateError('NO_LEADER', `${said}${other}`);
+    if (leaveReason !== null) return new QuorateError('NO_LEADER', `${leaveReason}${other}`);
     if (request.attempts > 0 && this.#link.isOpen) {
       return new QuorateError('TIMEOUT', `${this.#link.address} did not answer in time`);
     }

@@ -58,7 +58,7 @@ export class Search {
   /** Since when the search is without success; null: a server is in use, or none is needed. */
   #sinceMillis: number | null = null;
   /** Servers named by the program whose last answer, in this search, was from another cluster. */
-  readonly #unknownPeers = new Map<string, QuorateError>();
+  readonly #wrongClusterErrors = new Map<string, QuorateError>();
   /** The servers that have failed in this search, and the error of one that rejected the client. */
   readonly #failures = new Set<string>();
   #rejection: QuorateError | null = null;
@@ -72,10 +72,10 @@ export class Search {
    * its servers was found for as long as a request may take, and a server that the program named is
    * in another cluster. If a cluster is only down, the client waits for it. */
   get lostCluster(): QuorateError | null {
-    const [unknownPeer = null] = this.#unknownPeers.values();
-    if (unknownPeer === null || this.#sinceMillis === null) return null;
+    const [wrongCluster = null] = this.#wrongClusterErrors.values();
+    if (wrongCluster === null || this.#sinceMillis === null) return null;
     const searchedMillis = this.#deps.clock.monotonicMillis() - this.#sinceMillis;
-    return searchedMillis < lostShare * this.#settings.timeoutMillis ? null : unknownPeer;
+    return searchedMillis < lostShare * this.#settings.timeoutMillis ? null : wrongCluster;
   }
 
   /** Starts the search, unless it is in progress. */
@@ -95,7 +95,7 @@ export class Search {
   #stop(): void {
     this.#stopWaiting();
     this.#sinceMillis = null;
-    this.#unknownPeers.clear();
+    this.#wrongClusterErrors.clear();
     this.#failures.clear();
     this.#rejection = null;
   }
@@ -150,9 +150,9 @@ export class Search {
     const { targets, failed } = this.#deps;
     failed(address, error);
     this.#checkRejection(address, error);
-    this.#unknownPeers.delete(address);
+    this.#wrongClusterErrors.delete(address);
     if (!(error instanceof QuorateError) || error.code !== 'WRONG_CLUSTER') return;
-    if (targets.given.includes(address)) this.#unknownPeers.set(address, error);
+    if (targets.given.includes(address)) this.#wrongClusterErrors.set(address, error);
     else targets.foreign(address);
   }
 
@@ -208,7 +208,7 @@ export class Targets {
   /** Servers that the client had to leave. A success does not clear this, because a server that is
    * cut off still answers watches and stale reads. */
   readonly #left = new Set<string>();
-  #roundsInVain = 0;
+  #failedRounds = 0;
   /** A server of this round was full. */
   #isFull = false;
   #fullRounds = 0;
@@ -227,8 +227,8 @@ export class Targets {
     let choice = this.#untried();
     if (choice.length === 0) {
       this.#triedThisRound.clear();
-      this.#roundsInVain += 1;
-      if (this.#roundsInVain % foreignRounds === 0) this.#foreign.clear();
+      this.#failedRounds += 1;
+      if (this.#failedRounds % foreignRounds === 0) this.#foreign.clear();
       choice = this.#untried();
       delayMillis = this.#pause();
     }
@@ -276,7 +276,7 @@ export class Targets {
 
   /** The server in use has served a request: the next search starts a new round with the others. */
   succeeded(current: string): void {
-    this.#roundsInVain = 0;
+    this.#failedRounds = 0;
     this.#isFull = false;
     this.#fullRounds = 0;
     this.#triedThisRound.clear();
@@ -324,7 +324,7 @@ export class Targets {
       this.#fullRounds = Math.min(this.#fullRounds + 1, 16);
       return withJitter(full, this.#rng);
     }
-    const exponent = Math.min(this.#roundsInVain - 1, 16);
+    const exponent = Math.min(this.#failedRounds - 1, 16);
     const full = Math.min(pauseMillisFirst * 2 ** exponent, pauseMillisMax);
     return withJitter(full, this.#rng);
   }

@@ -29,8 +29,8 @@ const leaderWantedMillis = 10_000;
 /** If the client has to leave a server within this time, the move there has failed: that server may
  * be full. */
 const stayMillisMin = 5000;
-const vainMillisFirst = 4000;
-const vainMillisMax = 300_000;
+const backoffMillisFirst = 4000;
+const backoffMillisMax = 300_000;
 /** Moves are spread over time. Nothing waits for them, and each costs both ends a handshake: the
  * leader spends a few percent of its time on them. */
 const moveMillisEach = 30;
@@ -58,7 +58,7 @@ export class ServerChoice implements Receiver {
   /** How long the next question must wait after that one, and whether there is a reason for it. */
   #restMillis = probeEveryMillis;
   #isOutdated = true;
-  #awaits = 0;
+  #probeId = 0;
   /** How long the last reply of the server in use took. */
   #answerMillis = 0;
   /** The shortest of these times and of the time to connect. A busy server only delays replies, and
@@ -82,7 +82,7 @@ export class ServerChoice implements Receiver {
 
   /** A new stream is open: asks at once. */
   opened(): void {
-    this.#awaits = 0;
+    this.#probeId = 0;
     this.#roundTripMillis = this.#deps.link.connectMillis;
     this.#ask();
   }
@@ -92,7 +92,7 @@ export class ServerChoice implements Receiver {
     const [adopted, isForced] = [this.#adopted, !isMove || this.#isAskedToLeave];
     this.#adopted = null;
     this.#isAskedToLeave = false;
-    this.#awaits = 0;
+    this.#probeId = 0;
     this.#status = null;
     this.#restMillis = probeEveryMillis;
     this.#endPause();
@@ -102,7 +102,7 @@ export class ServerChoice implements Receiver {
     }
     if (adopted === null || !isForced) return;
     const stayMillis = this.#deps.clock.monotonicMillis() - adopted.atMillis;
-    if (stayMillis < stayMillisMin) this.#movedInVain(adopted.goal);
+    if (stayMillis < stayMillisMin) this.#moveFailed(adopted.goal);
     else this.#failures.delete(adopted.goal);
   }
 
@@ -129,15 +129,15 @@ export class ServerChoice implements Receiver {
 
   /** Called for each request that only the leader can answer. */
   askedLeader(nowMillis: number): void {
-    const isNews = nowMillis - this.#askedLeaderMillis >= leaderWantedMillis;
+    const isNewNeed = nowMillis - this.#askedLeaderMillis >= leaderWantedMillis;
     this.#askedLeaderMillis = nowMillis;
-    if (isNews) this.#considerMoving();
+    if (isNewNeed) this.#considerMoving();
     // Look for the leader now, because short calls may end before the next tick.
     this.#askIfOutdated(nowMillis);
   }
 
   replied({ error, response }: Reply): void {
-    this.#awaits = 0;
+    this.#probeId = 0;
     if (error !== null) return;
     const status = statusOf(responseOf(methods.status.responseType, response));
     const { targets, clock, link } = this.#deps;
@@ -165,11 +165,11 @@ export class ServerChoice implements Receiver {
 
   #ask(): void {
     const { link, clock } = this.#deps;
-    if (!link.isOpen || this.#awaits !== 0) return;
+    if (!link.isOpen || this.#probeId !== 0) return;
     this.#askedMillis = clock.monotonicMillis();
     this.#isOutdated = true;
-    this.#awaits = link.expect(this);
-    link.post({ id: this.#awaits, method: methods.status.name });
+    this.#probeId = link.expect(this);
+    link.post({ id: this.#probeId, method: methods.status.name });
   }
 
   #endPause(): void {
@@ -249,13 +249,13 @@ export class ServerChoice implements Receiver {
       this.#adopted = { goal, atMillis: clock.monotonicMillis() };
       return;
     }
-    this.#movedInVain(goal);
+    this.#moveFailed(goal);
   }
 
   /** Waits longer after each failed move. */
-  #movedInVain(goal: Goal): void {
+  #moveFailed(goal: Goal): void {
     const count = this.#failures.get(goal)?.count ?? 0;
-    const waitMillis = Math.min(vainMillisFirst * 2 ** count, vainMillisMax);
+    const waitMillis = Math.min(backoffMillisFirst * 2 ** count, backoffMillisMax);
     const untilMillis = this.#deps.clock.monotonicMillis() + waitMillis;
     this.#failures.set(goal, { count: count + 1, untilMillis });
   }

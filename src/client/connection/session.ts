@@ -46,7 +46,7 @@ export class Session implements CommandOwner {
   #isRegistering = false;
   #willPump = false;
   /** Set while the session pauses after an error. */
-  #again: Timer | null = null;
+  #retryTimer: Timer | null = null;
   #failures = 0;
   /** For each hold, the position of the first command that it holds back; ascending. */
   readonly #holds = new Queue<number>();
@@ -156,7 +156,7 @@ export class Session implements CommandOwner {
 
   /** Fails all writes, for good. */
   end(error: QuorateError): void {
-    this.#again?.cancel();
+    this.#retryTimer?.cancel();
     this.failAll(error);
   }
 
@@ -190,7 +190,7 @@ export class Session implements CommandOwner {
 
   /** Sends what may be sent now. Opens the session first, if there is none. */
   pump(): void {
-    if (this.#again || !this.#link.isWritable || !this.isBusy) return;
+    if (this.#retryTimer || !this.#link.isWritable || !this.isBusy) return;
     if (this.id !== 0) this.#sender.pump();
     else if (!this.#isRegistering) this.#register();
     this.#link.flush();
@@ -252,13 +252,13 @@ export class Session implements CommandOwner {
     if (!this.#link.isOpen) return;
     const step = error && nextStepOfCommand(error, ++this.#failures, this.#rng);
     if (error && step?.move) return this.#link.move(error.message);
-    this.#again = this.#clock.after(step?.delayMillis ?? 0, () => this.resume());
+    this.#retryTimer = this.#clock.after(step?.delayMillis ?? 0, () => this.resume());
   }
 
   /** Sends all writes without an outcome again, in order: after a pause, or on a new stream. */
   resume(): void {
-    this.#again?.cancel();
-    this.#again = null;
+    this.#retryTimer?.cancel();
+    this.#retryTimer = null;
     this.#sender.resume();
     if (this.isBusy) this.#pumpSoon();
   }
@@ -292,8 +292,8 @@ export class Session implements CommandOwner {
   }
 
   #lateness(): QuorateError {
-    const { lostCluster, isOpen, said } = this.#link;
-    const isUnreachable = !isOpen && said === null && this.#error === null;
+    const { lostCluster, isOpen, leaveReason } = this.#link;
+    const isUnreachable = !isOpen && leaveReason === null && this.#error === null;
     if (lostCluster || isUnreachable) return this.#link.unserved('nothing was written');
     // An answer of a server explains more than a failed connection to the next one.
     const { code, message, ...hints } = this.#error ?? noLeader;
@@ -306,8 +306,8 @@ export class Session implements CommandOwner {
   }
 
   get #silence(): string {
-    const { isOpen, said, address, trouble } = this.#link;
-    return isOpen && said === null ? `no answer from ${address}` : trouble;
+    const { isOpen, leaveReason, address, trouble } = this.#link;
+    return isOpen && leaveReason === null ? `no answer from ${address}` : trouble;
   }
 }
 
