@@ -8,6 +8,7 @@
 
 import type { KeyValue } from '../../base/data.js';
 import { hasCode, QuorateError } from '../../base/errors.js';
+import { byteText } from '../../base/text/byte-text.js';
 import { untilClosed } from '../readers/reader.js';
 import { FirstAbort } from '../support/abort.js';
 import type { CallOptions } from '../types/calls.js';
@@ -127,7 +128,7 @@ export class InitialWatch implements Watch {
       previous && this.#keys.previous ? { previous } : {};
     const events: KeyEvent[] = [];
     for (const pair of pairs) {
-      const name = nameOf(pair.key);
+      const name = byteText(pair.key);
       const old = gone.get(name);
       gone.delete(name);
       if (old?.modRevision !== pair.modRevision)
@@ -148,7 +149,7 @@ export class InitialWatch implements Watch {
 
   #noted(item: WatchedRevision): WatchedRevision {
     for (const { type, previous: _, ...pair } of item.events) {
-      const name = nameOf(pair.key);
+      const name = byteText(pair.key);
       if (type === 'delete') this.#known.delete(name);
       else {
         // Copies, because the program may change what it gets.
@@ -158,9 +159,4 @@ export class InitialWatch implements Watch {
     }
     return item;
   }
-}
-
-/** One character for each byte, so that different keys have different names. */
-function nameOf(key: Uint8Array): string {
-  return Buffer.from(key).toString('latin1');
 }
