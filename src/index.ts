@@ -3,7 +3,7 @@
  * client is in client/, the server in server/.
  */
 
-// For programs without the types of Node.
+// Without this reference, a program that lacks the types of Node would not know `AsyncDisposable`.
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export type {

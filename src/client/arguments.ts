@@ -1,7 +1,7 @@
 /**
- * The arguments and options of every call, each with its schema, and options with their default.
- * Calls read their arguments only with this table. The compiler compares it with the types of the
- * options, so that both allow the same.
+ * The arguments and options of every call of the client library: a schema for each, and the
+ * defaults of the options. Calls read their arguments only through this table. The compiler
+ * compares the table with the public types of the options, so that both accept the same input.
  */
 
 import * as v from 'valibot';
@@ -98,7 +98,7 @@ import type {
 } from './types/key-shapes.js';
 import type { DisconnectOptions, TopOptions } from './types/top-shapes.js';
 
-/** Longest text of a policy, bytes. */
+/** Longest text of a membership policy, bytes. */
 const policyBytesMax = 4096;
 
 /** A time limit, milliseconds. */
@@ -107,7 +107,10 @@ const duration = v.message(v.pipe(v.number(), v.gtValue(0)), 'a number above 0')
 /** How long to wait, milliseconds; 0: do not wait. */
 const waitLimit = v.message(v.pipe(v.number(), v.minValue(0)), 'a number from 0 on');
 
-/** Recognized by its properties: some programs have an AbortSignal class of their own. */
+/**
+ * The schema of an AbortSignal. A signal is recognized by its properties, because some programs
+ * have an AbortSignal class of their own.
+ */
 export const signal = having<AbortSignal>("an AbortSignal; a controller has one, its 'signal'", {
   aborted: 'boolean',
   addEventListener: 'function',
@@ -126,17 +129,25 @@ const memberName = line(1, nameBytesMax);
 /** The member that is to lead; without a name, the best follower. */
 const successor = v.optional(v.union([v.literal(''), memberName], 'text'), '');
 
-/** The keys of a queue begin with its name and two slashes. No name may contain them, so no key
- * belongs to the queues of two names. */
+/**
+ * The name of a lock or an election. The keys of its queue begin with the name and two slashes. If
+ * a name could contain two slashes, one key could belong to the queues of two names.
+ */
 const lockName = v.pipe(
   line(1, lockNameBytesMax),
   v.check((name) => !/\/\/|\/$/.test(name), 'must have no // in it and no / at its end'),
 );
 
-/** etcd's clients have other rules for names. The server knows those of each kind. */
+/**
+ * The name of a lock or an election of any kind, also of etcd's clients, which have other rules for
+ * names. The server checks the rules of each kind.
+ */
 const anyLockName = line(1, 1024);
 
-/** A time, milliseconds since 1970. `v.date` would reject the dates of other contexts. */
+/**
+ * A time, milliseconds since 1970. `v.date` would reject the dates of other JavaScript contexts
+ * (`node:vm`).
+ */
 const moment = v.message(
   v.union([
     v.pipe(v.number(), v.finite()),
@@ -149,7 +160,10 @@ const moment = v.message(
   'a date, or milliseconds since 1970',
 );
 
-/** The text of a position (readers/follow.ts writes it). */
+/**
+ * The text form of a position in a follow of a prefix: `index:seq:beganAt:stream`.
+ * readers/follow.ts writes this text.
+ */
 const positionText = /^(\d{1,16}):(\d{1,16}):(\d{1,16}):(.+)$/;
 
 const position = v.pipe(
@@ -202,11 +216,14 @@ const appendOptions = optionsOf<AppendOptions>()({ ...limits, ...appendOpOptions
 const leaseOptions = optionsOf<LeaseOptions>()({ ...limits, ...withTtl, id: v.optional(count) });
 const rangeOptions = optionsOf<RangeOptions>()({ ...reading, ...rangeOpOptions });
 
-/** A schema, or a reader of options, as its call uses it. */
+/** The function that checks one argument and returns its parsed value. */
 type Reader<Argument> =
   Argument extends v.GenericSchema<infer In, infer Out> ? (given: In) => Out : Argument;
 
-/** Returns a reader for each argument. It has the argument's name for error messages. */
+/**
+ * Turns the schemas of a call's arguments into functions that check and parse them. Each function
+ * names its argument in error messages.
+ */
 function call<const Arguments extends Readonly<Record<string, unknown>>>(
   schemas: Arguments,
 ): { readonly [Name in keyof Arguments]: Reader<Arguments[Name]> } {
@@ -220,7 +237,7 @@ function call<const Arguments extends Readonly<Record<string, unknown>>>(
 const readOfStream = call({ options: optionsOf<StreamReadOptions>()({ ...ofStream, ...reading }) });
 const ofGroup = call({ group: streamName, options: streamOptions });
 
-/** The arguments of each method of `Client`, by its name. */
+/** The functions that check and parse the arguments of `Client`, by method and argument name. */
 export const takes = {
   append: call({ data: bytes, options: appendOptions }),
   appendBatch: call({
@@ -432,10 +449,10 @@ export const takes = {
   backup: call({ options: optionsOf<BackupOptions>()(reading) }),
 };
 
-/** The same for `Leadership`. */
+/** The functions that check and parse the arguments of the methods of `Leadership`. */
 export const leadershipTakes = { proclaim: call({ value: bytes, options: callOptions }) };
 
-/** The same for `Job`. */
+/** The functions that check and parse the arguments of the methods of `Job`. */
 export const jobTakes = {
   ack: call({ actions }),
   retry: call({ options: optionsOf<RetryOptions>()({ delayMillis: v.optional(delay) }) }),

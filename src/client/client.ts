@@ -51,7 +51,7 @@ export interface Client
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** For `connect` and tests; programs call `connect`. @internal */
+/** Builds the public methods of a client on its core. Programs call `connect` instead. @internal */
 export function createClient(core: ClientCore): Client {
   const caller = new Caller(core);
   const fenceOrigins = new FenceOrigins();

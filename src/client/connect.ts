@@ -56,7 +56,7 @@ export async function connectWith(
   const isFound = await core.start(settings.timeoutMillis, signal);
   if (isFound && !signal?.aborted) {
     const client = createClient(core);
-    // A login has no reply of its own. If it is wrong, the server rejects this request.
+    // A login has no reply of its own. This request makes `connect` fail if the login is wrong.
     if (deps.login !== undefined)
       await client.status({ signal }).catch(async (error) => {
         await core.end();

@@ -1,7 +1,7 @@
 /**
- * The parts of a client, and the one timer that checks them. It has no logic of its own: the link's
- * events go to all parts, and a tick every 50 ms looks for timeouts, so that no request needs a
- * timer of its own.
+ * The parts of a client, and the one timer that checks them. The core only connects the parts: the
+ * link's events go to all parts, and a tick every 50 ms looks for timeouts, so that no request
+ * needs a timer of its own.
  */
 
 import { afterEvents, type Clock, type Timer } from '../base/clock.js';
@@ -38,18 +38,18 @@ export interface ClientDeps {
   readonly login?: Login | undefined;
   readonly clock: Clock;
   readonly rng: Rng;
-  /** Describes this process as the holder of a lock. @default empty */
+  /** The name under which this process holds locks, for operators. @default empty */
   readonly processName?: string;
   /** Called with true when a caller begins to wait for the client, and with false when none waits
    * any more. The process must not exit in between. @default does nothing */
   readonly awaited?: (isAwaited: boolean) => void;
 }
 
-/** All of a client except its public methods. */
+/** The connection, the session and the timer of a client: everything except its public methods. */
 export class ClientCore {
   readonly settings: ClientSettings;
   readonly clock: Clock;
-  /** For the deadlines of calls. */
+  /** The clock for the deadlines of calls. It stands still while the event loop is blocked. */
   readonly runningClock: RunningClock;
   readonly rng: Rng;
   readonly processName: string;
@@ -67,7 +67,7 @@ export class ClientCore {
   #second: ClientCore | null = null;
   #ticking: Timer | null = null;
   #isEnded = false;
-  /** What `onConnection` was last told. */
+  /** Whether the last event for the option `onConnection` was `connected`. */
   #isConnected = false;
   /** While the client is being closed: the leases whose revocation may not have been sent. */
   readonly #unrevoked = new Set<number>();
@@ -75,7 +75,9 @@ export class ClientCore {
   #holds = 0;
   #ending: Promise<void> | null = null;
   #firstOpening: ((isFound: boolean) => void) | null = null;
-  /** Why the servers did not let this client in at its start; null: they have not rejected it. */
+  /**
+   * Why the servers rejected this client when it first connected; null: they have not rejected it.
+   */
   rejection: QuorateError | null = null;
 
   constructor(settings: ClientSettings, deps: ClientDeps) {
@@ -127,7 +129,10 @@ export class ClientCore {
     return isMoving || this.session.sentBytes >= progressBytes;
   }
 
-  /** A client with a connection of its own to the same cluster. It ends with this one. */
+  /**
+   * Returns a second core with its own connection to the same cluster, for lease renewals that must
+   * not wait behind data. It is created on first use, and ends with this core.
+   */
   second(): ClientCore {
     const { settings, link, binding } = this;
     const { dialer } = this.#deps;
@@ -146,7 +151,9 @@ export class ClientCore {
     this.#second = null;
   }
 
-  /** Looks for a server. Resolves with whether it found one in time and before an abort. */
+  /**
+   * Looks for the first server. Resolves with false after the time limit, an abort or a rejection.
+   */
   start(timeoutMillis: number, signal?: AbortSignal): Promise<boolean> {
     return new Promise((resolve) => {
       const finish = (isFound: boolean) => {
@@ -164,21 +171,27 @@ export class ClientCore {
     });
   }
 
-  /** Called when something is opened: ticks until nothing is open. */
+  /**
+   * Called when a call, follow or watch begins. Keeps the process alive, and runs the timer that
+   * checks time limits until nothing is pending.
+   */
   startTicking(): void {
     if (this.#isEnded) return;
     this.#awaited(true);
     this.#tickSoon();
   }
 
-  /** Keeps the process alive although no caller waits, or undoes one such call. */
+  /** With true, keeps the process alive although no caller waits. False undoes one such call. */
   holdProcess(isHeld: boolean): void {
     this.#holds += isHeld ? 1 : -1;
     this.startTicking();
   }
 
-  /** Ends the client: open calls fail, readers end, queued requests are sent, the session is
-   * closed. @param leases to be revoked. */
+  /**
+   * Ends the client: open calls fail, follows and watches end, queued requests are sent, the
+   * session is closed.
+   * @param leases the ids of the leases to revoke
+   */
   end(leases: readonly number[] = []): Promise<void> {
     this.#ending ??= this.#end(leases);
     return this.#ending;
@@ -198,7 +211,8 @@ export class ClientCore {
     this.#ticking?.cancel();
     session.end(error);
     if (link.isOpen) {
-      // Frees them on the servers. No need to wait for the answers: all of it expires anyway.
+      // This frees the leases and the session on the servers sooner. The answers are not awaited,
+      // because both expire anyway.
       for (const lease of this.#unrevoked) this.#postLast(revocationOf(lease));
       if (session.id !== 0) this.#postLast(callOf(methods.closeSession, { session: session.id }));
     }
@@ -211,7 +225,10 @@ export class ClientCore {
     }
   }
 
-  /** Uses the session, which finds another server if needed, and never overtakes a grant. */
+  /**
+   * Revokes the leases in `#unrevoked`, and waits at most `revokeMillis`. The revocations go
+   * through the session, which finds another server if needed and never lets them overtake a grant.
+   */
   #revokeAll(): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.clock.after(revokeMillis, resolve);
@@ -224,7 +241,8 @@ export class ClientCore {
           timer.cancel();
           resolve();
         };
-        // A second revocation could end the lease of another client that has taken its number.
+        // A revocation that may have been sent is not sent again. A second one could end the lease
+        // of another client that has taken the id meanwhile.
         const reject = (error: unknown): void => ended(!hasCode(error, 'STOPPING'));
         const waiter = { resolve: () => ended(true), reject, watch: null };
         this.session.submit(revocationOf(lease), { waiter, limits });
@@ -247,7 +265,10 @@ export class ClientCore {
     link.post({ id: link.expect(ignoring), ...call });
   }
 
-  /** Tells the program in a later turn, so that its code cannot break into ours. */
+  /**
+   * Calls the program's `onConnection` after this turn of the event loop, so that the program's
+   * code cannot run in the middle of a change of the client's state.
+   */
   #reportConnection(isConnected: boolean): void {
     const { onConnection } = this.settings;
     this.#isConnected = isConnected;
@@ -274,7 +295,10 @@ export class ClientCore {
     this.session.pump();
   }
 
-  /** A client that was connected before goes on trying: an operator may be changing the secret. */
+  /**
+   * Makes `connect` fail because the servers have rejected the client's secret or certificate. A
+   * client that was connected before keeps trying: an operator may be changing the secret.
+   */
   #rejected(error: QuorateError): void {
     if (this.#firstOpening === null) return;
     this.rejection = error;
@@ -284,7 +308,7 @@ export class ClientCore {
   #moved(move: ClusterMove): void {
     this.onMoved(move);
     this.endSecond();
-    // In that cluster, the numbers of its leases may belong to others.
+    // In the new cluster, the ids of this client's leases may belong to other clients.
     this.#unrevoked.clear();
     if (this.#isEnded) this.session.failAll(closedError());
     this.session.moved(move);
@@ -314,7 +338,7 @@ export class ClientCore {
     this.requests.expire(runningMillis);
     this.watches.check();
     const { session, requests, follows, watches } = this;
-    // A write whose caller gave up is still sent, but no process waits for it.
+    // A write whose caller gave up is still sent, but does not keep the process alive.
     const isAwaited = session.isAwaited || follows.isAwaited || requests.size + watches.size > 0;
     this.#awaited(isAwaited || this.#holds > 0);
     if (!this.#isBusy) return;
@@ -322,7 +346,10 @@ export class ClientCore {
     this.#tickSoon();
   }
 
-  /** Without this, follows and watches would wait forever for a cluster that is gone. */
+  /**
+   * Fails all follows and watches if the client's cluster is gone. They would otherwise wait
+   * forever.
+   */
   #endLostReaders(): void {
     const error = this.#hasReaders ? this.link.lostCluster : null;
     if (error === null) return;

@@ -3,7 +3,9 @@
  * starts on this machine.
  */
 
-/** The ports of `quorate dev`. A server without options uses the first one. */
+/**
+ * The addresses of the servers of `quorate dev`. A server without options uses the first address.
+ */
 export const localTargets: readonly string[] = [5555, 5556, 5557].map(
   (port) => `127.0.0.1:${port}`,
 );

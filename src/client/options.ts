@@ -26,7 +26,7 @@ import { defaultTargets } from './default-targets.js';
 export interface LocalServer {
   /** The addresses on which it accepts connections. */
   readonly addresses: readonly string[];
-  /** Connects to it without a socket, and to the other servers of its cluster. */
+  /** Returns a dialer that reaches this server without a socket, and other servers by network. */
   dialer(): ClientDialer;
 }
 
@@ -74,14 +74,17 @@ export interface ConnectOptions {
   readonly attemptTimeoutMillis?: number | undefined;
   /** Time limit for dialling one address, milliseconds. @default 1500 */
   readonly dialTimeoutMillis?: number | undefined;
-  /** Maximum number of session commands in flight; more wait in the client. @default 1024 */
+  /**
+   * Maximum number of writes in flight; more wait in the client. A batch of appends counts as one.
+   * @default 1024
+   */
   readonly inflightCommandsMax?: number | undefined;
-  /** Maximum bytes of session commands in flight. @default 8388608 */
+  /** Maximum bytes of writes in flight. @default 8388608 */
   readonly inflightBytesMax?: number | undefined;
   /** Maximum number of unsent writes that wait in the client. Further calls reject with OVERLOADED.
    * @default 100000 */
   readonly waitingMax?: number | undefined;
-  /** Maximum bytes of these unsent writes. @default 67108864 */
+  /** Maximum bytes of unsent writes that wait in the client. @default 67108864 */
   readonly waitingBytesMax?: number | undefined;
   /** Maximum number of appends of one turn of the event loop that are sent as one command, and so
    * commit together. With 1, every append has its own command and log entry. @default 64 */
@@ -107,7 +110,7 @@ export interface ConnectOptions {
   /** Called for each new and each lost connection, for logs and health checks. Calls, watches and
    * locks go on by themselves. A move to a better server is only `connected`. @default none */
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
-  /** Aborts the attempt to connect. It has no effect on a connected client. */
+  /** Aborts the attempt to connect. The signal has no effect on a connected client. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -150,7 +153,7 @@ const readOptions = optionsOf<ConnectOptions>()({
   timeoutMillis: v.optional(count, 5000),
   attemptTimeoutMillis: v.optional(count, 1000),
   dialTimeoutMillis: v.optional(count, 1500),
-  // A session keeps at most 4,096 unacknowledged replies: stay well below.
+  // A session keeps at most 4,096 unacknowledged replies, so this limit stays well below that.
   inflightCommandsMax: v.optional(wholeFrom(1, 2048), 1024),
   inflightBytesMax: v.optional(count, 8 * 1024 * 1024),
   waitingMax: v.optional(count, 100_000),
@@ -186,13 +189,17 @@ export function resolveOptions(options?: ConnectOptions) {
   const read = readOptions(options);
   const { server: local, preferLeader = local === undefined, preferNear = preferLeader } = read;
   const named = read.targets ?? local?.addresses;
-  // If two clusters run on this machine, use the first one.
+  // The default targets are tried in order, so that the client uses the first of two clusters that
+  // run on this machine.
   const inOrder = read.inOrder || named === undefined;
   const preferences = { preferLeader, preferNear, inOrder };
   return Object.freeze({ ...read, targets: named ?? targetsOfMachine(), ...preferences });
 }
 
-/** @throws QuorateError BAD_REQUEST if QUORATE_TARGETS is wrong. */
+/**
+ * The servers to use if the program names none: QUORATE_TARGETS, or the local default ports.
+ * @throws QuorateError BAD_REQUEST if QUORATE_TARGETS is wrong.
+ */
 function targetsOfMachine(): readonly string[] {
   const errors: string[] = [];
   const resolved = resolveTargets(defaultTargets(), errors);

@@ -3,7 +3,7 @@
  * writing needs only `JSON.stringify`.
  */
 
-/** It keeps a byte order mark, so that text comes back exactly as it was written. */
+/** The decoder keeps a byte order mark, so that text comes back exactly as it was written. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /**
@@ -13,7 +13,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  * for await (const record of client.follow()) console.log(asText(record.data));
  */
 export function asText(bytes: Uint8Array): string;
-/** The same for a value that may be missing, which stays undefined. */
+/** Reads bytes as text, if there are any. Undefined stays undefined. */
 export function asText(bytes: Uint8Array | undefined): string | undefined;
 export function asText(bytes: Uint8Array | undefined): string | undefined {
   return bytes === undefined ? undefined : decoder.decode(bytes);
@@ -28,7 +28,7 @@ export function asText(bytes: Uint8Array | undefined): string | undefined {
  * const limits = asJson(pair?.value) ?? { calls: 10 };
  */
 export function asJson<Value = unknown>(bytes: Uint8Array): Value;
-/** The same for a value that may be missing, which stays undefined. */
+/** Reads bytes as JSON, if there are any. Undefined stays undefined. */
 export function asJson<Value = unknown>(bytes: Uint8Array | undefined): Value | undefined;
 export function asJson(bytes: Uint8Array | undefined): unknown {
   return bytes === undefined ? undefined : JSON.parse(decoder.decode(bytes));

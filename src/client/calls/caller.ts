@@ -18,14 +18,21 @@ import type { CallOptions } from '../types/calls.js';
 /** A write with its checked arguments. @internal */
 export interface Write<Request, Response, T> {
   readonly request: Writable<Request>;
-  /** The same as an append that may share its command with others. @default it may not */
+  /**
+   * Set for an append whose record may be batched with others in one command. Then `request` is not
+   * used.
+   * @default the write has a command of its own
+   */
   readonly shared?: SharedRecord;
   readonly options: CallOptions;
-  /** Turns the response into a result. @param position of a shared record in its command */
+  /**
+   * Turns the response into the call's result.
+   * @param position for a batched append, the position of its record in the command, from 0
+   */
   readonly result: (response: Decoded<Response>, position: number) => T;
 }
 
-/** The options of a request outside the session. See `Question` for the last two. */
+/** The options of a request outside the session. They become the fields of a `Query`. */
 export interface AskOptions extends CallOptions {
   readonly consistency?: Consistency;
   readonly removes?: string;
@@ -50,7 +57,8 @@ export class Caller {
     const isPlain = consistency === undefined || consistency === 'linearizable';
     const complete = isPlain ? request : Object.assign({}, request, freshness);
     const { request: bytes, responseType } = limited(callOf(method, complete), 'BAD_REQUEST');
-    // Spreading the call would take a seventh of a client's time for a read.
+    // The fields are listed one by one. An object spread would take a seventh of the client's time
+    // for a read.
     const query = { method: method.name, request: bytes, responseType, consistency, removes };
     const limits = this.#begin(options, consistency === 'linearizable');
     const response = await this.core.requests.ask(query, limits);
@@ -58,10 +66,10 @@ export class Caller {
   }
 
   /**
-   * Executes a command once, after all writes that were called before. It is encoded within the
-   * call: later changes of the arguments have no effect, and a command that cannot be encoded fails
-   * alone. Not `async`: each layer of promises slows appends down measurably.
-   * @param make reads the arguments, or throws what is wrong with them
+   * Executes a write exactly once, after all writes that were called before. The write is encoded
+   * within this call: later changes of the arguments have no effect, and a write that cannot be
+   * encoded fails alone. Not `async`, because each layer of promises slows appends down measurably.
+   * @param make checks the arguments and builds the write; throws if an argument is wrong
    */
   write<Request, Response, T>(
     method: ApiMethod<Request, Response>,
@@ -90,7 +98,10 @@ export class Caller {
     }
   }
 
-  /** Prepares a call, follow or watch. @throws QuorateError if the client is closed. */
+  /**
+   * Call this before each call, follow or watch: starts the timer that checks time limits.
+   * @throws QuorateError if the client is closed.
+   */
   begin(): void {
     if (this.core.isEnded) throw new QuorateError('STOPPING', closedText);
     this.core.startTicking();
@@ -126,7 +137,7 @@ export function unexpectedReply(what: string): QuorateError {
   return new QuorateError('BAD_REQUEST', message);
 }
 
-/** Returns a call. @throws QuorateError with this code if it is too large */
+/** Returns the call unchanged. @throws QuorateError with `code` if its request is too large */
 function limited(call: EncodedCall, code: ErrorCode): EncodedCall {
   const { length } = call.request;
   if (length <= commandBytesMax) return call;

@@ -1,12 +1,12 @@
 /**
  * One consumer of a group: it gets records, runs the program's handler for each, and reports the
- * results. One command is in flight at a time. It carries all results since the last one, and asks
- * for more records. While there is nothing to do, the consumer waits at its server and writes
- * nothing but keepalives.
+ * results. One `Consume` command is in flight at a time. It carries all results since the previous
+ * command, and asks for more records. While there is nothing to do, the consumer waits at its
+ * server and writes nothing but keepalives.
  *
  * Invariants: a handler starts only while the lease that holds its record is certainly valid. Each
- * delivery ends once: by an acknowledgement, a retry, or the end of the lease.
- * Source: docs/adr/0022.
+ * delivery ends once: by an acknowledgement, a retry, or the end of the lease. Source:
+ * docs/adr/0022.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -25,17 +25,22 @@ import { deadLetterOps } from './dead-letters.js';
 import type { Op } from './key-ops.js';
 import type { Lease } from './lease.js';
 
-/** A consumer holds as many records in advance as its handlers have finished in this time. So fast
- * jobs need few commands, and slow jobs do not wait behind each other in one process. */
+/**
+ * A consumer prefetches as many records as its handlers have finished in this time. So fast jobs
+ * need few commands, and slow jobs do not wait behind each other in one process.
+ */
 const prefetchMillis = 50;
 
-/** Records that no handler has begun are returned after one to two times this. */
+/**
+ * Interval of a consumer's periodic check. A prefetched record that no handler has begun goes back
+ * to the group after one to two intervals.
+ */
 const checkMillis = 250;
 
 /** The longest delay after a handler has thrown, milliseconds. */
 const retryMillisMax = 3_600_000;
 
-/** The error of a dead letter whose last handler has not thrown. */
+/** The error text of a dead letter whose last delivery failed without an exception. */
 const noResult = 'its last consumer ended, took too long, or asked for a retry';
 
 /** The checked options of `consume`. */
@@ -54,7 +59,11 @@ export interface ConsumerDeps {
   readonly clock: Clock;
   readonly lease: Lease;
   consume(request: Writable<ConsumeRequest>): Promise<Delivered>;
-  /** Reads consecutive records, at least one, of the stream that existed at a log entry. */
+  /**
+   * Reads consecutive records of the stream, at least one.
+   * @param existedAt a log index at which the stream existed; a later stream of its name is not
+   *   read
+   */
   read(from: number, limit: number, existedAt: number): Promise<readonly StreamRecord[]>;
   /** Executes operations in one transaction. */
   write(ops: readonly Op[]): Promise<unknown>;
@@ -62,20 +71,23 @@ export interface ConsumerDeps {
   wait(then: (error?: unknown) => void): () => void;
 }
 
-/** The records that a command has delivered. */
+/** The records that one `Consume` command has assigned to this consumer. */
 export interface Delivered {
   readonly seqs: readonly number[];
   readonly deliveries: number;
-  /** The command's log entry. */
+  /** The log index of the `Consume` command. */
   readonly index: number;
 }
 
-/** The results that the next command carries. */
+/** The acknowledgements, returned records and retries that the next `Consume` command carries. */
 class Results {
   readonly acknowledged: number[] = [];
   readonly returned: number[] = [];
   readonly retries: RecordRetry[] = [];
-  /** A transaction has acknowledged records, and only the next command deletes them. */
+  /**
+   * True if a transaction has acknowledged records that are to be deleted. Only a `Consume` command
+   * deletes them, so one must be sent even without other results.
+   */
   needsTrim = false;
   resolve: () => void = () => {};
   reject: (error: unknown) => void = () => {};
@@ -85,7 +97,8 @@ class Results {
   });
 
   constructor() {
-    // A program does not have to wait for an acknowledgement.
+    // A program does not have to await an acknowledgement. Without this handler, a failure would be
+    // an unhandled rejection.
     this.committed.catch(() => {});
   }
 
@@ -96,37 +109,47 @@ class Results {
 
 /** The work of a consumer under one lease. */
 export class Consumer {
-  /** Resolves when it has stopped and reported all results. Rejects when it cannot continue under
-   * this lease. Its handlers may still run then. */
+  /**
+   * Resolves when the consumer has stopped and reported all results. Rejects when the consumer
+   * cannot continue under its lease; its handlers may still be running at that time.
+   */
   readonly ended: Promise<void>;
   readonly #settings: ConsumerSettings;
   readonly #deps: ConsumerDeps;
   readonly #handler: JobHandler;
-  /** Delivered, but not begun. */
+  /** Records that were delivered to this consumer, and whose handler has not begun. */
   readonly #prefetched = new Queue<Delivery>();
   /** Deliveries whose handler has not returned. */
   readonly #running = new Set<Delivery>();
-  /** These include handlers of earlier leases, which count for `concurrency` too. */
+  /** Counts running handlers, also those of earlier leases, which count for `concurrency` too. */
   readonly #handlers: RunningHandlers;
   #results = new Results();
   #finish: (error?: unknown) => void = () => {};
   #isSending = false;
-  /** Whether results must be sent at once, because a handler waits for that or they are old. */
+  /** True if the results must be sent at once: a handler waits for them, or they are old. */
   #isUrgent = false;
   /** `stopping`: no further handler starts, and the consumer ends when the running ones have. */
   #state: 'running' | 'stopping' | 'ended' = 'running';
-  /** Cancels the wait at the server; null: the group may have records. */
+  /**
+   * Cancels the wait for new records at the server; null: not waiting, the group may have records.
+   */
   #cancelWait: (() => void) | null = null;
   #check: Timer;
-  /** Handlers that finished since `#countedAt`, and in the period before. */
+  /** How many handlers have finished since `#countedAt`, and in the prefetch period before. */
   #finished = 0;
   #finishedBefore = 0;
   #countedAt = 0;
-  /** Monotonic: when the last handler returned. */
+  /** When the last handler returned, monotonic milliseconds. */
   #finishedAt = 0;
-  /** The last command delivered a record again: get no other before a handler is free. */
+  /**
+   * True if the last delivered records had been delivered before. The consumer then prefetches
+   * nothing, and asks for records only when a handler is free.
+   */
   #sawRedelivery = false;
-  /** The cluster has rejected a request because of a limit: ask again with results, or later. */
+  /**
+   * True after the cluster has rejected a request for records because of a limit. The consumer asks
+   * again when it has results to report, or after its next periodic check.
+   */
   #isAtLimit = false;
 
   constructor(
@@ -149,14 +172,17 @@ export class Consumer {
     this.#continue();
   }
 
-  /** Begins no further handler. It ends when the running ones have returned. */
+  /** Starts no further handler. The consumer ends when the running handlers have returned. */
   stop(): void {
     if (this.#state === 'running') this.#state = 'stopping';
     this.#returnPrefetched(Number.POSITIVE_INFINITY);
     this.#continue();
   }
 
-  /** Ends without waiting for handlers: reports the results so far, and aborts the others. */
+  /**
+   * Ends the consumer without waiting for its handlers. Reports the results so far, aborts the
+   * running deliveries, and asks for their records to be delivered again.
+   */
   close(reason: QuorateError): void {
     for (const delivery of this.#running) {
       if (delivery.lose(reason)) this.#results.retries.push({ seq: delivery.seq, delayMillis: 0 });
@@ -165,7 +191,10 @@ export class Consumer {
     this.stop();
   }
 
-  /** For Delivery only. Resolves when the acknowledgement is committed. */
+  /**
+   * Acknowledges a record, in one transaction with `ops` if there are any. Resolves when the
+   * acknowledgement is committed. Only `Delivery` calls this.
+   */
   acknowledge(seq: number, ops: readonly Op[]): Promise<void> {
     if (ops.length === 0) return this.#report(this.#results.acknowledged, seq);
     const { stream, group } = this.#settings;
@@ -177,7 +206,10 @@ export class Consumer {
     });
   }
 
-  /** For Delivery only. @param delayMillis undefined: the delay doubles with each delivery */
+  /**
+   * Asks the group to deliver a record again after a delay. Only `Delivery` calls this.
+   * @param delayMillis undefined: the delay doubles with each delivery
+   */
   retry({ seq, deliveries }: Delivery, delayMillis: number | undefined): Promise<void> {
     const { retryMillis, deliveriesMax } = this.#settings;
     const doubled = Math.min(retryMillis * 2 ** Math.min(deliveries - 1, 32), retryMillisMax);
@@ -192,11 +224,12 @@ export class Consumer {
     return this.#results.committed;
   }
 
-  /** Starts handlers while there are records and free places. */
+  /** Starts handlers while there are prefetched records and fewer than `concurrency` run. */
   #continue(): void {
     if (this.#state === 'ended') return;
     while (this.#handlers.count < this.#settings.concurrency && this.#prefetched.length > 0) {
-      // The process may have been paused: the keeper aborts the lease at its next check.
+      // The lease may have expired while the process was paused, and another consumer may have the
+      // record. `LeaseKeeper` aborts the lease at its next check.
       if (this.#deps.lease.remainingMillis === 0) return;
       void this.#run(this.#prefetched.shift() as Delivery);
     }
@@ -231,7 +264,7 @@ export class Consumer {
     this.#handlers.onFree();
   }
 
-  /** How many more records it should ask for. */
+  /** How many more records the consumer should ask for now. */
   get #wanted(): number {
     if (this.#state === 'stopping' || this.#cancelWait !== null) return 0;
     if (this.#isAtLimit && this.#results.size === 0) return 0;
@@ -242,7 +275,8 @@ export class Consumer {
       this.#finished = 0;
       this.#countedAt = nowMillis;
     }
-    // A crash counts as a delivery of the prefetched records too. It must not be their last one.
+    // A crash counts as a delivery of the prefetched records too. If that were their last delivery,
+    // they would become dead letters although no handler has seen them.
     const mayPrefetch = !this.#sawRedelivery && this.#settings.deliveriesMax > 1;
     const ahead = mayPrefetch ? Math.max(this.#finished - 1, this.#finishedBefore - 1, 0) : 0;
     const free = this.#settings.concurrency - this.#handlers.count;
@@ -259,7 +293,8 @@ export class Consumer {
   async #send(): Promise<void> {
     const limit = this.#wanted;
     const results = this.#results;
-    // Results wait for the next request for records, unless that may take long.
+    // Results are sent with the next request for records, which saves a command, unless they are
+    // urgent or no prefetched record is left.
     const mayWait = this.#prefetched.length > 0 && !this.#isUrgent;
     const isEmpty = results.size === 0 && !results.needsTrim;
     if (this.#state === 'ended' || (limit === 0 && (isEmpty || mayWait))) {
@@ -288,13 +323,16 @@ export class Consumer {
     this.#continue();
   }
 
-  /** For Delivery only: a handler may wait for its result. */
+  /** Sends the results at once, without waiting for the next request for records. */
   hurry(): void {
     this.#isUrgent = true;
     this.#sendSoon();
   }
 
-  /** @returns null if a limit keeps further records from this consumer */
+  /**
+   * Sends one `Consume` command, which reports `results` and asks for up to `limit` records.
+   * @returns null if a limit of the cluster keeps further records from this consumer
+   */
   async #exchange(results: Results, limit: number): Promise<Delivered | null> {
     const { stream, group, deleteAcknowledged: trims } = this.#settings;
     const { acknowledged, returned, retries } = results;
@@ -332,7 +370,8 @@ export class Consumer {
         seq += page.length;
       } catch (error) {
         if (!hasCode(error, 'TRIMMED')) throw error;
-        // The group counts the returned records as trimmed.
+        // These records were trimmed after their delivery. They are returned to the group, which
+        // counts them as trimmed.
         const kept = Math.min(error.hints.expected ?? end, end);
         for (; seq < kept; seq++) this.#results.returned.push(seq);
       }
@@ -349,7 +388,10 @@ export class Consumer {
     });
   }
 
-  /** Ends deliveries whose handler takes too long, and returns records that wait behind them. */
+  /**
+   * The periodic check: ends deliveries whose handler has exceeded `ackTimeoutMillis`, and returns
+   * prefetched records that have waited too long.
+   */
   #checkTimes(): void {
     const { clock } = this.#deps;
     const { ackTimeoutMillis } = this.#settings;
@@ -389,7 +431,7 @@ export interface RunningHandlers {
   count: number;
   /** Called when a handler has returned. */
   onFree: () => void;
-  /** Stops the call, because `onError` has thrown this. */
+  /** Makes the `consume` call fail with this error, for example one that `onError` has thrown. */
   readonly fail: (error: unknown) => void;
 }
 
@@ -410,16 +452,19 @@ class Delivery implements Job {
   readonly data: Uint8Array;
   declare readonly key?: string;
   readonly deliveries: number;
-  /** Monotonic: when it arrived, and later when its handler began. */
+  /** When the record arrived, and later when its handler began; monotonic milliseconds. */
   sinceMillis: number;
   readonly #consumer: Consumer;
   /** The acknowledgement or retry; null: the consumer still holds the record. */
   #outcome: Promise<void> | null = null;
-  /** The last `ack` with actions, or a call with wrong arguments. It never rejects. */
+  /**
+   * Settles when the last `ack` with actions has ended, and never rejects. Also set after an `ack`
+   * or `retry` with wrong arguments. If set, `finish` does not acknowledge the record.
+   */
   #committing: Promise<void> | null = null;
-  /** Why the consumer does not hold it any more; null: it does. */
+  /** Why the consumer does not hold the record any more; null: the record was not lost. */
   #lost: QuorateError | null = null;
-  /** Created on demand: most handlers never use it. */
+  /** The controller of `signal`. Created on demand, because most handlers never use the signal. */
   #aborter: AbortController | null = null;
 
   constructor(consumer: Consumer, record: StreamRecord, deliveries: number, nowMillis: number) {
@@ -443,7 +488,7 @@ class Delivery implements Job {
     return this.#end(() => this.commit(actions === undefined ? [] : jobTakes.ack.actions(actions)));
   }
 
-  /** The same as `ack`, with checked operations. */
+  /** Acknowledges the record in one transaction with `ops`, which are already checked. */
   commit(ops: readonly Op[]): Promise<void> {
     const outcome = this.#consumer.acknowledge(this.seq, ops);
     this.#outcome = outcome;
@@ -451,7 +496,8 @@ class Delivery implements Job {
     else {
       this.#committing = outcome.catch(() => {
         this.#outcome = null;
-        // Its time ran out meanwhile. Without a retry, the lease would hold the record for ever.
+        // The delivery timed out during the failed transaction. Without a retry, the lease would
+        // hold the record for ever.
         if (this.#lost !== null && this.lose(this.#lost)) void this.#consumer.retry(this, 0);
       });
     }
@@ -466,8 +512,11 @@ class Delivery implements Job {
     });
   }
 
-  /** Its handler has returned or thrown. A record whose transaction has failed is never
-   * acknowledged without it. @param deadLetter replaces the retry; null: it is not the last one */
+  /**
+   * Acknowledges or retries the record after its handler has returned or thrown, unless the handler
+   * has done so. A record whose transaction has failed is retried, never acknowledged.
+   * @param deadLetter the operations that replace the retry; null: this is not the last delivery
+   */
   finish(hasReturned: boolean, deadLetter: readonly Op[] | null): Promise<void> | undefined {
     const committing = this.#committing;
     this.#committing = null;
@@ -484,7 +533,10 @@ class Delivery implements Job {
     return undefined;
   }
 
-  /** The consumer does not hold it any more. @returns false if it had ended before. */
+  /**
+   * Notes that the consumer does not hold the record any more, and aborts `signal`.
+   * @returns false if the delivery had already ended
+   */
   lose(reason: QuorateError): boolean {
     this.#lost = reason;
     if (this.#outcome !== null) return false;
@@ -494,12 +546,13 @@ class Delivery implements Job {
     return true;
   }
 
-  /** Ends the delivery in the way that the program asks for, if it still can. */
+  /** Runs the program's `ack` or `retry`. Rejects if the delivery has already ended. */
   #end(how: () => Promise<void>): Promise<void> {
     if (this.#outcome !== null) {
       const twice = `record ${this.seq} was already acknowledged or retried: nothing was written`;
       const late = Promise.reject(this.#lost ?? new QuorateError('BAD_REQUEST', twice));
-      // A program does not have to wait for the result.
+      // A program does not have to await the result. Without this handler, the rejection would be
+      // unhandled.
       late.catch(() => {});
       return late;
     }
@@ -512,7 +565,7 @@ class Delivery implements Job {
   }
 }
 
-/** A program may throw anything, also what cannot be converted to text. */
+/** The text of a thrown value. A program may throw anything, even a value that `String` rejects. */
 function textOf(error: unknown): string {
   try {
     return String(error);
@@ -521,7 +574,7 @@ function textOf(error: unknown): string {
   }
 }
 
-/** Splits ascending numbers into ranges of consecutive ones: the first, and the first after it. */
+/** Splits ascending numbers into ranges of consecutive numbers, each as [first, last + 1]. */
 function runsOf(seqs: readonly number[]): [number, number][] {
   const runs: [number, number][] = [];
   for (const seq of seqs) {

@@ -48,7 +48,7 @@ export class DeadLetterCalls {
    * Appends the dead letters of a consumer group to their queue again, as new records, and deletes
    * them. If the call fails, repeat it within 24 hours: no letter is appended twice.
    * @param options the `stream` and the `group`, as for `consume`
-   * @returns how many there were
+   * @returns how many dead letters were appended
    * @throws CONFLICT if the queue has other groups, which would get the records a second time,
    *   unless `toAllGroups` is set.
    * @example
@@ -59,7 +59,8 @@ export class DeadLetterCalls {
     const [deadLetterStream, limits] = [deadLetterStreamOf(read), limitsOf(read)];
     let count = 0;
     for await (const { letter, streamId, failureSeq } of this.#letters(deadLetterStream, limits)) {
-      // Several queues may share one dead-letter stream.
+      // Several queues may share one dead-letter stream, so each letter goes back to the queue that
+      // its failure names.
       const { stream, group } = letter.failure ?? read;
       if (!read.toAllGroups) await this.#checkOnlyGroup({ stream, group }, limits);
       const { data, seq, key } = letter;
@@ -83,7 +84,10 @@ export class DeadLetterCalls {
     throw new QuorateError('CONFLICT', message);
   }
 
-  /** The dead letters, each joined with the failure that has its log index. */
+  /**
+   * Yields the dead letters of a stream, each with its failure record, which has the same log
+   * index.
+   */
   async *#letters(stream: string, limits: CallOptions) {
     const failures = this.#records(stream + failuresSuffix, limits);
     let next: StreamRecord | null | undefined;
@@ -97,8 +101,10 @@ export class DeadLetterCalls {
     }
   }
 
-  /** The records that a stream has at the first read. Later ones are left out, or a retry would
-   * never end while its records fail again. */
+  /**
+   * Yields the records that a stream has at the first read. Later records are left out, or
+   * `retryDeadLetters` would never end while its records fail again.
+   */
   async *#records(stream: string, limits: CallOptions) {
     let page = await this.#streams.read({ ...limits, stream });
     const { streamId, nextSeq: endSeq } = page;

@@ -12,16 +12,19 @@ import { utf8Bytes, utf8Length } from '../../base/text/utf8.js';
 import type { Job, JobFailure } from '../types/group-shapes.js';
 import type { Op } from './key-ops.js';
 
-/** The name of the dead-letter stream with this ending is that of the stream of failures. */
+/** Appended to the name of a dead-letter stream, this gives the name of its stream of failures. */
 export const failuresSuffix = '/errors';
 
-/** A longer error is cut, bytes. */
+/** The error text of a dead letter is cut at this length, bytes. */
 const errorBytesMax = 1024;
 
 /** A consumer group and its dead-letter stream. */
 type Queue = GroupName & { readonly deadLetterStream: string };
 
-/** Fills in the default of `deadLetterStream`. @throws QuorateError BAD_REQUEST */
+/**
+ * The name of a group's dead-letter stream: the option `deadLetterStream`, or its default.
+ * @throws QuorateError BAD_REQUEST
+ */
 export function deadLetterStreamOf(
   options: GroupName & { readonly deadLetterStream: string | undefined },
 ): string {

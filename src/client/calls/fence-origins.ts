@@ -1,7 +1,7 @@
 /**
- * Ties the numeric fences and the views that a client uses to the stream on which it used them. A
- * new stream of the same name has no fence, and begins with view 1. Without this, it would accept a
- * writer that the deleted stream had locked out.
+ * Ties the numeric fencing tokens and view numbers that a client uses to the stream on which it
+ * used them. After a deletion, a new stream of the same name has no fence, and begins with view 1.
+ * Without this tie, the new stream would accept a writer that the deleted stream had locked out.
  *
  * Invariant: after a successful append, the same token is only sent for the same stream.
  */
@@ -12,19 +12,24 @@ import type { Writable } from '../../proto/protobuf.js';
 type Append = Writable<v1.AppendRequest>;
 type Txn = Writable<v1.TxnRequest>;
 
-/** The last tokens that a stream has accepted, and the entry of that append. */
+/**
+ * The last fencing token and view with which this client has appended to a stream, and the log
+ * index of that append, which identifies the stream.
+ */
 interface Origin {
   readonly fence: number | null;
   readonly view: number | null;
   readonly index: number;
 }
 
-/** The origins of one client, by the name of their stream. */
+/** Remembers, by stream name, on which stream a client has used its fencing token or view. */
 export class FenceOrigins {
   readonly #origins = new Map<string, Origin>();
 
-  /** Adds the origin to an append, unless it names a stream's id or brings another token: then the
-   * writer has taken over anew. */
+  /**
+   * Restricts an append to the stream that has accepted its fencing token or view before. An append
+   * stays unchanged if it names a stream id or has a new token, as after a new takeover.
+   */
   tied(append: Append): Append {
     const { stream = '', fencingToken: fence, view, streamId } = append;
     const origin = this.#origins.get(stream);
@@ -33,7 +38,7 @@ export class FenceOrigins {
     return isOld ? { ...append, streamId: origin.index } : append;
   }
 
-  /** The same for all appends of a transaction. */
+  /** Restricts each append of a transaction to the stream that has accepted its token before. */
   tiedIn(txn: Txn): Txn {
     if (this.#origins.size === 0) return txn;
     const tied = (one: Writable<v1.Op>): Writable<v1.Op> => {
@@ -44,10 +49,11 @@ export class FenceOrigins {
     return { ...txn, success: txn.success?.map(tied), failure: txn.failure?.map(tied) };
   }
 
-  /** Notes the appends of a transaction that has succeeded in an entry. */
+  /** Remembers the tokens of the appends that a transaction has executed at log index `index`. */
   acceptedIn(txn: Txn, { succeeded, results }: v1.TxnResponse, index: number): void {
     const ops = (succeeded ? txn.success : txn.failure) ?? [];
-    // A repeated idempotency key may bring the results of another transaction.
+    // With a repeated idempotency key, the results may be those of another transaction. So a result
+    // may have no matching operation.
     for (const [at, { result }] of results.entries()) {
       const op = ops[at]?.op;
       if (op?.$case === 'append') this.accepted(op.value, index);
@@ -56,7 +62,7 @@ export class FenceOrigins {
     }
   }
 
-  /** The same for one append. */
+  /** Remembers the fencing token and view of an append that has succeeded at log index `index`. */
   accepted({ stream = '', fencingToken: fence, view }: Append, index: number): void {
     if (fence === undefined && view === undefined) return;
     const known = this.#origins.get(stream);
@@ -67,7 +73,10 @@ export class FenceOrigins {
     });
   }
 
-  /** This client has deleted a stream, or opened a view of it. So it knows that tokens are new. */
+  /**
+   * Forgets the tokens of a stream. Called when this client has deleted the stream or opened a view
+   * of it, so that its later tokens are new ones.
+   */
   forget(stream: string): void {
     this.#origins.delete(stream);
   }

@@ -93,7 +93,7 @@ export class GroupCalls {
         return until(signal, (done) => this.#caller.core.clock.after(restartMillis, done));
       });
     }
-    // Handlers whose lease was lost may still run.
+    // Handlers whose lease was lost may still run, and `consume` must not resolve before them.
     await until(this.#consumers.closing, (done) => {
       handlers.onFree = () => handlers.count === 0 && done();
       handlers.onFree();
@@ -118,7 +118,7 @@ export class GroupCalls {
   /**
    * Pauses a consumer group: it delivers no records until `resumeGroup`. Its consumers finish the
    * records that they hold, and then wait. A repeat has no effect.
-   * @param group its name
+   * @param group the name of the group
    * @throws NOT_FOUND if it does not exist.
    * @example
    * await client.pauseGroup('workers', { stream: 'jobs' });
@@ -129,7 +129,7 @@ export class GroupCalls {
 
   /**
    * Lets a paused consumer group deliver records again. A repeat has no effect.
-   * @param group its name
+   * @param group the name of the group
    * @throws NOT_FOUND if it does not exist.
    * @example
    * await client.resumeGroup('workers', { stream: 'jobs' });
@@ -140,7 +140,7 @@ export class GroupCalls {
 
   /**
    * Deletes a consumer group, but no record. Its consumers fail with NOT_FOUND.
-   * @param group its name
+   * @param group the name of the group
    * @throws NOT_FOUND if it does not exist.
    * @example
    * await client.deleteGroup('workers', { stream: 'jobs' });
@@ -166,13 +166,13 @@ export class GroupCalls {
     try {
       await work(lease);
     } finally {
-      // If this fails, the lease expires.
+      // If the revocation fails, the lease expires by itself.
       await lease.revoke().catch(() => {});
     }
   }
 
   #depsOf({ stream, group }: ConsumerSettings, lease: Lease): ConsumerDeps {
-    // A consumer can work for as long as its lease is valid.
+    // A request may take as long as the lease's time to live: the consumer can work that long.
     const limits = { timeoutMillis: lease.ttlMillis };
     return {
       clock: this.#caller.core.clock,
@@ -220,7 +220,7 @@ export class Consumers {
     this.#clock = clock;
   }
 
-  /** Ends all consumers, and sends their last acknowledgements. Null: there are none. */
+  /** Ends all consumers, and sends their last acknowledgements. Returns null if there are none. */
   close(): Promise<unknown> | null {
     this.#closing.abort();
     if (this.#consumers.size === 0) return null;
@@ -235,7 +235,7 @@ export class Consumers {
     });
   }
 
-  /** Waits for the end of a consumer, which `signal` stops. */
+  /** Waits until a consumer has ended. Stops the consumer when `signal` is aborted. */
   async keep(consumer: Consumer, signal: AbortSignal): Promise<void> {
     const watch = new AbortWatch(signal, () => consumer.stop());
     this.#consumers.add(consumer);

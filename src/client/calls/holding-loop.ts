@@ -11,7 +11,10 @@ import { FirstAbort, until } from '../support/abort.js';
 import type { HolderHandler } from '../types/calls.js';
 import { isTemporary } from './consumer.js';
 
-/** The pause after an error, milliseconds. Some errors come at once, every time. */
+/**
+ * The pause after an error, milliseconds. Without it, an error that comes at once would make the
+ * loop spin.
+ */
 const restartMillis = 100;
 
 /** A lock or a leadership. */
@@ -19,17 +22,20 @@ interface Held extends AsyncDisposable {
   readonly signal: AbortSignal;
 }
 
-/** What the loop works with. */
+/** How `runWhileHolding` gets a lock or a leadership, what it runs meanwhile, and when it stops. */
 export interface HoldingLoop<Holder> {
   /** Waits for the lock, until the signal is aborted. */
   readonly acquire: (signal: AbortSignal) => Promise<Holder>;
   readonly handler: HolderHandler<Holder>;
   readonly onError: ((error: unknown) => void) | undefined;
-  /** Each of them ends the loop. */
+  /** The loop ends when any of these signals is aborted. */
   readonly stops: readonly (AbortSignal | undefined)[];
 }
 
-/** Resolves after a stop, when the handler has ended. Rejects with an error that would repeat. */
+/**
+ * Acquires a lock, runs the handler, releases the lock, and repeats. Resolves after a stop signal,
+ * when the handler has ended. Rejects with an error that is not temporary.
+ */
 export async function runWhileHolding<Holder extends Held>(
   core: ClientCore,
   loop: HoldingLoop<Holder>,
@@ -62,13 +68,14 @@ async function holdOnce<Holder extends Held>(
   try {
     if (!signal.aborted) await handler(holder, signal);
   } catch (error) {
-    // Node's functions reject with an error of their own, and the reason as its cause.
+    // Node's functions reject with an AbortError of their own, which has the signal's reason only
+    // as its cause. The loop would take that error for a failure of the handler.
     const isAbort = signal.aborted && (error as Error | null)?.name === 'AbortError';
     throw isAbort ? signal.reason : error;
   } finally {
     ended.stop();
     ended.abort();
-    // If this fails, the lease expires. That error must not hide the handler's.
+    // If the release fails, the lease expires. Its error must not hide the handler's error.
     await Promise.allSettled([holder[Symbol.asyncDispose]()]);
   }
 }

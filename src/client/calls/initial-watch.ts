@@ -1,7 +1,8 @@
 /**
  * A watch that begins with the current values. It reads the keys at one revision and watches from
  * the next. If that history is gone, after a compaction or a restore, it reads the keys again and
- * reports the difference. It compares mod revisions, which no restore uses a second time.
+ * reports the difference. To find the difference it compares mod revisions, which are never reused,
+ * even after a restore.
  *
  * Invariant: a program that applies the events of each item has the keys as of its revision.
  */
@@ -20,11 +21,14 @@ export interface WatchedKeys {
   readonly signal: AbortSignal | undefined;
   /** Whether events have the previous value. */
   readonly previous: boolean;
-  /** The limits of the first read, which then may fail. Null: it waits for a server without end. */
+  /**
+   * Time limit and signal of the first read of the keys, which may fail. Null: the first read is
+   * repeated until a server answers.
+   */
   readonly first: CallOptions | null;
-  /** The current revision, and the keys as of it. */
+  /** Reads the store's current revision, and the watched keys as of that revision. */
   read(limits: CallOptions): Promise<{ revision: number; pairs: AsyncIterable<KeyValue> }>;
-  /** Changes from a revision on. */
+  /** Starts a plain watch of the same keys, from this revision on. */
   watch(revision: number, signal: AbortSignal): Watch;
 }
 
@@ -37,11 +41,17 @@ type Result = IteratorResult<WatchedRevision, undefined>;
 
 const nothing = new Uint8Array(0);
 
-/** The current values as one item, then every change. It begins with the first `next`. */
+/**
+ * A watch that yields the current values as one item, and then every change. It sends its first
+ * request at the first call of `next`.
+ */
 export class InitialWatch implements Watch {
   readonly #keys: WatchedKeys;
   readonly #closing = new AbortController();
-  /** What the program has, by `nameOf`. Values are kept only for `previous`. */
+  /**
+   * The keys that the program was told about, by `byteText`. Their values are kept only if events
+   * need the previous value.
+   */
   readonly #known = new Map<string, KeyValue>();
   readonly #items: AsyncGenerator<WatchedRevision, undefined, undefined>;
 
@@ -60,7 +70,7 @@ export class InitialWatch implements Watch {
   }
 
   return(): Promise<Result> {
-    // A generator returns only after its pending `next`, which the abort ends.
+    // A generator returns only after its pending `next` has settled. The abort makes `next` settle.
     this.#closing.abort();
     return this.#items.return(undefined);
   }
@@ -111,7 +121,8 @@ export class InitialWatch implements Watch {
 
   async *#from(state: State, signal: AbortSignal): AsyncGenerator<WatchedRevision> {
     const { revision } = state;
-    // Begun before the program gets the values: the history may be compacted while it works.
+    // The watch starts before the program gets the values. Otherwise the history could be compacted
+    // while the program works on them.
     const changes = this.#keys.watch(revision + 1, signal);
     try {
       yield this.#noted({ revision, events: this.#difference(state) });
@@ -121,7 +132,7 @@ export class InitialWatch implements Watch {
     }
   }
 
-  /** The events that turn what the program has into this state. */
+  /** The events that turn the keys that the program was told about into the keys of this state. */
   #difference({ revision, pairs }: State): readonly KeyEvent[] {
     const gone = new Map(this.#known);
     const before = (previous: KeyValue | undefined) =>
@@ -152,7 +163,7 @@ export class InitialWatch implements Watch {
       const name = byteText(pair.key);
       if (type === 'delete') this.#known.delete(name);
       else {
-        // Copies, because the program may change what it gets.
+        // Key and value are copied, because the program may change the arrays that it gets.
         const value = this.#keys.previous ? new Uint8Array(pair.value) : nothing;
         this.#known.set(name, { ...pair, key: new Uint8Array(pair.key), value });
       }

@@ -193,7 +193,7 @@ export class KeyCalls {
     const read = takes.txn.options(options);
     const txn = this.#fenceOrigins.tiedIn(takes.txn.transaction(transaction));
     const request = { ...txn, fence: read.fence };
-    // It changes nothing, so it needs no log entry.
+    // A read-only transaction needs no log entry, so it is sent as a read.
     if (isReadOnly(txn)) return wasTransaction(await this.#caller.ask(methods.txn, request, read));
     return await this.#caller.write(methods.txn, () => ({
       request: { ...request, ...idempotencyOf(read) },
@@ -207,8 +207,8 @@ export class KeyCalls {
 
   /**
    * Deletes the history before a revision.
-   * @param revision the oldest one that stays readable
-   * @throws COMPACTED if that was done already; FUTURE_REVISION.
+   * @param revision the oldest revision that stays readable
+   * @throws COMPACTED if the history is already compacted up to there; FUTURE_REVISION.
    * @example
    * const { revision } = await client.put('config/colour', 'blue');
    * await client.compact(revision);
@@ -220,7 +220,7 @@ export class KeyCalls {
     });
   }
 
-  /** Continues far above a revision of etcd, for `quorate mirror`. @internal */
+  /** Raises the store's revision far above a revision of etcd, for `quorate mirror`. @internal */
   skipRevisions(revision: number, options?: CallOptions): Promise<CompactResult> {
     return this.#caller.write(methods.skipRevisions, () => {
       return {
@@ -301,7 +301,7 @@ export class KeyCalls {
         const message = `revision ${request.revision} belongs to the former cluster ${cluster}`;
         throw new QuorateError('COMPACTED', `${message}: start again`);
       }
-      // A copy, because the program may change the keys that it gets.
+      // The last key is copied, because the program may change the keys that it gets.
       const after = page.keys.at(-1)?.key.slice();
       yield* page.keys;
       const { limit = 0, revision = 0, sortBy = 'key' } = request;
@@ -310,7 +310,7 @@ export class KeyCalls {
         const message = 'keys that are not sorted by key must fit one reply: give a limit';
         throw new QuorateError('TOO_LARGE', message);
       }
-      // All pages are of the revision of the first one.
+      // Later pages are read at the revision of the first page, so that all show one state.
       const rest = { after, limit: limit && limit - page.keys.length };
       request = { ...request, ...rest, revision: revision || page.revision };
     }

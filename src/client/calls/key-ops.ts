@@ -1,7 +1,7 @@
 /**
- * Turns the arguments of key calls and appends into requests of the API. Each option is
- * here once, with its schema. Callers may be plain JavaScript, or a line of JSON: an unknown option
- * is rejected, not ignored.
+ * Turns the arguments of key calls and appends into requests of the API. Each option is defined
+ * once, with its schema. Callers may be plain JavaScript, or a line of JSON: an unknown option is
+ * rejected, not ignored.
  */
 
 import * as v from 'valibot';
@@ -33,13 +33,13 @@ import type {
   ValueCondition,
 } from '../types/key-shapes.js';
 
-/** No server can read transactions nested deeper. */
+/** Deepest nesting of transactions. No server can decode a deeper one. */
 const nestedMax = 47;
 
 /** An operation of a transaction. */
 export type Op = Writable<v1.Op>;
 
-/** Keys, as the requests select them. */
+/** The fields with which a request of the API selects one key, a prefix or a range. */
 export type KeyRange = Pick<Writable<v1.GetRequest>, 'key' | 'prefix' | 'end'>;
 
 /** A range as callers write it: by a prefix, or from a key on. */
@@ -55,7 +55,7 @@ const rangeOfKeys = objectOf<RangeOfKeys>()({
   to: v.exactOptional(key),
 });
 
-/** The keys that a call selects. */
+/** The schema of the argument that selects keys: one key, `{ prefix }` or `{ from, to }`. */
 export const keys = v.union(
   [
     v.pipe(
@@ -67,24 +67,27 @@ export const keys = v.union(
   'a key, { prefix } or { from, to }',
 ) as v.GenericSchema<Keys, KeyRange>;
 
-/** @returns undefined: it is neither a prefix alone nor a range */
+/** Converts `{ prefix }` or `{ from, to }` to request fields. Undefined: the object is neither. */
 function keysIn({ prefix: begin, from, to }: v.InferOutput<typeof rangeOfKeys>) {
   if (begin === undefined) return from && keysFrom(from, to);
   return from === undefined && to === undefined ? keysWith(begin) : undefined;
 }
 
-/** The keys with a prefix. */
+/** The request fields that select all keys with a prefix. */
 export function keysWith(begin: Uint8Array): KeyRange {
-  // A server does not delete by an empty prefix.
+  // A server does not delete by an empty prefix, so all keys are selected as a range.
   return begin.length === 0 ? keysFrom(begin, undefined) : { key: begin, prefix: true };
 }
 
-/** The keys from one on. @param to undefined: up to the last key */
+/**
+ * The request fields that select the keys from `from` up to `to`, without `to` itself.
+ * @param to undefined: up to the last key
+ */
 export function keysFrom(from: Uint8Array, to: Uint8Array | undefined): KeyRange {
   return { key: from, end: to ?? new Uint8Array(0) };
 }
 
-/** A whole number of either sign, such as an addition adds. */
+/** The schema of a whole number that may be negative, such as the amount of `add`. */
 export const amount = wholeFrom(-counterMax);
 
 const anyLeaseId = v.union([amount, v.nonOptional(v.pipe(v.bigint(), v.transform(leaseIdOf)))]);
@@ -101,10 +104,10 @@ const granted = v.pipe(
   count,
 );
 
-/** The lease that a key is attached to. */
+/** The schema of the lease that a key is attached to: a granted lease, or its id. */
 export const lease = v.union([granted, anyLeaseId], 'a lease or its number');
 
-/** The same, or the lease that the key already has: null. */
+/** The schema of a put's `lease`: a lease, its id, or 'keep', which is parsed as null. */
 const leaseOrKept = v.union(
   [
     lease,
@@ -118,7 +121,7 @@ const leaseOrKept = v.union(
 
 const claimWanted = 'a lock, a leadership, or the key and the token of one';
 
-/** The lock, leadership or key that fences a write. */
+/** The schema of a write's `fence`: a lock, a leadership, or a key with its fencing token. */
 export const claim = v.pipe(
   having<Fence>(claimWanted, { token: 'number' }),
   v.transform((given) => fenceOf(take(key, given.key, 'key'), given.token)),
@@ -142,7 +145,7 @@ export const ttl = wholeFrom(1, leaseTtlMillisMax);
 /** A delay, milliseconds. */
 export const delay = wholeFrom(0, leaseTtlMillisMax);
 
-/** The key of a record. */
+/** The schema of the optional key of a stream's record, which names the entity it belongs to. */
 export const recordKey = line(1, recordKeyBytesMax);
 
 const lastOfKey = objectOf<{ readonly lastOfKey: number }>()({ lastOfKey: whole });
@@ -250,7 +253,10 @@ const deletion = objectOf<ActionOf<'delete'>>()({ delete: keys, ...deleteOpOptio
 const range = objectOf<ActionOf<'range'>>()({ range: keys, ...rangeOpOptions });
 const nested = objectOf<ActionOf<'txn'>>()({ txn: v.lazy(() => transaction) });
 
-/** The schema of an operation. @param opOf converts the checked fields to the request */
+/**
+ * The schema of one kind of operation in a transaction.
+ * @param opOf converts the checked fields to the operation of the API
+ */
 function operation<In, Read>(fields: v.GenericSchema<In, Read>, opOf: (read: Read) => Op['op']) {
   return v.pipe(
     fields,
@@ -258,7 +264,7 @@ function operation<In, Read>(fields: v.GenericSchema<In, Read>, opOf: (read: Rea
   );
 }
 
-/** Each kind of operation, by the field that identifies it. */
+/** The schema of each kind of operation in a transaction, by the field that identifies the kind. */
 const operations: Readonly<Record<string, v.GenericSchema<KeyAction, Op>>> = {
   put: operation(put, (read) => ({
     $case: 'put',
@@ -289,7 +295,7 @@ const action = v.lazy((given) => {
   return found?.[1] ?? v.never(`an object with ${Object.keys(operations).join(', ')}`);
 });
 
-/** The operations of one branch. */
+/** The schema of the operations in one branch of a transaction. */
 export const actions = listOf(action);
 
 const relations = new Map([
@@ -298,7 +304,7 @@ const relations = new Map([
   ['below', '<'],
 ]);
 
-/** A condition on a number or a value, as its relation and its operand. */
+/** The schema of a transaction's condition on a number or a value. Yields [relation, operand]. */
 function comparison<In, Out>(operand: v.GenericSchema<In, Out>, wants: string) {
   const equal = v.transform((read: Out) => ['=', read] as const);
   const named = v.transform((given: Record<string, unknown>) => {
@@ -344,10 +350,10 @@ const branches = objectOf<Transaction>()({
   else: v.optional(actions, []),
 });
 
-/** How deep the transaction being read is nested. */
+/** The nesting depth of the transaction that is being parsed. */
 let depth = 0;
 
-/** A transaction. */
+/** The schema of a transaction. Yields the request of the API. */
 export const transaction: v.GenericSchema<Transaction, Writable<v1.TxnRequest>> = v.pipe(
   v.any(),
   v.transform(readTransaction),

@@ -20,8 +20,10 @@ import type {
 import { type Caller, remainingLimits } from './caller.js';
 import type { Lease, LeaseKeeper } from './lease.js';
 
-/** A lease whose grant took this share of its time to live, for example during an election, is
- * renewed before the program gets it. */
+/**
+ * If a grant took more than this share of the lease's time to live, for example during an election,
+ * the lease is renewed before the program gets it.
+ */
 const lateShare = 1 / 2;
 
 /** Calls about leases. */
@@ -55,7 +57,8 @@ export class LeaseCalls {
       sentAt = clock.monotonicMillis();
       const [ttlMillis] = await this.renewLeases([granted.id], limits());
       if (ttlMillis !== 0) continue;
-      // The caller may have attached keys to a number that it chose. They are gone.
+      // The lease has expired. If the caller chose its id, the caller may already have attached
+      // keys to it. Those keys are gone, and a silent new grant would hide that.
       if (read.id === undefined) return await this.lease({ ...read, ...limits() });
       const message = `lease ${granted.id} expired before the client received it: grant it again`;
       throw new QuorateError('LEASE_NOT_FOUND', message);
@@ -74,7 +77,8 @@ export class LeaseCalls {
     return this.#caller.write(methods.grantLease, () => {
       const read = takes.grantLease.options(options);
       const request = { lease: String(read.id ?? 0), ttlMillis: read.ttlMillis };
-      // It is the number that the client asked for, or one that the machine chose.
+      // The id in the response is the one that the client asked for, or else one that the state
+      // machine chose.
       return {
         request,
         options: read,
@@ -93,7 +97,7 @@ export class LeaseCalls {
 
   /**
    * Revokes a lease and deletes its keys in one revision.
-   * @param lease its id
+   * @param lease the id of the lease
    * @throws LEASE_NOT_FOUND.
    * @example
    * const { id } = await client.grantLease();
@@ -108,7 +112,7 @@ export class LeaseCalls {
 
   /**
    * Renews leases.
-   * @param leases their ids
+   * @param leases the ids of the leases
    * @returns the time to live of each, milliseconds; 0 if it has ended
    * @example
    * const { id } = await client.grantLease();
@@ -123,7 +127,7 @@ export class LeaseCalls {
 
   /**
    * Returns the remaining time of a lease, and its keys.
-   * @param lease its id
+   * @param lease the id of the lease
    * @throws LEASE_NOT_FOUND.
    * @example
    * const { id } = await client.grantLease();

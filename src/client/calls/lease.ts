@@ -1,8 +1,8 @@
 /**
- * Leases that a client keeps alive, with few requests for all of them. The client counts the time
- * to live from before its request, by its own monotonic clock, and takes 1% off. The servers count
- * from later, so a lease lives there at least as long as the client assumes, unless the two clocks
- * differ by more than 1% (docs/reference/client.md).
+ * Leases that a client keeps alive, with few requests for all of them. The client counts a lease's
+ * time to live from before it sent the request, by its own monotonic clock, and takes 1% off. The
+ * servers start to count later, so a lease lives there at least as long as the client assumes,
+ * unless the two clocks differ by more than 1% (docs/reference/client.md).
  *
  * Invariant: a lease is lost once, at the latest when its time by this count has expired, even if
  * no server answers.
@@ -14,48 +14,59 @@ import { formatLeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import type { LeaseGranted } from '../types/calls.js';
 
-/** A lease is renewed after each such share of its time to live, whether or not the last renewal
- * has its answer. */
+/**
+ * A lease is renewed each time this share of its time to live has passed, whether or not the last
+ * renewal was answered.
+ */
 const keepaliveShare = 1 / 3;
 
-/** How much two monotonic clocks may differ during a time to live. */
+/** How far the clocks of client and servers may drift apart, as a share of a time to live. */
 const driftShare = 1 / 100;
 
-/** Checks in the shortest time to live, and the longest time between two checks. */
+/** How often leases are checked within the shortest time to live among them. */
 const checksPerTtl = 20;
 const checkMillisMax = 1000;
 
-/** What a keeper needs of its client. */
+/** The calls that a `LeaseKeeper` makes through its client. */
 export interface LeaseRequests {
-  /** The new time to live of each, 0 if it is gone. Rejects if no answer comes within the
-   * shortest of their times to live. */
+  /**
+   * Renews leases. Rejects if no answer comes within `ttlMillis`.
+   * @returns the new time to live of each lease, milliseconds; 0 if it is gone
+   */
   renew(
     leases: readonly number[],
     ttlMillis: number,
     signal: AbortSignal,
   ): Promise<readonly number[]>;
   revoke(lease: number): Promise<unknown>;
-  /** Whether a lease keeps the process alive. Called when that changes. */
+  /**
+   * Called with true when leases begin to keep the process alive, and with false when none does.
+   */
   held(isHeld: boolean): void;
 }
 
 /** A lease that is renewed until it is revoked or lost. Until then it keeps the process alive. */
 export class Lease {
   readonly id: number;
-  /** Time to live without its client, milliseconds. */
+  /** How long the lease lasts without a renewal, milliseconds. */
   readonly ttlMillis: number;
-  /** Aborted when the lease is lost, or may be: its keys are deleted then. The reason is a
-   * `QuorateError` with LEASE_NOT_FOUND. `revoke` does not abort it. */
+  /**
+   * Aborted when the lease is lost, or may be lost; the servers delete the keys of a lost lease.
+   * The reason is a `QuorateError` with LEASE_NOT_FOUND. `revoke` does not abort this signal.
+   */
   readonly signal: AbortSignal;
   readonly #keeper: LeaseKeeper;
   readonly #lost = new AbortController();
-  /** Monotonic: until then the lease certainly exists. */
+  /** The lease certainly exists until this time, monotonic milliseconds. */
   #endsAt: number;
-  /** For LeaseKeeper only: when its next renewal is due, monotonic. @internal */
+  /**
+   * When the next renewal is due, monotonic milliseconds. Only `LeaseKeeper` uses this.
+   * @internal
+   */
   renewAt: number;
   #isRevoked = false;
 
-  /** @param sentAt when the request was sent, monotonic. */
+  /** @param sentAt when the grant or the last renewal was sent, monotonic milliseconds */
   constructor(keeper: LeaseKeeper, granted: LeaseGranted, sentAt: number) {
     this.id = granted.id;
     this.ttlMillis = granted.ttlMillis;
@@ -65,8 +76,10 @@ export class Lease {
     this.renewAt = sentAt + granted.ttlMillis * keepaliveShare;
   }
 
-  /** How long the lease exists at least, whatever happens, milliseconds; 0: it is lost, or may be.
-   * Also correct right after a suspended process continues. */
+  /**
+   * How long the lease exists at least, whatever happens, milliseconds; 0: the lease is lost, or
+   * may be lost. Also correct right after a suspended process continues.
+   */
   get remainingMillis(): number {
     if (this.#isRevoked || this.signal.aborted) return 0;
     return Math.max(0, this.#endsAt - this.#keeper.now());
@@ -84,9 +97,11 @@ export class Lease {
     return this;
   }
 
-  /** Revokes the lease and deletes its keys, also if it is lost: the servers may still have it. If
-   * that fails, repeat it; afterwards it has no effect. A lost lease with an `id` of your choice
-   * is left to expire, because another client may have that id by now. */
+  /**
+   * Revokes the lease and deletes its keys, also if it is lost: the servers may still have it. If
+   * the call fails, repeat it; after a success, it has no effect. A lost lease with an `id` of your
+   * choice is left to expire, because another client may have that id by now.
+   */
   async revoke(): Promise<void> {
     if (!this.#isRevoked && !this.#keeper.isOwn(this)) return;
     this.#isRevoked = true;
@@ -98,12 +113,15 @@ export class Lease {
     await this.revoke();
   }
 
-  /** For LeaseKeeper only. @param sentAt when the successful keepalive was sent, monotonic. */
+  /**
+   * Extends the lease after a successful renewal. Only `LeaseKeeper` calls this.
+   * @param sentAt when the renewal was sent, monotonic milliseconds
+   */
   renewed(sentAt: number): void {
     this.#endsAt = Math.max(this.#endsAt, sentAt + this.ttlMillis * (1 - driftShare));
   }
 
-  /** For LeaseKeeper only. */
+  /** Marks the lease as lost, by aborting its `signal`. Only `LeaseKeeper` calls this. */
   lose(why: string): void {
     const message = `lease ${formatLeaseId(this.id)} is lost: ${why}`;
     this.#lost.abort(new QuorateError('LEASE_NOT_FOUND', message));
@@ -115,18 +133,22 @@ export class LeaseKeeper {
   readonly #clock: Clock;
   readonly #requests: LeaseRequests;
   readonly #leases = new Set<Lease>();
-  /** Those of them that keep the process alive. */
+  /** The leases that keep the process alive: all on which `unref` was not called. */
   readonly #referenced = new Set<Lease>();
   /** Leases that are not renewed any more, but that the servers may still have. */
   readonly #leaving = new Set<number>();
-  /** See `expect`. */
+  /**
+   * Ids of leases whose grant is not confirmed yet. They are revoked too when the client closes.
+   */
   readonly #expected = new Set<number>();
-  /** Leases whose number the program chose. Once they are lost, it may be another client's. */
+  /**
+   * Leases whose id the program chose. Once such a lease is lost, another client may use its id.
+   */
   readonly #reusable = new WeakSet<Lease>();
-  /** The renewals without an answer, and their leases. */
+  /** The renewals in flight: the controller that aborts each one, and the leases that it renews. */
   readonly #renewals = new Map<AbortController, ReadonlySet<Lease>>();
   #checkTimer: Timer | null = null;
-  /** Monotonic: the time of the next check. */
+  /** When the next check of the leases is due, monotonic milliseconds. */
   #checkAt = 0;
   #isEnded = false;
 
@@ -135,7 +157,7 @@ export class LeaseKeeper {
     this.#requests = requests;
   }
 
-  /** Keeps a newly granted lease alive. @param isChosen its number was chosen by the client */
+  /** Keeps a newly granted lease alive. @param isChosen the client chose the id, not the cluster */
   keep(granted: LeaseGranted, sentAt: number, isChosen = false): Lease {
     const lease = new Lease(this, granted, sentAt);
     if (!this.#expected.delete(lease.id) && isChosen) this.#reusable.add(lease);
@@ -146,14 +168,17 @@ export class LeaseKeeper {
     return lease;
   }
 
-  /** Has a lease revoked at the end, although its grant is not confirmed. No other client may use
-   * its number. @returns a function that undoes this */
+  /**
+   * Registers a lease whose grant is not confirmed yet, so that closing the client revokes it. No
+   * other client may use this id.
+   * @returns a function that undoes the registration
+   */
   expect(id: number): () => void {
     this.#expected.add(id);
     return () => void this.#expected.delete(id);
   }
 
-  /** Sets whether a lease keeps the process alive. One that has ended never does. */
+  /** Sets whether a lease keeps the process alive. A lease that has ended never does. */
   ref(lease: Lease, isReferenced: boolean): void {
     const wasHeld = this.#referenced.size > 0;
     if (isReferenced && this.#leases.has(lease)) this.#referenced.add(lease);
@@ -161,12 +186,14 @@ export class LeaseKeeper {
     if (wasHeld !== this.#referenced.size > 0) this.#requests.held(!wasHeld);
   }
 
-  /** Whether no other client can have a lease with its number. */
+  /**
+   * Whether the lease's id is certainly not that of another client's lease, and so safe to revoke.
+   */
   isOwn(lease: Lease): boolean {
     return lease.remainingMillis > 0 || !this.#reusable.has(lease);
   }
 
-  /** Monotonic milliseconds. */
+  /** The current time, monotonic milliseconds. */
   now(): number {
     return this.#clock.monotonicMillis();
   }
@@ -188,7 +215,10 @@ export class LeaseKeeper {
     this.#leaving.clear();
   }
 
-  /** @returns the leases to revoke: all that the servers may still have. */
+  /**
+   * Stops all renewals, because the client closes.
+   * @returns the ids of the leases to revoke: all that the servers may still have
+   */
   end(): readonly number[] {
     this.#isEnded = true;
     this.#checkTimer?.cancel();
@@ -198,7 +228,7 @@ export class LeaseKeeper {
     return ids;
   }
 
-  /** Checks the leases after this time, or earlier. */
+  /** Makes sure that the leases are checked within this time. */
   #checkWithin(millis: number): void {
     if (this.#isEnded) return;
     const checkAt = this.now() + Math.min(millis, checkMillisMax);
@@ -212,8 +242,10 @@ export class LeaseKeeper {
     });
   }
 
-  /** Never later than a lease expires: its holder must notice the loss before another client can
-   * get what it had. */
+  /**
+   * Schedules the next check, at the latest for when a lease expires. A holder must notice the loss
+   * of its lease before another client can get its lock.
+   */
   #scheduleCheck(): void {
     if (this.#leases.size === 0) return;
     let wait = checkMillisMax;
@@ -228,7 +260,8 @@ export class LeaseKeeper {
     let due: Lease[] = [];
     for (const lease of this.#leases) {
       if (lease.remainingMillis === 0) {
-        // The servers may still have it: they do not count the time of an outage.
+        // The servers may still have the lease, because they do not count the time of an outage. So
+        // its id is kept for a later revocation.
         if (this.isOwn(lease)) this.#leaving.add(lease.id);
         this.#lose(lease, 'no server could renew it in time');
       } else if (now >= lease.renewAt) due.push(lease);
@@ -258,7 +291,7 @@ export class LeaseKeeper {
           else lease.renewed(sentAt);
         }
       },
-      // The next check tries again, until the lease expires.
+      // The renewal has failed. The next check sends another one, until the lease expires.
       () => {
         this.#renewals.delete(renewal);
         for (const lease of due) lease.renewAt = sentAt;
@@ -268,14 +301,15 @@ export class LeaseKeeper {
 
   #lose(lease: Lease, why: string): void {
     this.#drop(lease);
-    // After an outage, a renewal would keep a lock that has no holder any more.
+    // Pending renewals are aborted. One that arrived after an outage would extend a lock that has
+    // no holder any more.
     for (const [renewal, leases] of this.#renewals) {
       if (leases.has(lease) && this.#renewals.delete(renewal)) renewal.abort();
     }
     lease.lose(why);
   }
 
-  /** Stops keeping a lease. @returns false if it was not kept. */
+  /** Stops renewing a lease. @returns false if the lease was not being renewed. */
   #drop(lease: Lease): boolean {
     this.ref(lease, false);
     return this.#leases.delete(lease);

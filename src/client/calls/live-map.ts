@@ -1,13 +1,13 @@
 /**
- * A read-only Map that applies the items of a watch with initial values. Invariant: it has the keys
- * as of one revision, because each item is applied within one turn.
+ * A read-only Map that applies the items of a watch with initial values. Invariant: the map has the
+ * keys as of one revision, because each item is applied synchronously.
  */
 
 import { QuorateError } from '../../base/errors.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { LiveMap, Watch, WatchedRevision } from '../types/key-shapes.js';
 
-/** Resolves with the map when it has the current values. */
+/** Creates a live map from a watch with initial values. Resolves when the map has these values. */
 export async function liveMapOf(watch: Watch): Promise<LiveMap> {
   const { value: first } = await watch.next();
   if (first === undefined) throw closed();
@@ -19,7 +19,7 @@ class WatchedMap extends Map<string, Uint8Array> implements LiveMap {
   readonly #failed = new AbortController();
   #revision = 0;
   #isEnded = false;
-  /** Calls that wait for the next change, or for the end. */
+  /** Wakes the calls that wait for the next change of the map, or for its end. */
   readonly #waiting: (() => void)[] = [];
 
   constructor(watch: Watch, first: WatchedRevision) {
@@ -70,7 +70,7 @@ class WatchedMap extends Map<string, Uint8Array> implements LiveMap {
     throw readOnly();
   }
 
-  /** Waits for a revision. @returns false if the map was closed before. */
+  /** Waits until the map has reached a revision. @returns false if the map was closed before. */
   async #reaches(revision: number): Promise<boolean> {
     while (this.#revision < revision) {
       this.signal.throwIfAborted();
@@ -93,7 +93,8 @@ class WatchedMap extends Map<string, Uint8Array> implements LiveMap {
   #apply({ revision, events }: WatchedRevision): void {
     for (const { type, key, value } of events) {
       const name = decodeUtf8(key, 0, key.length);
-      // With replacement characters, two keys could get the same name.
+      // Keys that are not UTF-8 are left out. Decoded with replacement characters, two keys could
+      // get the same name.
       if (name === null) continue;
       if (type === 'put') super.set(name, value);
       else super.delete(name);

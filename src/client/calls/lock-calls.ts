@@ -76,7 +76,8 @@ export class LockCalls {
   }
 
   /**
-   * Like `whileLeading`, for a lock.
+   * Acquires a lock, runs a function while this client holds it, releases it, and repeats. In all
+   * other respects like `whileLeading`.
    * @param name as for `lock`
    * @param handler runs each time this client has the lock
    * @example
@@ -117,8 +118,8 @@ export class LockCalls {
    * Takes a lock or a leadership away from its holder, and returns that holder. The next in the
    * queue gets it at once, so only a fence keeps the former holder from writing.
    * @param name of the lock or the election
-   * @throws NOT_FOUND if nobody holds it; FENCED if `token` does not, or the holder has changed
-   *   during the call; CONFLICT if several hold it and there is no `token`.
+   * @throws NOT_FOUND if nobody holds it; FENCED if `token` is not that of a holder, or the holder
+   *   has changed during the call; CONFLICT if several hold it and there is no `token`.
    * @example
    * const { token } = await client.releaseLock('backup');
    */
@@ -127,14 +128,15 @@ export class LockCalls {
     const remaining = remainingLimits(this.#caller.core, limits);
     const { holders } = await this.lockStatus(name, { kind, ...limits });
     const holder = chosenHolder(holders, token);
-    // With the fence of this holder, a repeated request cannot release the next one.
+    // The request names this holder's fencing token, so a repeat cannot release the next holder.
     const request = { key: utf8Bytes(holder.key), token: holder.token };
     const write = { request, options: remaining(), result: () => holder };
     return await this.#caller.write(methods.releaseLock, () => write);
   }
 
   /**
-   * Campaigns, and leads until it resigns or loses the leadership. Otherwise like `lock`.
+   * Campaigns in an election, and waits until this client is the leader. The client leads until it
+   * resigns or loses the leadership. In all other respects like `lock`.
    * @param name of the election, with the rules for the name of a lock
    * @param value describes this leader to others
    * @throws LOCKED after `waitMillis`.
@@ -203,13 +205,18 @@ export class LockCalls {
     return untilClosed(this.#caller.core, this.#leaders(checked, signal));
   }
 
-  /** It begins when the program first reads. */
+  /**
+   * Yields the leaders of an election. The request is sent only when the program first iterates.
+   */
   async *#leaders(name: string, signal: AbortSignal | undefined): AsyncIterable<Leader | null> {
     this.#caller.begin();
     yield* this.#caller.core.follows.startLeader(name, signal);
   }
 
-  /** @param lockHolders 0: the name is that of an election */
+  /**
+   * Reads the first holder of a lock, or the leader of an election; null: there is none.
+   * @param lockHolders how many may hold the lock; 0: the name is that of an election
+   */
   async #first(name: string, lockHolders: number, limits: CallOptions): Promise<Leader | null> {
     const how = { ...limits, consistency: 'linearizable' } as const;
     return leaderOf(await this.#caller.ask(methods.getLeader, { name, lockHolders }, how));
@@ -228,7 +235,10 @@ export class LockCalls {
   }
 }
 
-/** The holder to release. @throws QuorateError as `releaseLock` does */
+/**
+ * The holder that `releaseLock` releases: the one with this fencing token, or the only one.
+ * @throws QuorateError as `releaseLock` does
+ */
 function chosenHolder(holders: readonly Leader[], token: number | undefined): Leader {
   if (token === undefined && holders.length > 1) {
     throw new QuorateError('CONFLICT', `it has ${holders.length} holders: give the token of one`);
@@ -241,12 +251,15 @@ function chosenHolder(holders: readonly Leader[], token: number | undefined): Le
 
 /** The common part of locks and leaderships. Each keeps the process alive while it is held. */
 abstract class Holder implements Fence {
-  /** The key that represents it. It is deleted when the lock or leadership ends. */
+  /** The key that represents this lock or leadership. It is deleted when that ends. */
   readonly key: string;
-  /** The revision at which the key was created: greater for every new holder. */
+  /** The fencing token: the revision at which `key` was created. Greater for every new holder. */
   readonly token: number;
-  /** Aborted when it is lost, or may be, also by `releaseLock`. The reason is a `QuorateError` with
-   * LEASE_NOT_FOUND. Giving it up does not abort the signal. */
+  /**
+   * Aborted when the lock or leadership is lost, or may be lost, also through `releaseLock`. The
+   * reason is a `QuorateError` with LEASE_NOT_FOUND. Releasing or resigning does not abort the
+   * signal.
+   */
   readonly signal: AbortSignal;
   readonly #lease: Lease;
   readonly #stopWatching: () => void;
@@ -260,13 +273,17 @@ abstract class Holder implements Fence {
     this.#lease = lease;
   }
 
-  /** How long it is held at least, whatever happens to this client or the servers, milliseconds; 0:
-   * it is lost, or may be. Only an operator can end it sooner. */
+  /**
+   * How long the lock or leadership is held at least, whatever happens to this client or the
+   * servers, milliseconds; 0: it is lost, or may be. Only an operator can end it sooner.
+   */
   get remainingMillis(): number {
     return this.signal.aborted ? 0 : this.#lease.remainingMillis;
   }
 
-  /** Lets the process exit although it holds this. Others then get it after `ttlMillis`. */
+  /**
+   * Lets the process exit while it holds the lock or leadership. Others get that `ttlMillis` later.
+   */
   unref(): this {
     this.#lease.unref();
     return this;
@@ -278,7 +295,7 @@ abstract class Holder implements Fence {
     return this;
   }
 
-  /** Gives it up, at the end of an `await using` block. */
+  /** Releases the lock or resigns, at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopWatching();
     await this.#lease.revoke();
@@ -288,8 +305,10 @@ abstract class Holder implements Fence {
 /** A lock that is held until it is released or lost. Use it as `fence` of the writes it
  * protects. */
 export class Lock extends Holder {
-  /** Releases the lock for the next client in the queue. Repeating it has no effect. If it rejects,
-   * the lock is not kept alive any more, and is free when its lease has expired. */
+  /**
+   * Releases the lock for the next client in the queue. Repeating it has no effect. If the call
+   * rejects, the lock is not kept alive any more, and is free when its lease has expired.
+   */
   async release(): Promise<void> {
     await this[Symbol.asyncDispose]();
   }
@@ -300,7 +319,7 @@ export class Lock extends Holder {
 export class Leadership extends Holder {
   readonly #keys: KeyCalls;
 
-  /** For `client.elect`. @internal */
+  /** Programs get a leadership from `client.elect`, and do not call this constructor. @internal */
   constructor(acquired: Acquired, keys: KeyCalls) {
     super(acquired);
     this.#keys = keys;

@@ -1,9 +1,10 @@
 /**
- * Waits for a lock or a leadership, under a lease of its own. The servers keep the queue
- * (api/quorate/lock-methods.ts). If the place in it is lost, the client takes a new one.
+ * Waits for a lock or a leadership. Each waiter has a key in a queue that the servers keep
+ * (api/quorate/lock-methods.ts), under a lease of its own. If the client loses its place in the
+ * queue, it joins again at the end.
  *
- * Invariant: a place is only reported as the holder while its lease is certainly valid.
- * Source: docs/adr/0021.
+ * Invariant: a waiter is only reported as the holder while its lease is certainly valid. Source:
+ * docs/adr/0021.
  */
 
 import { hasCode, QuorateError } from '../../base/errors.js';
@@ -19,42 +20,45 @@ import type { KeyCalls } from './key-calls.js';
 import type { Lease, LeaseKeeper } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
 
-/** What a queue works with. */
+/** The parts of the client that a `LockQueue` uses. */
 export interface LockQueueDeps {
   readonly keys: KeyCalls;
   readonly leases: LeaseCalls;
   readonly keeper: LeaseKeeper;
   readonly core: ClientCore;
-  /** Takes a place, as a write of the client's session. */
+  /** Adds a key at the end of the queue, as a write of the client's session. */
   join(request: Writable<v1.QueueRequest>, limits: CallOptions): Promise<v1.JoinQueueResponse>;
-  /** Reads who holds the first place. */
+  /** Reads the current holder of the lock or leadership; null: there is none. */
   first(): Promise<Leader | null>;
 }
 
-/** What identifies a queue. */
+/** What identifies the queue of a lock or an election. */
 export type QueueName = Pick<v1.QueueRequest, 'name' | 'isElection' | 'holders'>;
 
-/** The first place in a queue, which holds the name. */
+/** A lock or leadership that was acquired: its key, fencing token and lease. */
 export interface Acquired extends Omit<Waiter, 'hasTurn'> {
   /** Aborted when the lease is lost, or the key is deleted. */
   readonly signal: AbortSignal;
-  /** Call it before the holder itself deletes the key. */
+  /**
+   * Stops watching the holder's key. Call this before the holder itself deletes the key, or the
+   * deletion would count as a loss.
+   */
   readonly stopWatching: () => void;
 }
 
-/** How a place is taken and waited for. */
+/** The options of acquiring a lock or a leadership. */
 export interface LockQueueOptions extends CallOptions {
   readonly ttlMillis: number;
-  /** Undefined: forever. */
+  /** How long to wait for the lock, milliseconds; 0: not at all; undefined: forever. */
   readonly waitMillis: number | undefined;
 }
 
-/** A place in the queue when it was taken. */
+/** This client's entry in the queue of a lock: its key, fencing token and lease. */
 interface Waiter {
   readonly key: string;
   readonly token: number;
   readonly lease: Lease;
-  /** It held the name at once. */
+  /** True if the entry got the lock as soon as it joined the queue. */
   readonly hasTurn: boolean;
 }
 
@@ -62,7 +66,7 @@ const decoder = new TextDecoder();
 const notFreeText = 'it did not become free in time';
 const releasedText = 'it is lost: someone else has released it, or its lease has ended';
 
-/** The queue of one name. */
+/** Acquires one lock or leadership, by waiting in its queue. */
 export class LockQueue {
   readonly #name: QueueName;
   readonly #deps: LockQueueDeps;
@@ -73,10 +77,10 @@ export class LockQueue {
   }
 
   /**
-   * Takes a place at the end and waits until it holds the name. If the place is lost meanwhile,
-   * because no server answered for too long, it takes a new one.
-   * @throws QuorateError LOCKED if this took too long. If aborted, the signal's reason. In both
-   *   cases the place is given up.
+   * Joins the queue, and waits until this client holds the lock. If the place in the queue is lost
+   * meanwhile, because no server answered for too long, the client joins again.
+   * @throws QuorateError LOCKED after `waitMillis`. If aborted, the signal's reason. In both cases
+   *   the client leaves the queue.
    */
   async acquire(value: Uint8Array, options: LockQueueOptions): Promise<Acquired> {
     const { waitMillis } = options;
@@ -101,8 +105,10 @@ export class LockQueue {
     }
   }
 
-  /** Takes a place at the end, within the time limit of `options`.
-   * @param waiting aborted when the client no longer waits for the name */
+  /**
+   * Joins the queue at its end, within the time limit of `options`.
+   * @param waiting aborted when the client no longer waits for the lock
+   */
   async #enter(
     value: Uint8Array,
     options: LockQueueOptions,
@@ -116,7 +122,10 @@ export class LockQueue {
     return waiter;
   }
 
-  /** @returns null if it needs another lease: this one has expired, or its number is taken. */
+  /**
+   * One attempt to join the queue, under a new lease.
+   * @returns null if another attempt is needed: the lease has expired, or its id is taken
+   */
   async #tryEnter(
     value: Uint8Array,
     options: LockQueueOptions,
@@ -126,10 +135,11 @@ export class LockQueue {
     const { rng } = core;
     const { ttlMillis, timeoutMillis, signal } = options;
     const limits = { timeoutMillis, signal };
-    // One of 2^52 numbers, chosen here: the key can use the lease before any server has answered.
+    // The client picks one of 2^52 lease ids itself, so that its key can use the lease before any
+    // server has answered.
     const id = (rng.uint32() % 2 ** 20) * 2 ** 32 + rng.uint32() + 1;
     const forget = keeper.expect(id);
-    // Both in one turn, for one round trip: the session keeps their order.
+    // Grant and key are sent together, which saves a round trip. The session keeps their order.
     const [leased, put] = await Promise.allSettled([
       leases.lease({ ...limits, ttlMillis, id }),
       this.#put(value, id, limits),
@@ -143,7 +153,8 @@ export class LockQueue {
         if (isTaken && put.status === 'fulfilled') await keys.delete(put.value.key, limits);
         return null;
       }
-      // If it was granted after all, nobody keeps it alive.
+      // The lease may have been granted despite the error. Nobody would renew it, and its key would
+      // block the queue until it expires.
       this.#leave(() => leases.revokeLease(id), waiting, forget);
       throw reason;
     }
@@ -154,8 +165,11 @@ export class LockQueue {
     throw put.reason;
   }
 
-  /** Gives up a place, without waiting for the answer. A lease outlasts an outage, so this is
-   * repeated while the client waits: its next place would wait for the old one to expire. */
+  /**
+   * Leaves the queue by revoking the lease, without waiting for the answer. A lease outlasts an
+   * outage, so the revocation is repeated while the client waits for the lock. Otherwise the
+   * client's next entry in the queue would wait for its old entry to expire.
+   */
   #leave(revoke: () => Promise<unknown>, waiting: AbortSignal, ended = () => {}): void {
     this.#persist(revoke, waiting).then(ended, ended);
   }
@@ -170,13 +184,13 @@ export class LockQueue {
     return { key: decoder.decode(position?.key), token: position?.token ?? 0, hasTurn };
   }
 
-  /** Waits until a place holds the name. @returns false if it was lost before. */
+  /** Waits until a waiter holds the lock. @returns false if its lease was lost before. */
   async #isFirst({ key, token, lease, hasTurn }: Waiter, waitLimit: AbortSignal): Promise<boolean> {
     const either = new FirstAbort([waitLimit, lease.signal]);
     const { signal } = either;
     try {
       if (!hasTurn) await this.#turn(token, signal);
-      // The lease may have expired before the answer came.
+      // The lease may have expired before the answer came, and another client may hold the lock.
       if (lease.remainingMillis > 0) return true;
       throw new QuorateError(
         'LEASE_NOT_FOUND',
@@ -193,7 +207,7 @@ export class LockQueue {
     }
   }
 
-  /** Waits until the servers say that it is the turn of a place. */
+  /** Waits until the servers say that the waiter with this fencing token holds the lock. */
   #turn(token: number, signal: AbortSignal): Promise<void> {
     const { core } = this.#deps;
     return new Promise((resolve, reject) => {
@@ -218,7 +232,8 @@ export class LockQueue {
     const lost = new FirstAbort([lease.signal]);
     let cancel = (): void => {};
     const released = (): void => {
-      // The lease may have other keys. It ends when the program gives the lock up.
+      // The lease is not revoked here, because it may have other keys. It only stops keeping the
+      // process alive, and ends when the program releases the lock.
       lease.unref();
       lost.abort(new QuorateError('LEASE_NOT_FOUND', releasedText));
     };
@@ -228,7 +243,8 @@ export class LockQueue {
       core.startTicking();
       cancel = core.follows.await(call, (error) => (error ? readLater() : released()), true);
     };
-    // The server may reject the wait, for example at a limit of watches.
+    // The server may reject the wait, for example at its limit of watches. Then the key is read
+    // after a pause, so that a deletion is still noticed.
     const readLater = (): void => {
       const seen = (found: unknown) => (!found && lease.remainingMillis > 0 ? released() : watch());
       const timer = core.clock.after(lease.ttlMillis / 3, () => {
@@ -250,7 +266,8 @@ export class LockQueue {
       } catch (error) {
         const isClosed = signal?.aborted === true || this.#deps.core.isEnded;
         if (isClosed || !(error instanceof QuorateError) || error.retry === 'never') throw error;
-        // The other errors come after a delay. This one may come at once, every time.
+        // OVERLOADED may come at once, every time, so repeating the request would spin. The other
+        // errors come after a delay.
         if (error.code === 'OVERLOADED') throw error;
       }
     }

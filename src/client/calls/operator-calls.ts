@@ -32,7 +32,7 @@ import { type Caller, unexpectedReply } from './caller.js';
 /** A backup made by a server. */
 export interface ServerBackup {
   readonly offer: Extract<TransferMessage, { type: 'offer' }>;
-  /** Its contents in order, each part once. */
+  /** The contents of the backup in order, each part once. */
   readonly parts: AsyncIterable<TransferPart>;
 }
 
@@ -89,7 +89,8 @@ export class OperatorCalls {
   }
 
   /**
-   * Removes a member in order: first its leadership, then its vote, then the member itself.
+   * Removes a member gracefully: takes away first its leadership, then its vote, then the member
+   * itself.
    * @param name of the member
    * @returns one line for people, once the change is committed
    * @throws as `removeMember`.
@@ -158,7 +159,7 @@ export class OperatorCalls {
 
   /**
    * Returns the state of one server, and what it waits for.
-   * @param name its name, or its member id
+   * @param name the name or the member id of the server
    * @example
    * console.log(await client.why('server2'));
    */
@@ -168,8 +169,8 @@ export class OperatorCalls {
   }
 
   /**
-   * Returns the last 256 configurations, the oldest first. If the server in use has no leader or
-   * cannot catch up, it returns those that it has applied.
+   * Returns the last 256 membership configurations, the oldest first. If the server in use has no
+   * leader or cannot catch up, it returns the configurations that it has applied.
    * @example
    * console.table(await client.history());
    */
@@ -193,7 +194,7 @@ export class OperatorCalls {
   }
 
   /**
-   * Changes settings of the policy.
+   * Changes settings of the membership policy.
    * @param text `name=value`, separated by spaces; the value `default` resets a setting
    * @returns one line for people, once the change is committed
    * @throws BAD_REQUEST with all errors of the text.
@@ -249,7 +250,11 @@ export class OperatorCalls {
     return this.#caller.ask(methods.getAuth, {}, { ...limits, consistency: 'linearizable' });
   }
 
-  /** Makes one change. Rejects with BAD_REQUEST if it is not possible. @internal */
+  /**
+   * Makes one change to users, roles or authentication. Rejects with BAD_REQUEST if the change is
+   * not possible.
+   * @internal
+   */
   changeAuth(
     change: Writable<v1.ChangeAuthRequest['change']>,
     options: CallOptions,

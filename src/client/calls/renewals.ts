@@ -9,16 +9,18 @@ import { methods } from '../../proto/client/api.js';
 import type { ClientCore } from '../core.js';
 import { Caller } from './caller.js';
 
-/** A renewal is late after this share of its time to live, and at most after this time. */
+/**
+ * A renewal counts as late after this share of the lease's time to live, or after `lateMillisMax`.
+ */
 const lateShare = 1 / 10;
 const lateMillisMax = 250;
 
-/** A connection may be dead after a silence of this share of the time to live. */
+/** A connection counts as possibly dead after a silence of this share of a lease's time to live. */
 const silentShare = 1 / 4;
 
 /**
  * Renews leases.
- * @param ttlMillis the shortest time to live among them; a later answer would be useless
+ * @param ttlMillis the shortest time to live among the leases; a later answer would be useless
  * @returns the new time to live of each, milliseconds; 0 if it is gone
  */
 export function renew(
@@ -42,7 +44,8 @@ export function renew(
         isLate = true;
         const waits = core.link.progress?.waits(core.runningClock.monotonicMillis());
         const mayBeDead = (waits?.silentMillis ?? 0) >= ttlMillis * silentShare;
-        // The first attempt reports the errors.
+        // Errors of the second connection are ignored: the request on the first one reports its
+        // own.
         if (core.carriesData || mayBeDead) send(core.second()).then(resolve, () => {});
         else check = checkLater();
       });

@@ -1,6 +1,6 @@
 /**
- * The client's calls about streams: their requests and defaults. The invariant is that of the
- * session: writes are done in the order of the calls.
+ * The client's calls about streams: their requests and defaults. Invariant, kept by the session:
+ * writes are done in the order of the calls.
  */
 
 import type { StreamState } from '../../base/data.js';
@@ -37,8 +37,10 @@ import type { Caller, Write } from './caller.js';
 import type { FenceOrigins } from './fence-origins.js';
 import { appendRequest } from './key-ops.js';
 
-/** A larger record gets a command of its own: sharing would save nothing, and an error of its size
- * must not affect other records. */
+/**
+ * Only records up to this size are batched with others in one command. Batching a larger record
+ * would save nothing, and an error about its size must not fail other records.
+ */
 const sharedRecordBytesMax = 4096;
 
 /** Calls about streams. */
@@ -110,8 +112,8 @@ export class StreamCalls {
    */
   follow(options?: FollowOptions & { readonly prefix?: never }): StreamFollow;
   /**
-   * The same for several streams, also future ones, in the order in which the records were
-   * appended. It counts as one follow.
+   * Returns the records of several streams, also of future streams, in the order in which they were
+   * appended. For the limit of follows, this counts as one follow.
    * @param options the `prefix` of the streams' names
    * @example
    * for await (const { stream, data } of client.follow({ prefix: 'orders/' })) {
@@ -119,7 +121,7 @@ export class StreamCalls {
    * }
    */
   follow(options: FollowOptions & { readonly prefix: string }): StreamFollow<PrefixRecord>;
-  /** Either of the two. */
+  /** Follows one stream, or all streams with a prefix, depending on the options. */
   follow(options?: FollowOptions): StreamFollow;
   follow(options?: FollowOptions): StreamFollow {
     const { stream, streamId, from, key, prefix, after, signal } = takes.follow.options(options);
@@ -222,7 +224,7 @@ export class StreamCalls {
   /**
    * Deletes a stream with its records, consumer groups, views, fence and retention. Its follows and
    * consumers fail with NOT_FOUND.
-   * @param stream its name
+   * @param stream the name of the stream
    * @throws NOT_FOUND if it does not exist.
    * @example
    * const { records, groups } = await client.deleteStream('orders');
@@ -270,8 +272,10 @@ export class StreamCalls {
   }
 }
 
-/** Whether a record may share a command with others: not if it can fail alone, or has options that
- * count for a whole command. */
+/**
+ * Whether an append may be batched with others in one command. It may not if it has a condition
+ * that can fail, or an option that would apply to the whole command.
+ */
 function mayShare(read: ReturnType<typeof takes.append.options>): boolean {
   const { expectSeq, fence, view, key, idempotencyKey, delayMillis, streamId } = read;
   return (
@@ -280,13 +284,16 @@ function mayShare(read: ReturnType<typeof takes.append.options>): boolean {
   );
 }
 
-/** @throws QuorateError BAD_REQUEST if the options contradict each other. */
+/**
+ * The request for the options of `read`.
+ * @throws QuorateError BAD_REQUEST if the options contradict each other.
+ */
 function readRequest(read: ReturnType<typeof takes.read.options>): Writable<v1.ReadRequest> {
   const { from, since, bytesMax } = read;
   if (since !== undefined && from !== undefined) {
     throw new QuorateError('BAD_REQUEST', 'give a sequence or a time to read from, not both');
   }
-  // Times of records are whole milliseconds, never before 1970.
+  // The times of records are whole milliseconds and never before 1970, so `since` is rounded up.
   const sinceMillis = since === undefined ? null : Math.max(0, Math.ceil(since));
   return { ...read, fromSeq: from, sinceMillis, bytesMax: bytesMax || counterMax };
 }

@@ -1,8 +1,9 @@
 /**
- * Writes that were never sent, or certainly not executed. They wait here for a stream, a session
- * and space in its window. Single appends that wait together are put into one command. The backlog
- * decides which writes share a command and which are rejected. Invariant: no write in here has a
- * sequence number, so each can still be removed without a trace.
+ * The backlog: writes that were never sent, or certainly not executed. They wait here for a
+ * connection, a session, and room in the congestion window. Single appends that wait together are
+ * batched into one command. The backlog decides which writes share a command and which are
+ * rejected. Invariant: no write in the backlog has a sequence number, so each can still be removed
+ * without a trace.
  */
 
 import { Queue } from '../../base/collections/queue.js';
@@ -15,7 +16,10 @@ import type { Receiver, Reply } from './link.js';
 import type { RequestLimits } from './requests.js';
 
 const groupBytesMax = 256 * 1024;
-/** Callers whose deadlines are this close share the earliest of them. */
+/**
+ * An append joins a batch only if its deadline is at most this much later than the batch's. All
+ * appends of a batch share the deadline of the first.
+ */
 const groupDeadlineSlackMillis = 50;
 
 /** The caller of a write, and its limits. */
@@ -24,7 +28,7 @@ export interface Caller {
   readonly limits: RequestLimits;
 }
 
-/** The queue of commands before their first sending. */
+/** The queue of a client's writes that wait to be sent. */
 export class Backlog {
   readonly #settings: ClientSettings;
   readonly #owner: CommandOwner;
@@ -32,7 +36,7 @@ export class Backlog {
   #bytes = 0;
   #callers = 0;
   #added = 0;
-  /** No caller has an earlier deadline. */
+  /** A lower bound of the deadlines of all queued writes. It saves `expire` a scan of the queue. */
   #earliestDeadlineMillis = Number.POSITIVE_INFINITY;
 
   constructor(settings: ClientSettings, owner: CommandOwner) {
@@ -48,12 +52,15 @@ export class Backlog {
     return this.#bytes;
   }
 
-  /** The `position` of the next new command. */
+  /** The `position` that the next command will get: the number of commands queued so far. */
   get nextPosition(): number {
     return this.#added;
   }
 
-  /** Queues a write. @returns false if it was rejected; the caller has the error then. */
+  /**
+   * Queues a write.
+   * @returns false if the write was rejected; its waiter has then got the error.
+   */
   add(work: Work, { waiter, limits }: Caller): boolean {
     const { signal, deadlineMillis } = limits;
     if (signal?.aborted) {
@@ -86,8 +93,10 @@ export class Backlog {
     return true;
   }
 
-  /** Puts back commands that were sent but certainly not executed, in front of all others. Drops
-   * those whose callers have given up. */
+  /**
+   * Puts back commands that were sent but certainly not executed, in front of all others. Drops the
+   * commands whose callers have given up.
+   */
   takeBack(commands: readonly SessionCommand[]): void {
     const others = this.#commands.drain();
     for (const command of commands) {
@@ -112,7 +121,9 @@ export class Backlog {
     return command;
   }
 
-  /** Fails the callers whose deadline is not after `untilMillis`. Nothing was done for them. */
+  /**
+   * Removes the unsent writes whose deadline is not after `untilMillis`, and fails their callers.
+   */
   expire(untilMillis: number, error: () => QuorateError): void {
     if (untilMillis < this.#earliestDeadlineMillis) return;
     let earliest = Number.POSITIVE_INFINITY;
@@ -129,14 +140,17 @@ export class Backlog {
     this.#earliestDeadlineMillis = earliest;
   }
 
-  /** Fails all callers. */
+  /** Removes all unsent writes, and fails their callers with this error. */
   failAll(error: QuorateError): void {
     this.#bytes = 0;
     this.#callers = 0;
     for (const command of this.#commands.drain()) command.fail(error);
   }
 
-  /** Adds the record to the last group in the queue. @returns null if it does not fit there. */
+  /**
+   * Adds a record to the batch of appends at the end of the queue.
+   * @returns the command of that batch; null if there is no batch that the record may join
+   */
   #groupWithSpace({ stream, record }: SharedRecord, deadlineMillis: number): SessionCommand | null {
     const last = this.#commands.last();
     if (!last?.group || last.group.stream !== stream) return null;
@@ -149,7 +163,10 @@ export class Backlog {
     return last;
   }
 
-  /** An abort removes an unsent record. One that was sent continues without its caller. */
+  /**
+   * Rejects a write's caller when its signal is aborted. An unsent write is removed. A write that
+   * was already sent continues without its caller, and is in doubt.
+   */
   #watch(command: SessionCommand, waiter: Waiter, signal: AbortSignal): void {
     waiter.watch = new AbortWatch(signal, () => {
       const position = command.waiters.indexOf(waiter);
@@ -173,7 +190,10 @@ export class Backlog {
 /** The final result of a command: its decoded response, or its error. */
 export type Outcome = { readonly response: unknown } | { readonly error: ErrorInfo };
 
-/** Waits for the result of a command, or for that of the `position`-th record in its group. */
+/**
+ * The caller that waits for the result of a write. If appends were batched, `position` is that of
+ * the caller's record in the batch.
+ */
 export interface Waiter {
   readonly resolve: (response: never, position: number) => void;
   readonly reject: (error: unknown) => void;
@@ -183,7 +203,7 @@ export interface Waiter {
 /** Takes the place of a caller that aborted a write after it was sent. */
 const nobody: Waiter = { resolve: () => {}, reject: () => {}, watch: null };
 
-/** A record that may share a command with other appends of its turn. */
+/** A record that may be batched in one command with other appends to the same stream. */
 export interface SharedRecord {
   readonly stream: string;
   readonly record: Uint8Array;
@@ -193,12 +213,12 @@ export interface SharedRecord {
  * neither change nor fail to be encoded. */
 export type Work = SharedRecord | EncodedCall;
 
-/** The bytes of a write. */
+/** The size of a write, bytes. */
 export function lengthOf(work: Work): number {
   return ('method' in work ? work.request : work.record).length;
 }
 
-/** Records that share a command. */
+/** A batch of records that one command appends to one stream. */
 interface Group {
   readonly stream: string;
   readonly records: Uint8Array[];
@@ -207,27 +227,46 @@ interface Group {
 /** The session, which handles the replies to commands. */
 export interface CommandOwner {
   replied(command: SessionCommand, reply: Reply): void;
-  /** The positions of sent commands on which a caller has given up. */
+  /**
+   * The positions of the writes in doubt: they were sent, and a caller has stopped waiting for
+   * them.
+   */
   readonly doubts: Set<number>;
 }
 
-/** A command and its callers. */
+/**
+ * One write of the client's session, which may be a batch of appends, and the callers that wait for
+ * it.
+ */
 export class SessionCommand extends NumberedWrite implements Receiver {
   readonly kind = 'write';
   readonly deadlineMillis: number;
-  /** How many commands the client has queued before it. */
+  /** How many commands the client has queued before this command. */
   readonly position: number;
-  /** Null: no other append may join. Otherwise `waiters` has one item for each of its records. */
+  /**
+   * The batch of appends, with one item of `waiters` for each record. Null: the command is no
+   * batch, and no append may join it.
+   */
   readonly group: Group | null;
   bytes: number;
-  /** One for each record of a group, else one. */
+  /**
+   * The callers that wait for this command: one for each record of a batch, or else a single one.
+   */
   waiters: Waiter[];
-  /** Null for a group that was not sent yet. */
+  /**
+   * The encoded request; null for a batch of appends that was not sent yet, and so may still grow.
+   */
   #call: EncodedCall | null;
-  /** Why it is skipped, if its callers have no error yet: another server may have passed on an
-   * earlier copy. The state machine's reply shows that. */
+  /**
+   * The rejection for which this command is being skipped, if an earlier copy may still have been
+   * applied through another server. The callers get this error only when the state machine confirms
+   * the skip. Null: no such error is held back.
+   */
   error: ErrorInfo | null = null;
-  /** The state machine's reply. Callers get it when all earlier commands have theirs. */
+  /**
+   * The state machine's reply; null: none yet. Callers get it when all earlier commands have
+   * theirs.
+   */
   outcome: Outcome | null = null;
   readonly #owner: CommandOwner;
 
@@ -256,14 +295,16 @@ export class SessionCommand extends NumberedWrite implements Receiver {
     this.#owner.replied(this, reply);
   }
 
-  /** Its call. No record may join it afterwards. */
+  /** The encoded request. Once a batch is encoded, no record may join it. */
   get call(): EncodedCall {
     this.#call ??= callOf(methods.append, this.group as Group);
     return this.#call;
   }
 
-  /** It was certainly not executed, and never will be: resets it as if it had not been sent,
-   * without the writes that were aborted. */
+  /**
+   * Resets a command that was certainly not executed and never will be, as if it had not been sent.
+   * Removes the writes whose callers have aborted.
+   */
   takeBack(): void {
     if (this.group !== null) this.#call = null;
     while (this.waiters.includes(nobody)) this.remove(this.waiters.indexOf(nobody));

@@ -19,36 +19,43 @@ import { asBuffer } from '../../transport/network/as-buffer.js';
 import { dialError } from '../../transport/network/dial-error.js';
 import type { ClientStream } from '../../transport/transport.js';
 
-/** The client reads all that comes, so flow control would only slow a distant server down. */
+/**
+ * The HTTP/2 flow-control window. It is large because the client reads all that comes, so flow
+ * control would only slow a distant server down.
+ */
 const windowBytes = 16 * 1024 * 1024;
 
-/** Bytes that may wait before `send` rejects. */
+/** If more bytes than this wait to be written, `send` takes no more frames. */
 const queuedBytesMax = 16 * 1024 * 1024;
 
 /** Time limit for a closing stream to send its queue, milliseconds. */
 const closeMillisMax = 5000;
 
-/** What a stream works with. */
+/** The arguments of the constructor of `BatchStream`. */
 export interface BatchStreamInit {
-  /** Its handshake is complete. */
+  /** A socket whose TLS handshake is complete. */
   readonly socket: TLSSocket;
   readonly address: string;
   readonly clientId: string;
   readonly clock: Clock;
 }
 
-/** One call of Batch. */
+/**
+ * One bidirectional stream of the gRPC method `Batch`, which carries all of a client's requests.
+ */
 export class BatchStream implements ClientStream {
   readonly clientId: string;
-  /** Resolves when the server has accepted the call. Rejects with UNAUTHENTICATED if it does not
-   * serve this client. */
+  /**
+   * Resolves when the server has accepted the call. Rejects with UNAUTHENTICATED if the server does
+   * not serve this client.
+   */
   readonly opened: Promise<void>;
-  /** Resolves with the reason, one line. */
+  /** Resolves when the stream has closed, with the reason as one line. */
   readonly closed: Promise<string>;
   receivedBytes = 0;
   readonly #clock: Clock;
   readonly #socket: TLSSocket;
-  /** Null: the stream is the socket itself. */
+  /** The HTTP/2 session to a proxy; null: the messages are written directly to the TLS socket. */
   readonly #session: ClientHttp2Session | null;
   readonly #stream: Duplex;
   #receivedAtMillis: number;
@@ -124,8 +131,8 @@ export class BatchStream implements ClientStream {
   close(): void {
     if (!this.#stream.writable) return;
     this.#reason ??= 'the stream was closed here';
-    // The server ends its side when it has read the last calls. Without HTTP/2, it drops those that
-    // would have to wait. Callers do not wait for them any more.
+    // The server ends its side when it has read the last calls. Without HTTP/2, the server drops
+    // calls that would have to wait, which does no harm: their callers have already left.
     this.#stream.end().resume();
     const late = this.#clock.after(closeMillisMax, () => this.cut('it did not end in time'));
     void this.closed.then(() => late.cancel());
@@ -135,12 +142,15 @@ export class BatchStream implements ClientStream {
   cut(reason: string): void {
     this.#reason ??= reason;
     this.#session?.destroy();
-    // The session would wait until a server that does not read has taken its last bytes.
+    // The socket is destroyed too. The HTTP/2 session alone would wait until the server has taken
+    // its last bytes, even if the server does not read.
     this.#socket.destroy();
   }
 }
 
-/** Shows the first bytes of a socket, and leaves it paused with these unread. */
+/**
+ * Passes the first bytes of a socket to `inspect`, and leaves the socket paused with them unread.
+ */
 function peek(socket: TLSSocket, inspect: (first: Uint8Array) => void): void {
   socket.once('data', (first) => {
     socket.pause().unshift(first);
@@ -152,7 +162,7 @@ function sessionOn(socket: TLSSocket, address: string): ClientHttp2Session {
   const session = connect(`https://${address}`, {
     createConnection: () => socket,
     settings: { initialWindowSize: windowBytes, enablePush: false },
-    // In megabytes. Node counts the queue too.
+    // The unit is megabytes. Node counts queued outgoing data against this limit too.
     maxSessionMemory: 1024,
   });
   return session.once(
@@ -162,7 +172,7 @@ function sessionOn(socket: TLSSocket, address: string): ClientHttp2Session {
 }
 
 function errorOf(address: string, code: number, encoded: string): Error {
-  // Unlike `decodeURIComponent`, this does not throw.
+  // The message is percent-encoded. `decodeURIComponent` would throw if it is malformed.
   const message = new URLSearchParams(`m=${encoded.replace(/[&+]/g, encodeURIComponent)}`).get('m');
   const isRejected = code === statusCode.permissionDenied || code === statusCode.unauthenticated;
   if (isRejected) return new QuorateError('UNAUTHENTICATED', `${address}: ${message}`);

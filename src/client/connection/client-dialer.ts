@@ -1,7 +1,7 @@
 /**
  * The network of a client program: one encrypted connection to each server that it dials. A server
  * accepts a connection at once, but its part of the handshake may take long when many clients
- * connect. So the two have different time limits.
+ * connect. So the TCP connection and the TLS handshake have different time limits.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -33,17 +33,19 @@ export interface ClientDialerOptions {
   readonly tls?: Pick<SecureContextOptions, 'ca' | 'cert' | 'key'> | null;
 }
 
-/** Limit until the connection is accepted, milliseconds. */
+/** Time limit until a server accepts the TCP connection, milliseconds. */
 const acceptMillisMax = 3000;
 
-/** Limit for the handshake after that, milliseconds. */
+/** Time limit for the TLS handshake after the TCP connection is accepted, milliseconds. */
 const handshakeMillisMax = 15_000;
 
 /** When the client is closed, queued frames have this long to be sent, milliseconds. */
 const stopMillisMax = 1000;
 
-/** If a name has several addresses, the next one is tried after half a second. An idle stream is
- * silent, and firewalls forget such connections. */
+/**
+ * If a host name has several addresses, the next one is tried after half a second. TCP keepalives
+ * are on, because an idle stream is silent and firewalls forget silent connections.
+ */
 const socketOptions = {
   lookup: socketLookup,
   autoSelectFamily: true,
@@ -53,11 +55,15 @@ const socketOptions = {
   keepAliveInitialDelay: 15_000,
 };
 
-/** It has no certificate authorities, so no certificate is ever accepted. Made once, because it
- * takes long. */
+/**
+ * The TLS context for connections with a pre-shared key. It has no certificate authorities, so no
+ * certificate is ever accepted. It is created once, on first use, because that is slow.
+ */
 let secureContext: SecureContext | null = null;
 
-/** Makes the network of a client; nothing is opened before the first dial. */
+/**
+ * Creates the dialer that connects a client to servers. Nothing is opened before the first dial.
+ */
 export function createClientDialer(
   options: ClientDialerOptions,
   deps: { readonly clock: Clock },
@@ -68,7 +74,7 @@ export function createClientDialer(
 class TlsClientDialer implements ClientDialer {
   readonly #clientId = randomBytes(8).toString('hex');
   readonly #options: Required<ClientDialerOptions>;
-  /** Null: it uses a pre-shared key. */
+  /** The TLS context with the configured certificates; null: the dialer uses a pre-shared key. */
   readonly #certificates: SecureContext | null;
   readonly #clock: Clock;
   readonly #streams = new Set<BatchStream>();
@@ -116,7 +122,8 @@ class TlsClientDialer implements ClientDialer {
       const proof = this.#certificates === null ? key : 'certificates';
       // TLS begins only after the server has accepted: a refused dial then costs a third less.
       let socket: Socket = createConnection({ host, port, ...socketOptions });
-      // The process may end while the connection is open (client/connect.ts).
+      // An open connection must not keep the process alive. client/connect.ts does that while a
+      // call is pending.
       socket.unref();
       const giveUp = (): void => fail(new Error('no answer in time'));
       const cleanUp = (): void => {
@@ -139,7 +146,8 @@ class TlsClientDialer implements ClientDialer {
         isAccepted = true;
         late.cancel();
         late = afterEvents(this.#clock, handshakeMillisMax, giveUp);
-        // Node's default comes from the environment, where an application may have turned it off.
+        // `rejectUnauthorized` is set explicitly: Node's default comes from the environment, where
+        // an application may have turned the check of certificates off.
         const secure = connect({
           socket,
           host,
@@ -149,7 +157,8 @@ class TlsClientDialer implements ClientDialer {
         socket = secure.on('error', fail);
         secure.once('secureConnect', () => {
           const stream = this.#streamOn(secure, formatAddress({ host, port }));
-          // In TLS 1.3 a server rejects a client's certificate only after the client has finished.
+          // In TLS 1.3 a server rejects a client's certificate only after the client has finished
+          // its handshake. So the dial succeeds only when the server has accepted the stream.
           stream.opened.then(() => {
             cleanUp();
             resolve(stream);

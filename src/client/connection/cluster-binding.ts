@@ -1,6 +1,6 @@
 /**
  * Which cluster a client belongs to: the one that the program named, or the first one that it
- * reaches. It checks the welcome of every server before anything is sent there.
+ * reaches. The binding checks the `ServerHello` of every server before anything is sent there.
  *
  * Invariant: once a client has a cluster, it changes only to one that replaced it, unless the
  * program allows any cluster.
@@ -14,18 +14,21 @@ const anyCluster = 'any';
 
 /** A move of the client from one cluster to another. */
 export interface ClusterMove {
-  /** What happened, one line. */
+  /** Why the client has changed its cluster, one line for error messages. */
   readonly reason: string;
-  /** The two clusters have the same log up to this entry; null: they have nothing in common. */
+  /**
+   * The old and the new cluster have the same log up to this index; null: they have nothing in
+   * common.
+   */
   readonly sharedIndex: number | null;
 }
 
 export class ClusterBinding {
   readonly #isAny: boolean;
-  /** An id or its beginning; null: the client has reached no cluster yet. */
+  /** The id of the client's cluster, or its beginning; null: none was named or reached yet. */
   #clusterId: string | null;
 
-  /** @param wanted an id or its beginning; `any`; or null for the first cluster reached. */
+  /** @param wanted a cluster id or its beginning; `any`; or null for the first cluster reached. */
   constructor(wanted: string | null) {
     this.#isAny = wanted === anyCluster;
     this.#clusterId = this.#isAny ? null : wanted;
@@ -36,7 +39,9 @@ export class ClusterBinding {
     return this.#clusterId;
   }
 
-  /** Why the client must not use a server; null: it may. WRONG_CLUSTER names both ids. */
+  /**
+   * Checks that a server is in the client's cluster. Returns the error if not, and otherwise null.
+   */
   error(address: string, serverHello: ServerHello): QuorateError | null {
     const own = this.#clusterId;
     const { clusterId } = serverHello;
@@ -50,8 +55,10 @@ export class ClusterBinding {
     return new QuorateError('WRONG_CLUSTER', message);
   }
 
-  /** The client begins to use a server that it did not reject. @returns the move, if the cluster is
-   * another one; otherwise null. */
+  /**
+   * Binds the client to the cluster of a server that has passed the check of `error`.
+   * @returns the move, if the client was in another cluster before; otherwise null
+   */
   enter(serverHello: ServerHello): ClusterMove | null {
     const own = this.#clusterId;
     const { clusterId } = serverHello;
@@ -65,7 +72,7 @@ export class ClusterBinding {
   }
 }
 
-/** The former cluster, if the welcome shows that this one replaced it. */
+/** The entry for cluster `lost` in a server's hello, if the server's cluster has replaced it. */
 function replacement(lost: string, { replaces }: ServerHello): ReplacedCluster | undefined {
   return replaces.find(({ clusterId }) => clusterId.startsWith(lost));
 }

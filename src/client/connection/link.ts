@@ -1,11 +1,11 @@
 /**
- * The client's one stream to the cluster. It finds a server (search.ts), sends the requests of a
- * turn together, and passes replies to their receivers. It repeats nothing: when a stream ends, the
- * link forgets its requests, and the owner sends them again. It replaces a lost server at once if
- * something is open, else at the next request.
+ * The link: the client's one stream to the cluster. The link finds a server (search.ts), sends all
+ * requests of one turn of the event loop together, and passes replies to their receivers. It
+ * repeats nothing: when a stream ends, the link forgets its requests, and the link's owner sends
+ * them again. A lost server is replaced at once if a call is pending, and else at the next request.
  *
  * Invariants: at most one stream is in use. No receiver gets replies of a former stream. A stream
- * is used only after its server's welcome was checked, so nothing is sent to a wrong cluster. A
+ * is used only after its server's hello was checked, so nothing is sent to a wrong cluster. A
  * stream without progress (progress.ts) is kept until another server has answered.
  */
 
@@ -35,13 +35,18 @@ const messageLimits = { bytes: 1024 * 1024, calls: 4096 };
 
 const nothing = new Uint8Array(0);
 
-/** How many `attemptTimeoutMillis` a server that shows that it is alive may take for any reply, and
- * for the reply to a write. */
+/**
+ * How long a server that is not silent may take to answer any call, in units of
+ * `attemptTimeoutMillis`. `writeAttempts` is the corresponding limit for writes.
+ */
 const busyAttempts = 5;
 const writeAttempts = 3;
 
-/** A silent server is itself dialled again after half the time limit of a call, in case only the
- * connection is dead. Any server is, after a stall of this many `attemptTimeoutMillis`. */
+/**
+ * After a stall of this many `attemptTimeoutMillis`, the stalled server itself is dialled again, in
+ * case only the connection is dead. A silent server is also dialled again after half the time limit
+ * of a call.
+ */
 const redialAttempts = 14;
 
 /** After this many `attemptTimeoutMillis` at one server, earlier failures of others are forgotten.
@@ -53,40 +58,50 @@ const stallCauses = ['silentMillis', 'replyMillis', 'writeMillis'] as const;
 /** The state of a link before its first dial. */
 const untried = 'no server was tried yet';
 
-/** A result of a call. See `BatchResult` in quorate.proto. */
+/** The result of one call, as the server sent it. `BatchResult` in quorate.proto has the fields. */
 export interface Reply extends Pick<v1.BatchResult, 'response' | 'isApplied' | 'isSkipped'> {
   readonly error: ErrorInfo | null;
 }
 
 /** Receives the replies to a request. */
 export interface Receiver {
-  /** Send a `write` or a `request` only if the window has room. */
+  /**
+   * Which replies the receiver expects. Send a `write` or a `request` only if the congestion window
+   * has room.
+   */
   readonly kind: ReplyKind;
-  /** When its caller gives up, monotonic milliseconds. @default never */
+  /** When the request's caller gives up, monotonic milliseconds. @default never */
   readonly deadlineMillis?: number;
-  /** Called for a reply with `id`, which may be older than the receiver's last request.
-   * @throws ProtobufError before it has changed anything. The client then leaves the server. */
+  /**
+   * Called for each reply. `id` may be that of an earlier request than the receiver's last one.
+   * @throws ProtobufError if the reply cannot be decoded, before changing any state. The client
+   *   then leaves the server.
+   */
   replied(reply: Reply, id: number): void;
 }
 
 /** What the link reports to its owner. */
 export interface LinkHandlers {
-  /** The next stream leads to another cluster than the one before. */
+  /**
+   * Called when a new stream leads to another cluster than the previous stream, before `opened`.
+   */
   moved(move: ClusterMove): void;
   /** A new stream is open: everything without a reply must be sent again. */
   opened(): void;
-  /** The stream has ended, and with it all pending replies. `isReplaced`: the client has chosen
-   * another server, although this one served. */
+  /**
+   * The stream has ended, and its pending replies will never arrive.
+   * @param isReplaced the client has moved to a better server, although the old one still worked
+   */
   closed(isReplaced: boolean): void;
-  /** Requests may be sent again, after the stream's queue or the window was full. */
+  /** Requests may be sent again, after the stream's queue or the congestion window was full. */
   drained(): void;
-  /** The server in use still serves, but another one would be better. */
+  /** The server in use asks the client to move to another server, but still serves it. */
   askedToLeave(): void;
   /** The status of the server in use has changed. */
   statusChanged(): void;
-  /** See `SearchDeps`. */
+  /** Every given server has failed, and one has rejected the client's secret or certificate. */
   rejected(error: QuorateError): void;
-  /** Whether anything is open that needs a stream. */
+  /** Whether a call, follow or watch is pending, so that the client needs a stream. */
   isNeeded(): boolean;
 }
 
@@ -97,7 +112,7 @@ interface LinkDeps {
   readonly dialer: ClientDialer;
   readonly targets: Targets;
   readonly binding: ClusterBinding;
-  /** The first request on each stream. @default none */
+  /** The credentials that are sent in the first message of each stream. @default none */
   readonly login?: Login | undefined;
 }
 
@@ -131,19 +146,28 @@ export class Link {
   #out: Uint8Array[] = [];
   #flushing = false;
   #blocked = false;
-  /** Of the stream in use. */
+  /** Tracks the progress of the stream in use; null: there is no stream. */
   #progress: Progress | null = null;
-  /** While that stream is without progress: which limit it has exceeded, and what to dial. */
+  /**
+   * Set while the stream in use makes no progress: which time limit it has exceeded, and whether
+   * its own server may be dialled again.
+   */
   #stall: { readonly cause: keyof Waits; readonly mayRedial: boolean } | null = null;
-  /** How often the client has left a server for a stall, since a call or a write last succeeded. */
+  /**
+   * How often the client has left a server for a stall since a call last succeeded. Stalls of
+   * writes are counted separately, since the last successful write.
+   */
   #stallMoves = 0;
   #writeStallMoves = 0;
-  /** True from the opening of a stream to the first reply that shows that its server serves. */
+  /** True from the opening or the stall of a stream until a reply shows that its server works. */
   #fresh = false;
   #trouble = untried;
   /** Why the client left the last server that answered but did not serve. */
   #lastLeft: { readonly address: string; readonly reason: string } | null = null;
-  /** The last log entry whose effect this client may have seen, at any server. */
+  /**
+   * The highest log index whose effect this client may have seen, at any server. Each new server is
+   * told this index, so that the client never sees an older state.
+   */
   #seenIndex = 0;
   #ended = false;
 
@@ -193,7 +217,7 @@ export class Link {
     return this.#address;
   }
 
-  /** How long that server took to accept the connection, milliseconds; 0: it has no socket. */
+  /** How long the server in use took to accept the connection, milliseconds; 0 without a socket. */
   get connectMillis(): number {
     return this.#connectMillis;
   }
@@ -203,23 +227,31 @@ export class Link {
     return this.#progress;
   }
 
-  /** Why no server serves, one line. A server's answer explains more than a failed connection. */
+  /**
+   * Why the client has no working server, one line. The reason for leaving a server that answered
+   * is preferred, because it explains more than a failed connection.
+   */
   get trouble(): string {
     return this.leaveReason ?? this.#trouble;
   }
 
-  /** The reason for leaving the last server that answered but did not serve; null: one has served
-   * since, or that one is gone. */
+  /**
+   * Why the client left the last server that answered but did not serve its requests. Null: a
+   * request has succeeded since, or a later dial of that server has failed.
+   */
   get leaveReason(): string | null {
     return this.#lastLeft === null ? null : `${this.#lastLeft.address}: ${this.#lastLeft.reason}`;
   }
 
-  /** As in `Search`. */
+  /** The error that shows that the client's cluster is gone, or null. `Search` decides that. */
   get lostCluster(): QuorateError | null {
     return this.#search.lostCluster;
   }
 
-  /** The error of a call for which no server was reached in time. @param what became of it, one line */
+  /**
+   * The error for a call that has reached no server in time.
+   * @param what what happened to the call, one line
+   */
   unserved(what: string): QuorateError {
     const lost = this.lostCluster;
     if (lost === null) return new QuorateError('UNREACHABLE', `${what} (${this.trouble})`);
@@ -231,7 +263,7 @@ export class Link {
     if (!this.#ended && this.#stream === null) this.#search.begin();
   }
 
-  /** Returns an id for a request that `receiver` is about to post. */
+  /** Registers a receiver, and returns the id for the request that it is about to `post`. */
   expect(receiver: Receiver): number {
     this.#lastId += 1;
     this.#receivers.set(this.#lastId, receiver);
@@ -246,7 +278,10 @@ export class Link {
     this.#receivers.delete(id);
   }
 
-  /** Queues a request; all requests of a turn are sent together. Without a stream it is dropped. */
+  /**
+   * Queues a request. All requests of one turn of the event loop are sent together. Without a
+   * stream, the request is dropped.
+   */
   post(call: Writable<v1.BatchCall>): void {
     if (!this.#stream) return;
     this.#callsBytes += call.request?.length ?? 0;
@@ -260,7 +295,7 @@ export class Link {
     });
   }
 
-  /** Sends the queue now, for a caller that knows that the turn has ended. */
+  /** Sends the queued requests now, without waiting for the end of this turn of the event loop. */
   flush(): void {
     this.#endMessage();
     if (!this.#stream || this.#blocked || this.#out.length === 0) return;
@@ -283,10 +318,10 @@ export class Link {
   }
 
   /**
-   * Dials a server, and uses it instead of the one in use after its welcome has shown that it is in
-   * the client's cluster. Otherwise rejects with the reason and closes the new stream.
-   * @param signal aborts this.
-   * @param accepted as in `ClientDialer.dial`
+   * Dials a server, and switches to it when its hello has shown that it is in the client's cluster.
+   * Otherwise rejects with the reason, and closes the new stream.
+   * @param signal aborts the attempt
+   * @param accepted called when the server has accepted the TCP connection
    */
   async reach(address: string, signal: AbortSignal, accepted: () => void): Promise<void> {
     if (this.#trouble === untried) this.#trouble = `${address}: no answer yet`;
@@ -363,7 +398,10 @@ export class Link {
     if (this.#handlers.isNeeded()) this.#search.begin();
   }
 
-  /** The limits double while moves do not help: then all servers are slow. */
+  /**
+   * How long the stream may be without progress. The limits double while moves to other servers do
+   * not help, because that means that all servers are slow.
+   */
   #waitLimits(bytes: number): Waits {
     const { attemptTimeoutMillis } = this.#settings;
     const rounds = Math.floor(this.#stallMoves / this.#targets.given.length);
@@ -383,7 +421,7 @@ export class Link {
     this.#search.end();
   }
 
-  /** A reply has shown that the server in use serves: the next search starts from scratch. */
+  /** Called when a reply shows that the server in use works. Resets the counts of failures. */
   served(kind?: 'write'): void {
     if (kind === 'write') this.#writeStallMoves = 0;
     if (this.#stall?.cause === 'writeMillis') return;
@@ -394,7 +432,7 @@ export class Link {
     this.#targets.succeeded(this.#address);
   }
 
-  /** Sends what is queued, then closes, for good. */
+  /** Sends the queued requests, and closes the link for good. */
   end(): void {
     this.#ended = true;
     this.#search.end();
@@ -412,7 +450,9 @@ export class Link {
     this.#callsBytes = 0;
   }
 
-  /** The welcome that a stream begins with, or why the client cannot use the server. */
+  /**
+   * Returns the server's hello from the first frame of a stream, or why the server cannot be used.
+   */
   #validate([first = nothing]: readonly Uint8Array[], address: string): ServerHello | Error {
     const serverHello = readMessage(first)?.hello ?? null;
     if (serverHello === null) return new Error('it answers, but not as a Quorate server');
@@ -435,14 +475,14 @@ export class Link {
     this.#fresh = true;
     this.#blocked = false;
     const move = this.#deps.binding.enter(serverHello);
-    // A new cluster has log indexes of its own.
+    // The log indexes of the old cluster mean nothing in the new one.
     if (move !== null) this.#seenIndex = 0;
     const first = {
       clientId: stream.clientId,
       seenIndex: this.#seenIndex,
       login: loginOf(this.#deps.login),
     };
-    // Before the login, a server takes only small messages.
+    // The login goes first, in a message of its own: before it, a server takes only small messages.
     this.#out.unshift(encode(v1.BatchRequest, first));
     if (move !== null) {
       this.#targets.moved();
@@ -474,7 +514,7 @@ export class Link {
     this.#handlers.closed(isReplaced);
   }
 
-  /** Looks for another server after the loss of one. */
+  /** Looks for another server after one was lost, if a call is pending. */
   #replace(): void {
     if (this.#handlers.isNeeded()) this.open();
   }
@@ -517,7 +557,8 @@ export class Link {
     for (const { id, otherIds, response, error, isApplied, isSkipped } of results) {
       const reply = { response, error: error && errorOf(error), isApplied, isSkipped };
       for (const other of otherIds) {
-        // Each gets its own copy of the data, which its program may change.
+        // One result answers several calls. Each call gets its own copy of the data, because the
+        // program may change it.
         const copy = { ...reply, response: copyOf(response) };
         if (this.#stream === stream) this.#deliver(other, copy, nowMillis);
       }

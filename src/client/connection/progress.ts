@@ -1,6 +1,6 @@
 /**
- * Tells a slow server or line from a dead one. A stream makes progress if replies arrive, if data
- * that the server has sent or acknowledged moves, or if the server has announced a wait in its
+ * Tells a slow server or network from a dead one. A stream makes progress if replies arrive, if
+ * data that the server has sent or acknowledged moves, or if the server has announced a wait in its
  * queue. What the client has only written to its socket does not count. Source: docs/adr/0039.
  */
 
@@ -19,34 +19,49 @@ export type ReplyKind = 'write' | 'request' | 'priority' | 'probe' | 'follow';
 
 /** For how long a stream has been without progress, milliseconds; 0: no reply is due. */
 export interface Waits {
-  /** Not a byte has arrived. */
+  /** For how long no byte has arrived from the server. */
   readonly silentMillis: number;
-  /** No call was answered, and no data has moved. */
+  /** For how long no call was answered and no data has moved. */
   readonly replyMillis: number;
-  /** The same for writes. A server that cannot pass them on may still answer reads. */
+  /**
+   * For how long no write was answered. A server that cannot forward writes may still answer reads.
+   */
   readonly writeMillis: number;
 }
 
-/** The progress of one stream. */
+/** Measures for how long one stream to a server has been without progress. */
 export class Progress {
   readonly #stream: ClientStream;
   readonly #clock: Clock;
-  /** Calls without their reply, and the writes among them. */
+  /** How many calls await their reply. `#writes` counts the writes among them. */
   #calls = 0;
   #writes = 0;
-  /** The last reply to each of these, or when the first one was sent. All times are monotonic. */
+  /**
+   * Since when calls have waited: the time of the last reply, or when the first call was sent.
+   * `#writesSinceMillis` is the equivalent for writes. All times are monotonic.
+   */
   #callsSinceMillis = 0;
   #writesSinceMillis = 0;
-  /** The id of the last write, and that of a write that has waited since `#writesSinceMillis`. */
+  /**
+   * The id of the last write that was sent. `#awaitedWriteId` is its value at `#writesSinceMillis`.
+   */
   #lastWriteId = 0;
   #awaitedWriteId = 0;
-  /** A later call was answered before that write, so the write does not wait for the line. */
+  /**
+   * True if a call sent after write `#awaitedWriteId` was answered first. That write has then
+   * reached the server, so a slow network does not explain its delay.
+   */
   #isWriteOvertaken = false;
   #acknowledgedBytes = 0;
-  /** The bytes in both directions when they last counted as progress, and that moment. */
+  /**
+   * The total of bytes moved in both directions when that last counted as progress, and the time.
+   */
   #movedBytes = 0;
   #movedAtMillis = Number.NEGATIVE_INFINITY;
-  /** The wait that the last message has announced, and the latest end of any such wait. */
+  /**
+   * For how long the server's last message has announced that replies may be delayed, and the
+   * latest end of any such delay.
+   */
   #quietMillis = 0;
   #quietUntilMillis = Number.NEGATIVE_INFINITY;
 
@@ -55,22 +70,26 @@ export class Progress {
     this.#clock = clock;
   }
 
-  /** Whether a reply is due. */
+  /** Whether any call awaits its reply. */
   get isWaiting(): boolean {
     return this.#calls > 0;
   }
 
-  /** Whether the server has announced a wait that is not over. */
+  /** Whether the server has announced a delay of its replies that is not over yet. */
   get isOverloaded(): boolean {
     return this.#clock.monotonicMillis() < this.#quietUntilMillis;
   }
 
-  /** How long nothing has arrived, without the wait that was announced; milliseconds. */
+  /**
+   * For how long nothing has arrived, minus the delay that the server has announced; milliseconds.
+   */
   get silentMillis(): number {
     return Math.max(0, this.#stream.silentMillis - this.#quietMillis);
   }
 
-  /** How long ago much data last moved, milliseconds. */
+  /**
+   * Milliseconds since another `progressBytes` were last received, or acknowledged by the server.
+   */
   get sinceDataMillis(): number {
     const nowMillis = this.#clock.monotonicMillis();
     const bytes = this.#stream.receivedBytes + this.#acknowledgedBytes;
@@ -81,7 +100,7 @@ export class Progress {
     return nowMillis - this.#movedAtMillis;
   }
 
-  /** @param id greater than those of earlier calls */
+  /** Notes that a call was sent. @param id greater than the ids of all earlier calls */
   sent(kind: ReplyKind, id: number): void {
     if (kind === 'follow') return;
     if (this.#calls++ === 0) this.#callsSinceMillis = this.#clock.monotonicMillis();
@@ -90,7 +109,7 @@ export class Progress {
     if (this.#writes++ === 0) this.#awaitWrites(this.#clock.monotonicMillis());
   }
 
-  /** A message has arrived. Its results are reported by `replied`. */
+  /** Notes that a message of the server has arrived. Call `replied` for each result in it. */
   received(message: Pick<v1.BatchResponse, 'quietMillis' | 'receivedBytes'>, nowMillis: number) {
     const { quietMillis, receivedBytes } = message;
     this.#acknowledgedBytes = Math.max(this.#acknowledgedBytes, receivedBytes);

@@ -19,9 +19,9 @@ import { isFinal, nextStep, timeoutOf } from './routing.js';
 
 /** A request before it has an id. */
 export interface Query extends EncodedCall {
-  /** @default it is no read */
+  /** The consistency of a read. @default the request is no read */
   readonly consistency?: Consistency | undefined;
-  /** It removes this member. @default it does not */
+  /** The name of the member that this request removes from the cluster. @default none */
   readonly removes?: string | undefined;
 }
 
@@ -33,7 +33,9 @@ export interface RequestLimits {
 
 /** What requests need to know of the session. */
 interface Writes {
-  /** The positions of its writes in doubt. */
+  /**
+   * The positions of the writes in doubt: they may still take effect, but their callers gave up.
+   */
   readonly doubts: ReadonlySet<number>;
   readonly trouble: string;
 }
@@ -46,24 +48,31 @@ interface PlainRequest extends Receiver {
   readonly reject: (error: unknown) => void;
   /** The id of the attempt that awaits its reply; 0: there is none. */
   id: number;
-  /** How often it was sent. */
+  /** How often the request was sent. */
   attempts: number;
   /** The last error that caused a retry. */
   error?: ErrorInfo;
-  /** The outcome of an attempt is unknown: a change may still take effect. */
+  /**
+   * True if the outcome of an earlier attempt is unknown, so that its change may still take effect.
+   */
   isInDoubt?: boolean;
-  /** It waits until no write up to this position is in doubt; null: it may be sent. */
+  /**
+   * The request is held back until no write up to this position is in doubt; null: it may be sent.
+   */
   awaits: number | null;
   watch?: AbortWatch;
 }
 
-/** All open requests outside sessions. */
+/** Sends and repeats a client's requests other than the writes of its session. */
 export class Requests {
   readonly #link: Link;
   readonly #deps: LinkUserDeps;
   readonly #writes: Writes;
   readonly #open = new Set<PlainRequest>();
-  /** Requests that wait for room in the window, the oldest first. Some may have ended since. */
+  /**
+   * Requests that wait for room in the congestion window, the oldest first. Some may have ended
+   * since.
+   */
   readonly #unsent = new Queue<PlainRequest>();
   #retryTimer: Timer | null = null;
   #failures = 0;
@@ -111,13 +120,13 @@ export class Requests {
     });
   }
 
-  /** A new stream is open: sends every open request again. */
+  /** Sends every open request that has no attempt in flight: on a new stream, or after a pause. */
   sendAll(): void {
     this.#unsent.drain();
     for (const request of this.#open) if (request.id === 0) this.#put(request);
   }
 
-  /** Sends the requests for which the window has room. */
+  /** Sends the waiting requests for which the congestion window has room. */
   drained(): void {
     const { window, isOpen } = this.#link;
     for (let first = this.#unsent.at(0); isOpen && first; first = this.#unsent.at(0)) {
@@ -128,7 +137,7 @@ export class Requests {
     }
   }
 
-  /** Writes are no longer in doubt: sends the reads that waited for them. */
+  /** Called when some writes are no longer in doubt: sends the reads that waited for them. */
   doubtsEnded(): void {
     const firstDoubt = Math.min(...this.#writes.doubts);
     for (const request of this.#open) {
@@ -155,7 +164,7 @@ export class Requests {
       const isUnsent = kind === 'request' && id === 0 && awaits === null;
       if (deadlineMillis > nowMillis + (isUnsent ? marginMillis : 0)) continue;
       const congestion = isUnsent ? window.expired(nowMillis) : null;
-      // The server's own rejection explains more.
+      // If the server has rejected the request before, that error explains more than congestion.
       const isExplained = congestion === null || request.error !== undefined;
       this.#fail(request, isExplained ? this.#lateness(request) : congestion);
     }
@@ -185,9 +194,10 @@ export class Requests {
       return;
     }
     request.error = error;
-    // A leader that stops may have proposed the change already.
+    // STOPPING leaves the request in doubt too: a leader may have proposed the change before it
+    // stops.
     request.isInDoubt ||= errorTable[error.code].retry === 'session' || error.code === 'STOPPING';
-    // Errors that come together count as one failure.
+    // Errors that arrive before the pending retry count as one failure for the backoff.
     if (this.#retryTimer === null) this.#failures += 1;
     const step = nextStep(error, this.#failures, this.#deps.rng);
     if (step.move) this.#link.move(error.message);
@@ -202,7 +212,8 @@ export class Requests {
     }
     if (request.kind === 'priority') {
       this.#send(request);
-      // The program may block the event loop before this turn ends.
+      // A priority request is sent at once, because the program may block the event loop before the
+      // usual flush.
       this.#link.flush();
     } else {
       this.#unsent.push(request);
@@ -264,7 +275,9 @@ export class Requests {
   }
 }
 
-/** Requests for a change. One that was sent may take effect without an answer. */
+/**
+ * The methods that change the cluster. Such a request may take effect although no answer arrives.
+ */
 const changes: ReadonlySet<string> = new Set([
   'SetPolicy',
   'Leave',
@@ -274,7 +287,10 @@ const changes: ReadonlySet<string> = new Set([
   'Undrain',
 ]);
 
-/** If a repeated removal does not find the member, the attempt in doubt has removed it. */
+/**
+ * The successful response for a repeated removal that does not find its member: an earlier attempt,
+ * whose outcome was unknown, has removed it. Null in all other cases.
+ */
 function doneBefore({ query: { removes }, isInDoubt }: PlainRequest, error: ErrorInfo) {
   if (removes === undefined || error.code !== 'NOT_FOUND' || !isInDoubt) return null;
   return { message: `${removes} is not a member any more` };

@@ -1,14 +1,14 @@
 /**
  * What a client does after an error that is not final: ask again here or elsewhere, and when.
- * Delays are random, so that clients with the same error do not all return at once. Only
- * arithmetic: the request or session that was rejected sends the next attempt. The codes and their
- * `retry` are in base/errors.
+ * Delays are random, so that clients with the same error do not all return at once. This file only
+ * computes; the request or session that was rejected sends the next attempt. The codes and their
+ * `retry` are in base/errors.ts.
  */
 
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 
-/** The next attempt. */
+/** Where and when to repeat a request after an error. */
 export interface NextStep {
   /** Whether to ask another server, not this one. */
   readonly move: boolean;
@@ -16,7 +16,7 @@ export interface NextStep {
   readonly delayMillis: number;
 }
 
-/** Errors of the server in use: any other may do better. */
+/** Errors that concern only the server in use, so that another server may succeed. */
 const errorsOfServer: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NOT_LEADER',
   'STOPPING',
@@ -27,30 +27,36 @@ const errorsOfServer: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'DISK_FAILED',
 ]);
 
-/** After this many answers without a leader, about a second's worth, the client asks another
- * server: this one may be cut off. Not earlier: a server that notices this sends its clients away,
- * and moves during a short election would cost a handshake for every client. */
+/**
+ * After this many NO_LEADER answers in a row, about a second's worth, the client asks another
+ * server, because its own may be partitioned. A smaller number would cost every client a handshake
+ * in each short election, and a server that notices a partition sends its clients away anyway.
+ */
 const leaderlessMax = 28;
 
 const retryMillisFirst = 10;
 const retryMillisMax = 500;
 
-/** Whether an error is final, unlike "not now" and "not here". UPGRADE_PENDING is: an operator's
- * upgrade takes too long to wait for it, or to block later writes. */
+/**
+ * Whether an error is final, so that the request is not repeated at any server. UPGRADE_PENDING is
+ * final too: an upgrade takes too long to wait for, and the wait would block later writes.
+ */
 export function isFinal(code: ErrorCode): boolean {
   if (code === 'UPGRADE_PENDING') return true;
   return errorTable[code].retry === 'never' && !errorsOfServer.has(code);
 }
 
-/** The same for a follow or a watch. OVERLOADED is final too if `expected` has the limit of this
- * client: only the program can end a follow or watch. */
+/**
+ * Whether an error ends a follow or a watch. OVERLOADED does if `expected` has this client's limit
+ * of follows or watches: only the program can make room, by ending one.
+ */
 export function isFinalForReader({ code, expected }: ErrorInfo): boolean {
   return isFinal(code) || (code === 'OVERLOADED' && expected !== undefined);
 }
 
 /**
  * The next attempt after an error that is not final.
- * @param failures the number of failures in a row, with this one.
+ * @param failures the number of failures in a row, including this error.
  */
 export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep {
   const grown = grownMillis(failures);
@@ -60,7 +66,8 @@ export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep
   }
   switch (error.code) {
     case 'OVERLOADED': {
-      // Not before the time that the server named, and not all clients at once.
+      // Wait at least as long as the server asks, plus a random time, so that its clients do not
+      // all return at once.
       const { retryAfterMillis } = error;
       const delayMillis =
         retryAfterMillis === undefined
@@ -69,7 +76,8 @@ export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep
       return { move: false, delayMillis };
     }
     case 'NO_LEADER':
-      // This server has waited seconds for a leader that it knows, and would do so again.
+      // The server has already waited seconds for the leader that it knows, and would do so again.
+      // So another server is asked.
       if (error.leader !== undefined) return { move: true, delayMillis: 0 };
       // An election takes a few hundred milliseconds: frequent attempts find its end soon.
       return {
@@ -84,15 +92,20 @@ export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep
   }
 }
 
-/** The same for a command. Every server passes commands to the leader, so a full disk is no error
- * of the server in use. Another one would answer the same, and a move would interrupt all requests
- * here. */
+/**
+ * The next attempt of a write after an error that is not final. Every server forwards writes to the
+ * leader, so DISK_FAILED is no reason to move: another server would answer the same, and the move
+ * would interrupt all other requests.
+ */
 export function nextStepOfCommand(error: ErrorInfo, failures: number, rng: Rng): NextStep {
   if (error.code !== 'DISK_FAILED') return nextStep(error, failures, rng);
   return { move: false, delayMillis: withJitter(grownMillis(failures), rng) };
 }
 
-/** `BatchCall.timeout_millis` of a call that is sent now. Both times are monotonic milliseconds. */
+/**
+ * The time that a call has left, for `BatchCall.timeout_millis`; 0: no limit. Both arguments are
+ * monotonic milliseconds.
+ */
 export function timeoutOf(deadlineMillis: number, nowMillis: number): number {
   const leftMillis = Math.max(1, Math.ceil(deadlineMillis - nowMillis));
   return leftMillis < 2 ** 32 ? leftMillis : 0;
@@ -102,7 +115,7 @@ function grownMillis(failures: number): number {
   return Math.min(retryMillisFirst * 2 ** Math.min(failures - 1, 8), retryMillisMax);
 }
 
-/** A random time, at least half of the given one. */
+/** A random delay between half of `fullMillis` and all of it. */
 export function withJitter(fullMillis: number, rng: Rng): number {
   return rng.between(Math.ceil(fullMillis / 2), fullMillis);
 }

@@ -13,8 +13,11 @@ import type { Rng } from '../../base/rng.js';
 import type { ClientSettings } from '../options.js';
 import { withJitter } from './routing.js';
 
-/** The pauses between dials are this many times longer once the client's cluster seems to be gone:
- * five seconds at most. Servers of another cluster have clients of their own to accept. */
+/**
+ * The pauses between dials are this many times longer once the client's cluster seems to be gone:
+ * five seconds at most. That spares the servers of the other cluster, which have their own clients
+ * to accept.
+ */
 const lostSlowness = 5;
 
 /** A cluster counts as gone after this share of a request's time limit: the search begins a moment
@@ -24,24 +27,31 @@ const lostShare = 0.9;
 /** If a server does not accept the connection, the next one is dialled after this, milliseconds. */
 const acceptMillis = 500;
 
-/** `dialTimeoutMillis`: if a server accepts the connection but does not answer, the next one is
- * dialled after this. */
+/**
+ * The settings of a search. If a server accepts the connection but does not answer, the next server
+ * is dialled after `dialTimeoutMillis`.
+ */
 type SearchSettings = Pick<ClientSettings, 'dialTimeoutMillis' | 'timeoutMillis'>;
 
 /** What a search works with. */
 export interface SearchDeps {
   readonly clock: Clock;
   readonly targets: Targets;
-  /** Connects to a server, begins to use it and ends the search. Rejects if that fails.
-   * @param accepted as in `ClientDialer.dial` */
+  /**
+   * Connects to a server, begins to use it and ends the search. Rejects if the server cannot be
+   * used.
+   * @param accepted called when the server has accepted the TCP connection
+   */
   reach(address: string, signal: AbortSignal, accepted: () => void): Promise<void>;
-  /** Called with what went wrong. After a timeout the server may still answer. */
+  /** Called when a dial has failed or is late. A late server may still answer. */
   failed(address: string, error: unknown): void;
-  /** Every given server has failed, and this one has rejected the client's secret or
-   * certificate. */
+  /** Called when every given server has failed, and one has rejected the secret or certificate. */
   rejected?(error: QuorateError): void;
   isNeeded(): boolean;
-  /** Whether this address leads to a slow server that the client still uses. It is left out. */
+  /**
+   * Whether this address leads to the stalled server that the client still uses, and is not
+   * dialled.
+   */
   isInUse(address: string): boolean;
 }
 
@@ -50,16 +60,23 @@ export class Search {
   readonly #deps: SearchDeps;
   /** Attempts in progress, by address. */
   readonly #dials = new Map<string, AbortController>();
-  /** Waits before the next target is dialled, because all have failed. */
+  /** The timer of the pause before the next round of dials, after all addresses have failed. */
   #pause: Timer | null = null;
-  /** Waits for the last target; then the next one is dialled in addition. */
+  /**
+   * The timer that gives the latest dial time to succeed, before the next address is dialled too.
+   */
   #waitLimit: Timer | null = null;
 
-  /** Since when the search is without success; null: a server is in use, or none is needed. */
+  /** When the search began, monotonic milliseconds; null: a server is in use, or none is needed. */
   #sinceMillis: number | null = null;
-  /** Servers named by the program whose last answer, in this search, was from another cluster. */
+  /**
+   * The WRONG_CLUSTER errors of the servers that the program named, by address, from their last
+   * answers in this search.
+   */
   readonly #wrongClusterErrors = new Map<string, QuorateError>();
-  /** The servers that have failed in this search, and the error of one that rejected the client. */
+  /**
+   * The addresses that have failed in this search. `#rejection` is the last UNAUTHENTICATED error.
+   */
   readonly #failures = new Set<string>();
   #rejection: QuorateError | null = null;
 
@@ -68,9 +85,11 @@ export class Search {
     this.#deps = deps;
   }
 
-  /** The error that shows that the client's cluster is gone, or null. It counts as gone if none of
-   * its servers was found for as long as a request may take, and a server that the program named is
-   * in another cluster. If a cluster is only down, the client waits for it. */
+  /**
+   * The error that shows that the client's cluster is gone, or null. The cluster counts as gone if
+   * none of its servers was found for as long as a request may take, and a server that the program
+   * named is in another cluster. If a cluster is only down, the client waits for it.
+   */
   get lostCluster(): QuorateError | null {
     const [wrongCluster = null] = this.#wrongClusterErrors.values();
     if (wrongCluster === null || this.#sinceMillis === null) return null;
@@ -130,10 +149,11 @@ export class Search {
     this.#dials.set(address, dial);
     const waitLimit = this.#waitFor(address, acceptMillis);
     const accepted = (): void => {
-      // If another target was dialled meanwhile, the search waits for that one.
+      // If another address was dialled meanwhile, the timer belongs to that dial and must stay.
       if (this.#waitLimit !== waitLimit) return;
       waitLimit.cancel();
-      // The more servers do not answer, the more likely all are busy.
+      // The limit grows with the number of pending dials: if several servers do not answer,
+      // probably all are busy, and more dials would not help.
       this.#waitFor(address, this.#settings.dialTimeoutMillis * this.#dials.size);
     };
     try {
@@ -156,7 +176,10 @@ export class Search {
     else targets.foreign(address);
   }
 
-  /** One rejection is not final: while a secret is changed, other servers may still accept it. */
+  /**
+   * Reports a rejected secret or certificate once all given servers have failed. One rejection is
+   * not final: while a secret is being changed, other servers may still accept the old one.
+   */
   #checkRejection(address: string, error: unknown): void {
     this.#failures.add(address);
     if (hasCode(error, 'UNAUTHENTICATED')) this.#rejection = error;
@@ -169,10 +192,11 @@ export class Search {
     else this.#stop();
   }
 
-  /** Waits for this target, then dials the next one in addition. */
+  /** Gives the dial of this address `millis` to succeed, and then dials the next address too. */
   #waitFor(address: string, millis: number): Timer {
     const waitLimit = afterEvents(this.#deps.clock, millis, () => {
-      // Its WRONG_CLUSTER error stays, if it had one: a busy server does not change its cluster.
+      // An earlier WRONG_CLUSTER error of this address is kept: a busy server does not change its
+      // cluster.
       this.#deps.failed(address, new Error(`no answer within ${millis} ms`));
       this.#goOn();
     });
@@ -183,44 +207,57 @@ export class Search {
 
 const pauseMillisFirst = 50;
 const pauseMillisMax = 1000;
-/** After a round in which a server was full: it does a handshake with each client that asks. */
+/**
+ * The first pause after a round of dials in which a server had too many clients. The pause is long,
+ * because that server must do a TLS handshake for each client that it rejects.
+ */
 const fullPauseMillisFirst = 2000;
 const fullPauseMillisMax = 30_000;
 /** Maximum number of learned addresses. Seven members with several interfaces each have fewer. */
 const learnedMax = 64;
-/** An address that has led to another cluster is tried in one of so many rounds. */
+/** An address that has led to another cluster is tried again only once in this many rounds. */
 const foreignRounds = 5;
 
-/** The addresses to try, in rounds. Invariant: a client that has to leave one server after the
- * other tries every address, whatever else these servers have answered (docs/adr/0024). */
+/**
+ * The server addresses that a client dials. In one round, each address is tried once. Invariant: a
+ * client that has to leave one server after the other tries every address, whatever else these
+ * servers have answered (docs/adr/0024).
+ */
 export class Targets {
   /** The addresses that the program named. */
   readonly given: readonly string[];
   readonly #inOrder: boolean;
   readonly #rng: Rng;
   #learned: string[] = [];
-  /** The configuration that contained them. */
+  /** The log index of the membership configuration from which the addresses in `#learned` come. */
   #learnedIndex = 0;
   #recommended: string[] = [];
   #avoided: ReadonlySet<string> = new Set();
   readonly #foreign = new Set<string>();
   readonly #triedThisRound = new Set<string>();
-  /** Servers that the client had to leave. A success does not clear this, because a server that is
-   * cut off still answers watches and stale reads. */
+  /**
+   * Servers that the client had to leave. A success does not clear this set, because a server that
+   * is cut off still answers watches and stale reads.
+   */
   readonly #left = new Set<string>();
   #failedRounds = 0;
-  /** A server of this round was full. */
+  /**
+   * True if a server has refused this client in the current round, because it has too many clients.
+   */
   #isFull = false;
   #fullRounds = 0;
 
-  /** @param inOrder whether to try the addresses of each kind in the given order */
+  /** @param inOrder whether to try the addresses of each list in its order, and not at random */
   constructor(given: readonly string[], inOrder: boolean, rng: Rng) {
     this.given = [...new Set(given)];
     this.#inOrder = inOrder;
     this.#rng = rng;
   }
 
-  /** The next address to dial, and how long to wait before. It counts as tried. */
+  /**
+   * The next address to dial, and how long to wait before. The address then counts as tried in this
+   * round.
+   */
   next(): { readonly address: string; readonly delayMillis: number } {
     let delayMillis = 0;
     if (this.#untried().length === 0) this.#left.clear();
@@ -238,14 +275,20 @@ export class Targets {
     return { address, delayMillis };
   }
 
-  /** Addresses of a server to ask next. Those already tried wait for the next round: two servers
-   * that each name the other as leader must not make the client spin. */
+  /**
+   * Sets the addresses to dial first, such as the leader's. Addresses that were already tried wait
+   * for the next round: two servers that each name the other as leader must not make the client
+   * spin.
+   */
   recommend(addresses: readonly string[]): void {
     this.#recommended = addresses.slice(0, learnedMax);
   }
 
-  /** Addresses of the members of a configuration. They replace those learned before, except those
-   * of a later configuration: a server that joins, or was away, may name former members. */
+  /**
+   * Replaces the learned addresses by those of the members of a configuration. An older
+   * configuration than the last is ignored: a server that joins, or was away, may name former
+   * members.
+   */
   learn(addresses: readonly string[], configurationIndex: number): void {
     this.#foreign.clear();
     if (addresses.length === 0 || configurationIndex < this.#learnedIndex) return;
@@ -253,23 +296,28 @@ export class Targets {
     this.#learnedIndex = configurationIndex;
   }
 
-  /** Addresses to try only after all others: those of drained servers. */
+  /** Sets the addresses to try only after all others. They belong to drained servers. */
   avoid(addresses: readonly string[]): void {
     this.#avoided = new Set(addresses);
   }
 
-  /** The client uses another cluster, whose configurations have numbers of their own. */
+  /**
+   * Called when the client has moved to another cluster, whose configuration indexes start anew.
+   */
   moved(): void {
     this.#learnedIndex = 0;
   }
 
-  /** A learned address leads to another cluster: it is left out for some rounds, or until a
-   * server names the members again. Its member may return, and be the only one that is left. */
+  /**
+   * Notes that a learned address leads to another cluster. The address is left out for some rounds,
+   * or until a server names the members again. It is not dropped: its member may return, and be the
+   * only one that is left.
+   */
   foreign(address: string): void {
     this.#foreign.add(address);
   }
 
-  /** The server in use accepts no more clients. */
+  /** Notes that the server in use accepts no more clients, which lengthens the next pause. */
   full(): void {
     this.#isFull = true;
   }
@@ -283,12 +331,16 @@ export class Targets {
     this.#triedThisRound.add(current);
   }
 
-  /** The client had to leave this server: it is dialled again only after all others. */
+  /**
+   * Notes that the client had to leave this server, which is dialled again only after all others.
+   */
   left(address: string): void {
     this.#left.add(address);
   }
 
-  /** Another server has just had an answer from this one: it may be dialled again at once. */
+  /**
+   * Lets a server be dialled again at once, because another server has just had an answer from it.
+   */
   recovered(addresses: readonly string[]): void {
     for (const address of addresses) {
       this.#left.delete(address);
@@ -296,7 +348,10 @@ export class Targets {
     }
   }
 
-  /** The client has used one server for long: those that it left before may have recovered. */
+  /**
+   * Forgets which servers the client had to leave. Called after a long stay at one server, because
+   * the others may have recovered.
+   */
   stayed(): void {
     this.#left.clear();
   }
@@ -306,8 +361,10 @@ export class Targets {
     return this.#triedThisRound.has(address);
   }
 
-  /** The addresses to try next: all untried ones of the first kind that has any. Never empty at the
-   * beginning of a round, because a program names at least one. */
+  /**
+   * The untried addresses of the first list that has any: recommended, given, or learned; drained
+   * servers come last. Never empty at the start of a round, because a program names at least one.
+   */
   #untried(): readonly string[] {
     const isDue = (address: string): boolean =>
       !this.isTried(address) && !this.#left.has(address) && !this.#foreign.has(address);
@@ -316,7 +373,10 @@ export class Targets {
     return [...preferred, ...kinds].find(({ length }) => length > 0) ?? [];
   }
 
-  /** At least half of a limit that doubles from 50 ms to 1 s; after a full server, to 30 s. */
+  /**
+   * The pause between two rounds, milliseconds: exponential backoff with jitter, from 50 ms to 1 s.
+   * After a server had too many clients, from 2 s to 30 s.
+   */
   #pause(): number {
     if (this.#isFull) {
       this.#isFull = false;

@@ -1,9 +1,9 @@
 /**
- * Moves the client to a better server: away from one that asks for it, to the leader for requests
- * that only the leader can answer, or to a much nearer one. It decides by the status of the server
- * in use, which also tells the members' addresses. It asks again when that server reports a change,
- * or is silent while only follows are open, or while there may be a better server.
- * Source: docs/adr/0024.
+ * Moves the client to a better server: away from a server that asks its clients to leave, to the
+ * leader for requests that only the leader can answer, or to a much nearer one. The choice is made
+ * by the status of the server in use, which also tells the members' addresses. The client asks for
+ * the status again when that server reports a change, or is silent while only follows are open, or
+ * while there may be a better server. Source: docs/adr/0024.
  *
  * Invariant: the stream in use serves until the next one is open. So a move that fails does no
  * harm: any server accepts any request.
@@ -19,32 +19,45 @@ import type { LinkUserDeps, Receiver, Reply } from './link.js';
 import type { Targets } from './search.js';
 
 const probeEveryMillis = 2000;
-/** A status costs a server as much as several writes. So a client waits longer if the server has
- * many clients. It does not if a keepalive of the server is late. */
+/**
+ * The pause between two status requests is this long for each client of the server, because a
+ * status costs a server as much as several writes. A silent server is asked sooner.
+ */
 const probeMillisEach = 100;
 const probeMillisMax = 30_000;
 const silentMillisMax = 1500;
 /** A client that needed the leader within this time has a reason to move there. */
 const leaderWantedMillis = 10_000;
-/** If the client has to leave a server within this time, the move there has failed: that server may
- * be full. */
+/**
+ * If the client has to leave a server within this time after moving there, the move counts as
+ * failed. That server may have too many clients.
+ */
 const stayMillisMin = 5000;
 const backoffMillisFirst = 4000;
 const backoffMillisMax = 300_000;
-/** Moves are spread over time. Nothing waits for them, and each costs both ends a handshake: the
- * leader spends a few percent of its time on them. */
+/**
+ * A move to a better server is delayed at random, by up to this time for each client that may move
+ * too. Nothing waits for a move, and each costs a handshake: at this rate, the leader spends a few
+ * percent of its time on handshakes.
+ */
 const moveMillisEach = 30;
 const moveMillisMax = 60_000;
-/** Servers whose round trips differ by less are equally near. The nearer one is better than a
- * leader beyond that: it forwards requests on an open connection, and its stale reads are fast. */
+/**
+ * Two servers count as equally near if their round trips differ by less than this. A server that is
+ * nearer by more is better than the leader: it forwards requests on an open connection, and its
+ * stale reads are fast.
+ */
 const sameDistanceMillis = 25;
 
-/** The reasons for a move, the most important first. */
+/**
+ * The reasons to move to another server, the most important first: the server asks the client to
+ * leave, the client needs the leader, or the server is far away.
+ */
 const goals = ['away', 'leader', 'near'] as const;
 
 type Goal = (typeof goals)[number];
 
-/** What the choice works with. */
+/** The parts of the client that `ServerChoice` uses. */
 export interface ServerChoiceDeps extends LinkUserDeps {
   readonly targets: Targets;
 }
@@ -55,14 +68,17 @@ export class ServerChoice implements Receiver {
   readonly #settings: ClientSettings;
   readonly #deps: ServerChoiceDeps;
   #askedMillis = Number.NEGATIVE_INFINITY;
-  /** How long the next question must wait after that one, and whether there is a reason for it. */
+  /** The least time from one status request to the next. The next is sent only if `#isOutdated`. */
   #restMillis = probeEveryMillis;
   #isOutdated = true;
   #probeId = 0;
-  /** How long the last reply of the server in use took. */
+  /** How long the server in use took to answer the last status request, milliseconds. */
   #answerMillis = 0;
-  /** The shortest of these times and of the time to connect. A busy server only delays replies, and
-   * a slow lookup of its name only the connection. */
+  /**
+   * The estimated round trip to the server in use: the shortest of the times to connect and to
+   * answer a status request. A busy server delays only replies, and a slow DNS lookup only the
+   * connection.
+   */
   #roundTripMillis = 0;
   #askedLeaderMillis = Number.NEGATIVE_INFINITY;
   /** The last status from the server in use. */
@@ -72,7 +88,10 @@ export class ServerChoice implements Receiver {
   #seeking: AbortController | null = null;
   /** When and why this class moved the client to the server in use; null: it did not. */
   #adopted: { readonly goal: Goal; readonly atMillis: number } | null = null;
-  /** Failed moves in a row, and the earliest time of the next one. */
+  /**
+   * For each reason to move: the number of failed moves in a row, and the earliest time of the
+   * next.
+   */
   readonly #failures = new Map<Goal, { readonly count: number; readonly untilMillis: number }>();
 
   constructor(settings: ClientSettings, deps: ServerChoiceDeps) {
@@ -80,14 +99,17 @@ export class ServerChoice implements Receiver {
     this.#deps = deps;
   }
 
-  /** A new stream is open: asks at once. */
+  /** Called when a new stream is open: asks the new server for its status at once. */
   opened(): void {
     this.#probeId = 0;
     this.#roundTripMillis = this.#deps.link.connectMillis;
     this.#ask();
   }
 
-  /** @param isMove whether the client has moved to another server, and lost none. */
+  /**
+   * Called when the stream has ended.
+   * @param isMove the client has moved to another server by choice, and has not lost its server
+   */
   closed(isMove: boolean): void {
     const [adopted, isForced] = [this.#adopted, !isMove || this.#isAskedToLeave];
     this.#adopted = null;
@@ -121,7 +143,7 @@ export class ServerChoice implements Receiver {
   /** Called regularly while the client has something open. */
   check(nowMillis: number): void {
     const { progress } = this.#deps.link;
-    // A call that waits for its reply finds a dead server without a probe.
+    // Only an idle stream needs a probe: a call that awaits its reply detects a dead server itself.
     const isSilent = progress?.isWaiting === false && progress.silentMillis > silentMillisMax;
     if (isSilent && nowMillis - this.#askedMillis >= probeEveryMillis) this.#ask();
     else this.#askIfOutdated(nowMillis);
@@ -149,7 +171,8 @@ export class ServerChoice implements Receiver {
     this.#restMillis = Math.max(probeEveryMillis, leader === null ? 0 : sharedMillis);
     const mayLead = this.#settings.preferLeader && leader?.memberId !== self.memberId;
     this.#isOutdated = leader === null || mayLead || this.#isFar || this.#isAskedToLeave;
-    // An address that no member has may be that of a load balancer, which leads to all servers.
+    // `link.address` counts as the server's own only if it is the single member. Otherwise it may
+    // be the address of a load balancer, which leads to all servers.
     const ownAddresses = ownMember(status)?.addresses ?? [];
     const isAlone = status.members.length <= 1;
     link.serverAddresses = isAlone ? [link.address, ...ownAddresses] : ownAddresses;
@@ -177,7 +200,7 @@ export class ServerChoice implements Receiver {
     this.#pause = null;
   }
 
-  /** Moves after a random delay, if there is a reason before and after it. */
+  /** Moves to a better server after a random delay, if a reason holds both before and after it. */
   #considerMoving(): void {
     const status = this.#status;
     if (status === null || this.#pause || this.#seeking) return;
@@ -189,7 +212,7 @@ export class ServerChoice implements Receiver {
       return isDue && (one !== 'leader' || wantsLeader) && this.#candidates(one).length > 0;
     });
     if (goal === undefined) return;
-    // A server asks its clients to leave a few at a time.
+    // Leaving needs no random delay, because a server asks only a few clients at a time to leave.
     const delayMillis = goal === 'away' ? 0 : rng.below(arrivalMillis(status) + 1);
     this.#pause = clock.after(delayMillis, () => {
       this.#pause = null;
@@ -204,8 +227,7 @@ export class ServerChoice implements Receiver {
     if (status === null) return [];
     const { link, targets } = this.#deps;
     const own = ownMember(status);
-    // Do not return to a server that has just failed, before another one was tried. It may reject
-    // the requests of this client.
+    // Servers that the client has just tried are left out. They may reject its requests again.
     const isBad = (address: string): boolean =>
       address === link.address || targets.isTried(address);
     const others = status.members.filter((one) => one !== own && !one.addresses.some(isBad));
@@ -223,8 +245,10 @@ export class ServerChoice implements Receiver {
     return this.#settings.preferNear && this.#roundTripMillis > sameDistanceMillis;
   }
 
-  /** Moves to the first of these addresses that accepts a connection soon enough for the goal. The
-   * others get no handshake. */
+  /**
+   * Tries these addresses in order, and moves to the first that accepts a TCP connection soon
+   * enough for the goal. Slower servers are given up before the TLS handshake.
+   */
   async #seek(goal: Goal, addresses: readonly string[]): Promise<void> {
     const { clock, link } = this.#deps;
     const connectMillisMax = {
@@ -252,7 +276,7 @@ export class ServerChoice implements Receiver {
     this.#moveFailed(goal);
   }
 
-  /** Waits longer after each failed move. */
+  /** Notes a failed move, and doubles the wait before the next move for this goal. */
   #moveFailed(goal: Goal): void {
     const count = this.#failures.get(goal)?.count ?? 0;
     const waitMillis = Math.min(backoffMillisFirst * 2 ** count, backoffMillisMax);
@@ -267,7 +291,7 @@ function arrivalMillis({ self, members }: ClusterStatus): number {
   return Math.min(clients * moveMillisEach, moveMillisMax);
 }
 
-/** The members in a random order. One of each zone is enough to find a nearer one. */
+/** The members in a random order. In the search for a nearer server, only one of each zone. */
 function toTry(goal: Goal, members: readonly MemberStatus[], rng: Rng): readonly MemberStatus[] {
   const shuffled: MemberStatus[] = [];
   for (const member of members) shuffled.splice(rng.below(shuffled.length + 1), 0, member);

@@ -26,7 +26,10 @@ import type { ClusterMove } from './cluster-binding.js';
 import type { Link, LinkUserDeps, Receiver, Reply } from './link.js';
 import { isFinal, nextStepOfCommand, timeoutOf } from './routing.js';
 
-/** See `SenderLimits`. */
+/**
+ * After this many rounds of repeats without progress, the session repeats only its first write.
+ * Each copy takes a log entry, so more copies would keep a slow cluster slow.
+ */
 const fullRoundsMax = 2;
 
 const disconnected: ErrorInfo = { code: 'DISCONNECTED', message: 'the connection has ended' };
@@ -45,14 +48,20 @@ export class Session implements CommandOwner {
   #sentBytes = 0;
   #isRegistering = false;
   #willPump = false;
-  /** Set while the session pauses after an error. */
+  /** The timer of the pause after an error; null: the session is not pausing. */
   #retryTimer: Timer | null = null;
   #failures = 0;
-  /** For each hold, the position of the first command that it holds back; ascending. */
+  /**
+   * For each call of `hold` that is not released: the position of the first write that it holds
+   * back. In ascending order.
+   */
   readonly #holds = new Queue<number>();
   /** The last error that caused a retry. Callers that time out get it. */
   #error: ErrorInfo | null = null;
-  /** The first such error of this round, which decides when and where the next one begins. */
+  /**
+   * The first error in the current round of sending the writes in flight; null: none. It decides
+   * when, and at which server, the writes are repeated.
+   */
   #roundError: ErrorInfo | null = null;
 
   /** @param doubtsEnded called when writes are no longer in doubt */
@@ -70,7 +79,7 @@ export class Session implements CommandOwner {
         send: (command, { session, sequence, acknowledgedBelow }) => {
           const { method, request } = command.call;
           const [id, skip] = [this.#link.expect(command), command.isSkipped];
-          // Later writes wait for a skip, so it has no time limit.
+          // A skip has no time limit, because all later writes wait for it.
           const nowMillis = this.#clock.monotonicMillis();
           const timeoutMillis = skip ? 0 : timeoutOf(command.deadlineMillis, nowMillis);
           this.#link.post({
@@ -111,12 +120,12 @@ export class Session implements CommandOwner {
     return this.#sentBytes;
   }
 
-  /** Whether commands are without an outcome. */
+  /** Whether any write, sent or not, has no outcome yet. */
   get isBusy(): boolean {
     return this.#sender.writes.length > 0 || this.#waiting.length > 0;
   }
 
-  /** Whether a caller still waits for one of them. */
+  /** Whether a caller still waits for any write. */
   get isAwaited(): boolean {
     return this.#waiting.length > 0 || [...this.#sender.writes].some(isWanted);
   }
@@ -131,12 +140,12 @@ export class Session implements CommandOwner {
     if (this.#waiting.add(work, caller)) this.#pumpSoon();
   }
 
-  /** Holds back the writes that are submitted from now on. */
+  /** Holds back the writes that are submitted from now on, until the matching call of `release`. */
   hold(): void {
     this.#holds.push(this.#waiting.nextPosition);
   }
 
-  /** Ends the oldest hold. */
+  /** Undoes the oldest call of `hold`, so that the writes that it held back can be sent. */
   release(): void {
     this.#holds.shift();
     if (this.isBusy) this.#pumpSoon();
@@ -149,7 +158,10 @@ export class Session implements CommandOwner {
     }
   }
 
-  /** The client has moved to another cluster, which does not know what was sent in the old one. */
+  /**
+   * Called when the client has moved to another cluster. Ends the session, because the new cluster
+   * does not know which writes were sent to the old one.
+   */
   moved({ reason }: ClusterMove): void {
     this.#sender.end(`${reason}, during this write`);
   }
@@ -160,13 +172,16 @@ export class Session implements CommandOwner {
     this.failAll(error);
   }
 
-  /** Fails all callers. Sent writes are still repeated, because later ones follow them. */
+  /**
+   * Fails all callers. Sent writes are still repeated, because later writes must follow them in
+   * sequence.
+   */
   failAll(error: QuorateError): void {
     for (const command of this.#sender.writes) command.fail(error);
     this.#waiting.failAll(new QuorateError('STOPPING', `${error.message}: nothing was written`));
   }
 
-  /** For SessionCommand only. */
+  /** Handles the server's reply to a write. Only `SessionCommand` calls this. */
   replied(command: SessionCommand, reply: Reply): void {
     const { error } = reply;
     if (error !== null && !reply.isApplied) return this.#sender.failed(command, error);
@@ -227,16 +242,19 @@ export class Session implements CommandOwner {
 
   #decide(command: SessionCommand, error: ErrorInfo): 'repeat' | 'skip' {
     const { code } = error;
-    // These only follow from something else, and say nothing about the write or the server.
+    // These errors only follow from another failure. They say nothing about this write or the
+    // server, so they do not affect when and where it is repeated.
     if (error === disconnected || code === 'OUT_OF_ORDER' || code === 'SESSION_EXPIRED') {
       return 'repeat';
     }
     // A write without a caller must not block the writes behind it. While a disk is full, one of
-    // them may be the trim that frees space. During an overload, they would be late too.
+    // those may be the trim that frees space. During an overload, they would miss their deadlines
+    // too.
     const mayLast = code === 'DISK_FAILED' || code === 'OVERLOADED';
     const isInTheWay = mayLast && !isWanted(command) && !command.isSkipped;
     if (isFinal(code) || isInTheWay) {
-      // An earlier copy may have got through, before the store was full, say. The skip shows that.
+      // An earlier copy of the write may have been applied, for example before the store was full.
+      // So the caller gets the error only when the reply to the skip shows that none was.
       if (command.mayBeApplied) command.error ??= error;
       else command.fail(QuorateError.from(error));
       return 'skip';
@@ -246,7 +264,10 @@ export class Session implements CommandOwner {
     return 'repeat';
   }
 
-  /** Sends again, here or at another server. @param error null: there is no reason to wait */
+  /**
+   * Repeats the writes after a pause, or moves to another server, as the error requires.
+   * @param error null: there is no reason to wait
+   */
   #continueAfter(error: ErrorInfo | null): void {
     this.#roundError = null;
     if (!this.#link.isOpen) return;
@@ -270,14 +291,21 @@ export class Session implements CommandOwner {
     command.fail(new QuorateError('SESSION_EXPIRED', message));
   }
 
-  /** A command was executed, or never will be under this number. */
+  /**
+   * Stops counting a command as in flight: it was executed, or never will be under its sequence
+   * number.
+   */
   #left({ bytes, position }: SessionCommand): void {
     this.#sentBytes -= bytes;
-    // Not at once: during a move to another cluster, no request may be sent yet.
+    // The callback is deferred, because it sends reads. During a move to another cluster, no
+    // request may be sent yet.
     if (this.doubts.delete(position)) this.#clock.afterTurn(this.#doubtsEnded);
   }
 
-  /** Fails callers that timed out. Sent commands stay, because later ones need their numbers. */
+  /**
+   * Fails callers that timed out. Sent commands stay, because later commands need their sequence
+   * numbers to be used.
+   */
   expire(nowMillis: number): void {
     const { window } = this.#link;
     const untilMillis = nowMillis + window.marginMillis(nowMillis);
@@ -298,7 +326,8 @@ export class Session implements CommandOwner {
     // An answer of a server explains more than a failed connection to the next one.
     const { code, message, ...hints } = this.#error ?? noLeader;
     if (errorTable[code].retry === 'session') {
-      // That error leaves another command in doubt. This one was never sent.
+      // The last error says that an earlier command is in doubt. This write was never sent, so its
+      // caller must not get that code.
       return new QuorateError('NO_LEADER', 'nothing was written (the leader did not answer)');
     }
     const text = `nothing was written (${message ?? this.#silence})`;
@@ -317,9 +346,9 @@ function isWanted({ waiters }: SessionCommand): boolean {
   return waiters.length > 0;
 }
 
-/** @throws ProtobufError */
+/** Decodes the reply to a write. @throws ProtobufError */
 function outcomeOf(command: SessionCommand, { error, response, isSkipped }: Reply): Outcome {
-  // Without this error, its callers have already got one.
+  // If a skipped command has no stored error, its callers have already been failed.
   if (isSkipped) return { error: command.error ?? { code: 'TIMEOUT', message: 'it was skipped' } };
   return error ? { error } : { response: responseOf(command.call.responseType, response) };
 }

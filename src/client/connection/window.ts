@@ -5,7 +5,7 @@
  * The window is halved by a rejection, by an answer that comes after its caller has given up, and
  * by a server that reports an overload. Four successes make it larger by one call. A rejection also
  * pauses all calls. That pause doubles each time, and ten successes halve it. Five seconds without
- * any of these signs open the window fully.
+ * any sign of overload open the window fully.
  *
  * Invariants: after the first window of an overload, a client causes at most about one rejection
  * for three successes, or one for each of the longest pauses. Reads and writes never block each
@@ -17,7 +17,10 @@ import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 import { isFinal, withJitter } from './routing.js';
 
-/** Calls. A server works on far fewer reads at once, and a session has no more writes. */
+/**
+ * The size of a fully open window, in calls. A server works on far fewer reads at once, and a
+ * session never has more writes in flight.
+ */
 const sizeMax = 2048;
 const growthPerSuccess = 1 / 4;
 const recoveryMillis = 5000;
@@ -26,18 +29,18 @@ const pauseMillisMin = 10;
 const pauseMillisMax = 500;
 const pauseFactorPerSuccess = 2 ** (-1 / 10);
 
-/** The calls that count: writes of the session, and other calls without priority. */
+/** The kinds of calls that the congestion window limits: writes, and requests without priority. */
 export type CountedKind = 'write' | 'request';
 
 /** What a window works with. */
 export interface WindowDeps {
   readonly clock: Clock;
   readonly rng: Rng;
-  /** Called when calls that found no room may try again. */
+  /** Called when calls that found no room in the window may try again. */
   readonly opened: () => void;
 }
 
-/** The window of one client. It outlasts its connections. */
+/** The congestion window of one client: limits its calls in flight. It outlasts connections. */
 export class Window {
   readonly #timeoutMillis: number;
   readonly #deps: WindowDeps;
@@ -45,12 +48,17 @@ export class Window {
   #size = sizeMax;
   #pause: Timer | null = null;
   #pauseMillis = 0;
-  /** A call has found no room since `opened` was last called. */
+  /** True if a call has found no room since `opened` was last called. */
   #isAwaited = false;
-  /** Until then the server has reported an overload. All these times are monotonic. */
+  /**
+   * The end of the overload that the server has reported. This and the next times are monotonic.
+   */
   #overloadedUntilMillis = Number.NEGATIVE_INFINITY;
   #halvedAtMillis = Number.NEGATIVE_INFINITY;
-  /** The last success or rejection. Without these, calls wait for an outage, not for a queue. */
+  /**
+   * When the last success or rejection arrived. If none has for long, calls are waiting because of
+   * an outage, not of congestion.
+   */
   #answeredAtMillis = Number.NEGATIVE_INFINITY;
   /** When a call last missed its deadline in a queue. */
   #missedAtMillis = Number.NEGATIVE_INFINITY;
@@ -61,7 +69,10 @@ export class Window {
     this.#deps = deps;
   }
 
-  /** Whether a call may be sent now. Each kind may always use half of the window. */
+  /**
+   * Whether a call may be sent now. Writes and other requests may each always use half of the
+   * window.
+   */
   hasRoom(kind: CountedKind): boolean {
     if (this.#size < sizeMax) this.#recover();
     const fits = this.#calls + 1 <= this.#size || this.#inFlight[kind] < this.#size / 2;
@@ -74,8 +85,10 @@ export class Window {
     this.#inFlight[kind] += 1;
   }
 
-  /** A call has its reply. Call `wake` after all replies of a message.
-   * @param isLate its deadline has passed */
+  /**
+   * Adjusts the window after the reply to a call. Call `wake` after all replies of a message.
+   * @param isLate the call's deadline has passed
+   */
   answered(kind: CountedKind, error: ErrorInfo | null, isLate: boolean, nowMillis: number): void {
     const isRejected = error?.code === 'OVERLOADED';
     if (isRejected || error === null || isFinal(error.code)) {
@@ -83,7 +96,8 @@ export class Window {
       if (isLate) this.#missedAtMillis = nowMillis;
       if (isRejected) this.#beginPause();
       if (isRejected) this.#halve(this.#calls, nowMillis);
-      // One late answer says little: the time limit of its call may have been short.
+      // A late answer halves only the window's size, not the number of calls in flight: the time
+      // limit of that one call may have been short.
       else if (isLate) this.#halve(this.#size, nowMillis);
       else if (nowMillis >= this.#overloadedUntilMillis) this.#grow();
     }
@@ -97,7 +111,7 @@ export class Window {
     this.#halve(this.#calls, nowMillis);
   }
 
-  /** Lets the calls that wait try again. */
+  /** Lets the calls that found no room try again, unless the window is pausing. */
   wake(): void {
     if (!this.#isAwaited || this.#pause !== null) return;
     this.#isAwaited = false;
@@ -123,7 +137,10 @@ export class Window {
     return hasMissed && this.#isCongested(nowMillis) ? this.#timeoutMillis / 2 : 0;
   }
 
-  /** An unsent call has run out of time. @returns its error; null: the window is not the reason */
+  /**
+   * Called when an unsent call has run out of time.
+   * @returns its error; null: congestion is not the reason
+   */
   expired(nowMillis: number): QuorateError | null {
     if (!this.#isCongested(nowMillis)) return null;
     this.#missedAtMillis = nowMillis;
@@ -140,9 +157,10 @@ export class Window {
     return this.#inFlight.write + this.#inFlight.request;
   }
 
-  /** @param calls how many were too many */
+  /** Shrinks the window to half of `calls`. @param calls the number of calls that was too many */
   #halve(calls: number, nowMillis: number): void {
-    // A client that only follows has no share in the overload.
+    // A client without calls in flight, which only follows or watches, has no share in the
+    // overload.
     if (calls === 0) return;
     this.#size = Math.max(1, Math.min(this.#size, calls) / 2);
     this.#halvedAtMillis = nowMillis;
@@ -158,7 +176,7 @@ export class Window {
     this.#pauseMillis *= pauseFactorPerSuccess;
   }
 
-  /** The rejections of calls that were sent together cause one pause. */
+  /** Pauses all calls after a rejection. Further rejections during the pause do not lengthen it. */
   #beginPause(): void {
     if (this.#pause !== null) return;
     const { clock, rng } = this.#deps;

@@ -20,20 +20,20 @@ import { leaderOf, recordOf } from '../support/messages.js';
 import type { Leader, PrefixRecord, StreamFollow } from '../types/calls.js';
 import { Reader, Readers } from './reader.js';
 
-/** The memory of a record besides its data, bytes. */
+/** The estimated memory of a received record besides its data, bytes. */
 const recordBytes = 128;
 
 /** A follow as the program requested it. */
 interface FollowPlan {
   readonly stream: string;
-  /** 0: the first record that is kept. */
+  /** The sequence number of the first record to read; 0: the first record that the stream keeps. */
   readonly fromSeq: number;
   readonly streamId: number | undefined;
   readonly key: string | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
-/** The same for all streams with a prefix. */
+/** A follow of all streams with a prefix, as the program requested it. */
 interface PrefixPlan {
   readonly prefix: string;
   readonly after: PrefixPosition | undefined;
@@ -43,7 +43,9 @@ interface PrefixPlan {
 type Open = Follow | PrefixFollow | LeaderFollow | Wait;
 type Ended = (gone: Open) => void;
 
-/** All follows of a client, and its calls that wait. */
+/**
+ * All follows of a client, and its long-running calls that wait for an event, such as a free lock.
+ */
 export class Follows extends Readers<Open> {
   readonly #deps: LinkUserDeps;
   readonly #inBackground = new Set<Open>();
@@ -53,7 +55,7 @@ export class Follows extends Readers<Open> {
     this.#deps = deps;
   }
 
-  /** Whether one of them keeps the process alive. */
+  /** Whether any follow or waiting call keeps the process alive. */
   get isAwaited(): boolean {
     return this.size > this.#inBackground.size;
   }
@@ -71,9 +73,12 @@ export class Follows extends Readers<Open> {
     return this.#started(new LeaderFollow({ name, signal }, this.#deps, this.ended));
   }
 
-  /** Makes a call that may wait for long. Calls `then` once: after its response, or with an error.
+  /**
+   * Makes a call that may wait for a long time. Calls `then` once: after its response, or with an
+   * error.
    * @param isInBackground the process may exit meanwhile
-   * @returns a function that cancels the wait. */
+   * @returns a function that cancels the wait.
+   */
   await(call: EncodedCall, then: (error?: unknown) => void, isInBackground = false): () => void {
     const wait = new Wait(call, this.#deps, (gone) => {
       this.#inBackground.delete(gone);
@@ -88,7 +93,7 @@ export class Follows extends Readers<Open> {
     return () => wait.close();
   }
 
-  /** The client has moved to another cluster. */
+  /** Tells all follows that the client has moved to another cluster. */
   moved(move: ClusterMove): void {
     for (const follow of this.open) follow.moved(move);
   }
@@ -102,14 +107,19 @@ export class Follows extends Readers<Open> {
 
 class Follow extends Reader<StreamRecord> {
   readonly #plan: FollowPlan;
-  /** 0 until the server has reported the first record that it keeps. */
+  /**
+   * The sequence number of the next record to receive. 0: the follow begins at the first record
+   * that is kept, and the server has not reported which that is.
+   */
   #nextSeq: number;
-  /** The stream that this position belongs to; undefined: none was seen yet. */
+  /** The id of the stream that `#nextSeq` belongs to; undefined: no stream was seen yet. */
   #streamId: number | undefined;
-  /** The log entry of the last record received. */
+  /** The log index, term and time of the last record received. */
   #last: Omit<FollowOrigin, 'sharedIndex'> = { index: 0, term: 0, timeMillis: 0 };
-  /** If the records came from other clusters: the last log entry that those have in common with
-   * this one. Null: they came from this cluster, as far as is known. */
+  /**
+   * After a move to a restored cluster: the last log index that it shares with the clusters from
+   * which the received records came. Null: they came from the current cluster, as far as is known.
+   */
   #sharedIndex: number | null = null;
 
   constructor(plan: FollowPlan, deps: LinkUserDeps, ended: Ended) {
@@ -119,7 +129,10 @@ class Follow extends Reader<StreamRecord> {
     this.#streamId = plan.streamId;
   }
 
-  /** The new cluster's servers find out which of the records received they have. */
+  /**
+   * Called when the client has moved to another cluster. The next request lets that cluster check
+   * whether it has the records that were already received.
+   */
   moved({ reason, sharedIndex }: ClusterMove): void {
     if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
     else if (this.#nextSeq > 1) {
@@ -143,7 +156,7 @@ class Follow extends Reader<StreamRecord> {
     // Drops duplicates: an answer may arrive after the request was repeated.
     const fresh = records.filter(({ seq }) => seq >= this.#nextSeq);
     const last = records.at(-1);
-    // An answer without records reports the position.
+    // An answer without records still reports where the follow continues.
     this.#nextSeq = Math.max(this.#nextSeq, last === undefined ? reply.nextSeq : last.seq + 1);
     if (last !== undefined) {
       const { index, term, timeMillis } = last;
@@ -163,7 +176,10 @@ class PrefixFollow extends Reader<PrefixRecord> {
     this.#position = after ?? { index: 0, stream: '', seq: 0, beganAt: null };
   }
 
-  /** It continues if both clusters have the log up to its position. */
+  /**
+   * Called when the client has moved to another cluster. The follow continues only if both clusters
+   * have the same log up to its position.
+   */
   moved({ reason, sharedIndex }: ClusterMove): void {
     const { index, beganAt } = this.#position;
     if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
@@ -193,9 +209,11 @@ class PrefixFollow extends Reader<PrefixRecord> {
 
 class LeaderFollow extends Reader<Leader | null> {
   readonly #name: string;
-  /** That of the last message; 0: there was none in this cluster. */
+  /** The revision of the server's last message; 0: there was none in this cluster. */
   #revision = 0;
-  /** The last item, with its own copy of the value; undefined: there was none. */
+  /**
+   * The leader that the program got last, with a copy of its value; undefined: it has got none yet.
+   */
   #given: Leader | null | undefined;
 
   constructor(
@@ -231,7 +249,10 @@ function isSame(now: Leader | null, before: Leader | null | undefined): boolean 
   return now.token === before.token && Buffer.compare(now.value, before.value) === 0;
 }
 
-/** Has one item: the call has its response. */
+/**
+ * A long-running call that waits for an event. As a reader, it yields one item: when the response
+ * arrives.
+ */
 class Wait extends Reader<true> {
   readonly #call: EncodedCall;
 
@@ -240,7 +261,10 @@ class Wait extends Reader<true> {
     this.#call = call;
   }
 
-  /** Whoever waits loses its lease, and ends the wait itself. */
+  /**
+   * A move to another cluster needs no action here. The caller loses its lease in the move, and
+   * ends the wait itself.
+   */
   moved(): void {}
 
   protected request(): EncodedCall {

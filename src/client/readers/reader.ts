@@ -1,12 +1,12 @@
 /**
  * The common part of follows and watches: a request that stays open and gets many replies for as
  * long as the program reads. It is sent to the server in use, and again after each loss, from the
- * first item that was not received yet. The server sends no more than it was granted, so a slow
- * reader bounds what waits here.
+ * first item that was not received yet. The server sends no more bytes than the client has granted
+ * as credit, so a slow program does not fill the client's memory.
  *
  * Invariant: the program gets each item once, in order. An error comes once, after the items that
- * were received before it, and is the last result. Closing the client is no error: it ends
- * the program's loops.
+ * were received before it, and is the last result. Closing the client is no error: it ends the
+ * program's loops.
  */
 
 import { Queue } from '../../base/collections/queue.js';
@@ -16,19 +16,21 @@ import type { LinkUserDeps, Receiver, Reply } from '../connection/link.js';
 import { isFinalForReader, nextStep } from '../connection/routing.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
 
-/** Most bytes that are on their way to a reader or wait for its program. One response may exceed
- * it, and so may a revision. */
+/**
+ * The flow-control window of one follow or watch: the most bytes that are in flight or wait for the
+ * program. One response may exceed the window, and so may one revision.
+ */
 const spaceBytes = 1024 * 1024;
 
 type Result<Item> = IteratorResult<Item, undefined>;
 
-/** A pending `next`. */
+/** A call of `next` that waits for an item. */
 interface Waiting<Item> {
   readonly resolve: (result: Result<Item>) => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** All open readers of a kind. */
+/** The open follows, or the open watches, of a client. */
 export class Readers<Open extends Pick<Reader<never>, 'ask' | 'forgetStream' | 'fail' | 'close'>> {
   protected readonly open = new Set<Open>();
   protected readonly ended = (gone: Open): void => {
@@ -59,8 +61,10 @@ export class Readers<Open extends Pick<Reader<never>, 'ask' | 'forgetStream' | '
   }
 }
 
-/** For a reader that is made of other calls: ends it without an error when the client is closed,
- * although these calls fail. */
+/**
+ * Passes on the items of an iteration that is built from other calls. If these calls fail because
+ * the client is closed, the iteration ends without an error.
+ */
 export async function* untilClosed<Item>(
   client: { readonly isEnded: boolean },
   items: AsyncIterable<Item>,
@@ -81,10 +85,10 @@ export abstract class Reader<Item> implements Receiver {
   readonly #ended: (gone: this) => void;
   readonly #abort: AbortWatch | null = null;
   readonly #items = new Queue<Item>();
-  /** Bytes of each item, and of all of them. */
+  /** The size of each item in `#items`, bytes. `#itemsBytes` is their sum. */
   readonly #sizes = new Queue<number>();
   #itemsBytes = 0;
-  /** Bytes that the server may still send. */
+  /** The server's remaining flow-control credit: the bytes that it may still send. */
   #granted = 0;
   readonly #waiting = new Queue<Waiting<Item>>();
   #error: unknown = null;
@@ -101,17 +105,17 @@ export abstract class Reader<Item> implements Receiver {
     else if (signal) this.#abort = new AbortWatch(signal, () => this.fail(abortReason(signal)));
   }
 
-  /** The request, from the first item that was not received yet. */
+  /** Builds the request that continues at the first item that was not received yet. */
   protected abstract request(): EncodedCall;
 
-  /** Handles a response. @throws ProtobufError */
+  /** Decodes a response, and passes its items to `give`. @throws ProtobufError */
   protected abstract take(response: Uint8Array): void;
 
   get isOpen(): boolean {
     return this.#isOpen;
   }
 
-  /** Items that wait for the program. */
+  /** The number of items that the program has not read yet. */
   protected get length(): number {
     return this.#items.length;
   }
@@ -129,7 +133,7 @@ export abstract class Reader<Item> implements Receiver {
     link.post({ id: this.#id, ...this.request(), credit: this.#granted });
   }
 
-  /** The stream has ended, and with it the request on the server. */
+  /** Called when the connection has ended, and with it this reader's request on the server. */
   forgetStream(): void {
     this.#id = 0;
   }
@@ -192,7 +196,7 @@ export abstract class Reader<Item> implements Receiver {
     this.close();
   }
 
-  /** Gives an item to the program. @param bytes what it takes while it waits to be read */
+  /** Gives an item to the program. @param bytes the memory that the item takes until it is read */
   protected give(item: Item, bytes: number): void {
     const waiting = this.#waiting.shift();
     if (waiting) return waiting.resolve({ done: false, value: item });
@@ -201,8 +205,10 @@ export abstract class Reader<Item> implements Receiver {
     this.#itemsBytes += bytes;
   }
 
-  /** Grants more when half of the space is free. What is not an item yet takes no space, or the end
-   * of a large revision could never arrive. */
+  /**
+   * Grants the server more credit when half of the flow-control window is free. Data that is not a
+   * whole item yet does not count, or the end of a large revision could never arrive.
+   */
   #grantMore(): void {
     const credit = spaceBytes - this.#granted - this.#itemsBytes;
     if (this.#id === 0 || credit < spaceBytes / 2) return;
@@ -223,7 +229,7 @@ export abstract class Reader<Item> implements Receiver {
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
   }
 
-  /** @returns false if the reader had already ended. */
+  /** Marks the reader as ended, and cancels its request. @returns false if it had already ended. */
   #finish(): boolean {
     if (!this.#isOpen) return false;
     this.#isOpen = false;

@@ -25,13 +25,13 @@ import { Reader, Readers } from './reader.js';
  * milliseconds. */
 const progressEveryMillis = 1000;
 
-/** The memory of a change besides its keys and values, bytes. */
+/** The estimated memory of a received change besides its keys and values, bytes. */
 const changeBytes = 128;
 
 /** A watch as the program requested it. */
 export interface WatchPlan {
   readonly request: Writable<v1.WatchRequest>;
-  /** The first revision; 0: the next one. */
+  /** The first revision to report; 0: the one after the store's current revision. */
   readonly revision: number;
   /** How often to report progress while nothing happens, milliseconds; 0: never. */
   readonly progressMillis: number;
@@ -41,14 +41,19 @@ export interface WatchPlan {
 class OpenWatch extends Reader<WatchedRevision> implements Watch {
   readonly #progressMillis: number;
   readonly #request: WatchPlan['request'];
-  /** The next revision to give; 0: the beginning of the watch is not known yet. */
+  /**
+   * The next revision to give to the program; 0: the first revision of the watch is not known yet.
+   */
   #next: number;
   /** Changes of a revision that is not complete yet. */
   #events: KeyEvent[] = [];
   #eventsBytes = 0;
-  /** The server has confirmed the request. That message only repeats where the watch begins. */
+  /**
+   * True once the server has confirmed the request. The confirmation is its first message, and has
+   * no changes.
+   */
   #isConfirmed = false;
-  /** When the last item was given, monotonic. */
+  /** When the program was last given an item, monotonic milliseconds. */
   #givenMillis: number;
 
   constructor(
@@ -63,7 +68,7 @@ class OpenWatch extends Reader<WatchedRevision> implements Watch {
     this.#givenMillis = deps.clock.monotonicMillis();
   }
 
-  /** Begins after the store's current revision, for a watch that named none. */
+  /** Starts a watch that named no revision, after the store's current `revision`. */
   beginBehind(revision: number): void {
     this.#next = revision + 1;
     this.ask();
@@ -73,7 +78,9 @@ class OpenWatch extends Reader<WatchedRevision> implements Watch {
     if (this.#next > 0) super.ask();
   }
 
-  /** An incomplete revision is dropped with the stream. */
+  /**
+   * Drops an incomplete revision when the connection ends. The next request gets all of it again.
+   */
   override forgetStream(): void {
     super.forgetStream();
     this.#events = [];
@@ -123,7 +130,7 @@ interface WatchesDeps extends LinkUserDeps {
 /** All watches of a client. */
 export class Watches extends Readers<OpenWatch> {
   readonly #deps: WatchesDeps;
-  /** Watches that begin at the current revision, which was not requested yet. */
+  /** Watches that begin at the store's current revision, and wait for that to be requested. */
   #atNewest: OpenWatch[] = [];
   #isAskingNow = false;
   /** Ends the request for the current revision when no watch needs it any more. */
@@ -141,7 +148,8 @@ export class Watches extends Readers<OpenWatch> {
     this.open.add(watch);
     if (plan.revision > 0) watch.ask();
     else {
-      // One hold for each request: a write does not wait for watches that were begun after it.
+      // Later writes are held back until the revision is known, or the watch might miss them. Each
+      // request for it has its own hold, so a write does not wait for watches that began after it.
       if (this.#atNewest.length === 0) this.#deps.session.hold();
       this.#atNewest.push(watch);
       if (!this.#isAskingNow) void this.#askNow();
@@ -149,14 +157,17 @@ export class Watches extends Readers<OpenWatch> {
     return watch;
   }
 
-  /** Called regularly. */
+  /** Called regularly: aborts the request for the current revision if no watch is left. */
   check(): void {
-    // Each call of `abort` makes an error with a stack trace.
+    // `#isAskingNow` is checked because `abort` is slow: each call makes an error with a stack
+    // trace.
     if (this.open.size === 0 && this.#isAskingNow) this.#asking.abort();
   }
 
-  /** The client has moved to another cluster. If that one replaced the old one and lost revisions,
-   * it ends the watches from there itself. */
+  /**
+   * Called when the client has moved to another cluster. Fails all watches if the two clusters are
+   * unrelated. A restored cluster that has lost revisions ends the affected watches itself.
+   */
   moved({ reason, sharedIndex }: ClusterMove): void {
     if (sharedIndex === null) this.end(new QuorateError('WRONG_CLUSTER', reason));
   }

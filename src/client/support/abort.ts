@@ -8,7 +8,10 @@ export function abortReason(signal: AbortSignal): unknown {
   return signal.reason ?? new DOMException('the request was aborted', 'AbortError');
 }
 
-/** The watches of a signal share one listener, because Node warns of a leak above ten. */
+/**
+ * The callbacks of all `AbortWatch`es of one signal. They share one listener, because Node warns of
+ * a leak above ten listeners.
+ */
 interface Listening {
   readonly calls: Set<() => void>;
   readonly listener: () => void;
@@ -44,9 +47,11 @@ export class AbortWatch {
   }
 }
 
-/** A signal that is aborted with the first of several, until stopped. `AbortSignal.any` is no
- * substitute: Node keeps each such signal that has a listener, and all that the listener refers to,
- * until one of its sources is aborted. */
+/**
+ * A controller that is aborted as soon as any of several signals is, until `stop` is called.
+ * `AbortSignal.any` is no substitute: Node keeps each such signal that has a listener, and all that
+ * the listener refers to, until one of its sources is aborted.
+ */
 export class FirstAbort extends AbortController {
   readonly #watches: readonly AbortWatch[];
 

@@ -13,16 +13,22 @@ import { isOneLine } from '../../base/text/one-line.js';
 import { utf8Length } from '../../base/text/utf8.js';
 import type { Data } from '../types/calls.js';
 
-/** Copies share buffers of this size, because an array of its own costs a microsecond. The buffers
- * are small, because one key that is kept keeps its whole buffer in memory. */
+/**
+ * Copies of a program's bytes share buffers of this size, because an array of its own costs a
+ * microsecond. The buffers are small, because one key that is kept keeps its whole buffer in
+ * memory.
+ */
 const pieceBytes = 16 * 1024;
 
-/** A larger copy has memory of its own. */
+/** A copy of more bytes than this gets a buffer of its own. */
 const sharingBytesMax = pieceBytes / 4;
 
 const encoder = new TextEncoder();
 
-/** Recognizes the Uint8Arrays of every JavaScript context, and nothing that only looks like one. */
+/**
+ * The getter of a typed array's `Symbol.toStringTag`. Unlike `instanceof`, it recognizes the
+ * Uint8Arrays of every JavaScript context, and it rejects objects that only look like one.
+ */
 const typeOfArray = Object.getOwnPropertyDescriptor(
   Object.getPrototypeOf(Uint8Array.prototype),
   Symbol.toStringTag,
@@ -30,28 +36,28 @@ const typeOfArray = Object.getOwnPropertyDescriptor(
 
 const pieces = new ByteWriter(pieceBytes);
 
-/** Text or an array. */
+/** The schema of a string or a Uint8Array. */
 const textOrArray = v.custom<Data>(
   (data) => typeof data === 'string' || typeOfArray.call(data) === 'Uint8Array',
   'text or a Uint8Array; JSON.stringify makes text, Uint8Array.from bytes',
 );
 
-/** Encodes text. Returns an array as it is, to be used within the call or copied. */
+/** The schema of data: encodes text as UTF-8. An array is not copied, so use it within the call. */
 export const bytes = v.pipe(textOrArray, v.transform(bytesOf));
 
-/** The same, but an array is copied. */
+/** The schema of data that is kept after the call: encodes text as UTF-8, and copies an array. */
 export const ownBytes = v.pipe(textOrArray, v.transform(ownBytesOf));
 
-/** A key. */
+/** The schema of a key of the store: text or bytes, not empty. */
 export const key = keyFrom(1);
 
-/** The beginning of keys, or of a range of them. */
+/** The schema of a key prefix or the start of a range. Unlike a key, it may be empty. */
 export const prefix = keyFrom(0);
 
-/** One line of text. */
+/** The schema of one line of text with `least` to `most` bytes of UTF-8. */
 export function line(least: number, most: number) {
   const checked = (given: string): string => {
-    // No character has less than a byte: very long text is rejected without counting.
+    // Each character has at least one byte, so very long text is rejected without counting bytes.
     checkLength(given.length > most ? given.length : utf8Length(given), least, most);
     if (isOneLine(given)) return given;
     throw wrong('must be one line of whole characters');
@@ -85,7 +91,8 @@ function checkLength(length: number, least: number, most: number): void {
 
 function bytesOf(data: Data): Uint8Array {
   if (typeof data === 'string') return encoded(data);
-  // The array's memory may have been transferred to another thread. This throws then.
+  // An array whose memory was transferred to another thread looks empty. `at` throws for such an
+  // array, which would otherwise be written as empty data.
   if (data.length === 0) data.at(0);
   return data;
 }
@@ -100,9 +107,9 @@ function encoded(text: string): Uint8Array {
     const most = `a write has at most ${commandBytesMax} bytes`;
     throw new QuorateError('TOO_LARGE', `a text of ${length} characters: ${most}`);
   }
-  // UTF-8 has no half characters. A substitute could make two keys equal.
+  // UTF-8 cannot encode a lone surrogate. A replacement character could make two keys equal.
   if (!text.isWellFormed()) throw wrong('has half a character (a lone surrogate)');
-  // A character of a string has at most three bytes.
+  // One UTF-16 code unit takes at most three bytes of UTF-8.
   if (3 * length > sharingBytesMax) return encoder.encode(text);
   pieces.utf8(text, sharingBytesMax, 'text');
   return pieces.finish().subarray(Uint32Array.BYTES_PER_ELEMENT);

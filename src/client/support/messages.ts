@@ -9,13 +9,13 @@ import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import { type Decoded, ProtobufError } from '../../proto/protobuf.js';
 import type { Leader } from '../types/calls.js';
 
-/** A record. */
+/** Converts a record of the API. An empty key means that the record has none. */
 export function recordOf({ seq, index, term, timeMillis, data, key }: v1.Record): StreamRecord {
   const record = { seq, index, term, timeMillis, data };
   return key === '' ? record : { ...record, key };
 }
 
-/** A key. @throws ProtobufError if there is none */
+/** Converts a key and its value from the API. @throws ProtobufError if the message is missing */
 export function keyValueOf(message: v1.KeyValue | null): KeyValue {
   if (message === null) throw new ProtobufError('a key is missing');
   const { key, value, createRevision, modRevision, version, lease } = message;
@@ -27,7 +27,9 @@ export function leaderOf({ leader }: v1.LeaderResponse): Leader | null {
   return leader && holderOf(leader);
 }
 
-/** A key in the queue of a lock or an election. */
+/**
+ * Converts a key in the queue of a lock or an election to the holder or waiter that it stands for.
+ */
 export function holderOf(message: v1.KeyValue): Leader {
   const { key, value, createRevision: token, lease } = keyValueOf(message);
   return { key: new TextDecoder().decode(key), token, value, lease };

@@ -1,7 +1,7 @@
 /**
- * The clock of a client's time limits. It stands still while the event loop is blocked: in that
- * time the client can neither send a request nor read an answer, so no server is late. Leases must
- * not use it, because they expire in real time. Invariant: it never runs backwards.
+ * The clock of a client's time limits. This clock stands still while the event loop is blocked: in
+ * that time the client can neither send a request nor read an answer, so no server is late. Leases
+ * must not use it, because they expire in real time. Invariant: it never runs backwards.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -17,7 +17,10 @@ export class RunningClock implements Clock {
     this.#clock = clock;
   }
 
-  /** The process is running. If the next call takes longer than `millis`, it was blocked. */
+  /**
+   * Notes that the process is running. The clock runs for `millis` more, and then stops until the
+   * next call of this method.
+   */
   runFor(millis: number): void {
     const nowMillis = this.#clock.monotonicMillis();
     this.#stoppedMillis += Math.max(0, nowMillis - this.#stopsAtMillis);

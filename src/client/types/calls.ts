@@ -24,18 +24,20 @@ export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What protects a write: a lock or leadership that is held, or its key and token. Any other key
- * works too: its token is its create revision. */
+/**
+ * The fencing token that protects a write: a lock or leadership that is held, or its key and token.
+ * Any other key works too: its token is its create revision.
+ */
 export interface Fence {
   readonly key: Data;
   readonly token: number;
 }
 
-/** What protects an append: a lock or leadership of a ZooKeeper client. */
+/** The fencing token that protects an append: a lock or leadership of a ZooKeeper client. */
 export interface ZnodeFence {
-  /** The path of its node. */
+  /** The path of the znode that represents the lock or leadership. */
   readonly znode: string;
-  /** The czxid of that node. */
+  /** The czxid of the znode: the zxid at which it was created. */
   readonly token: number;
 }
 
@@ -67,8 +69,10 @@ export interface IdempotencyOptions {
   /** Text of 1 to 255 bytes. If the same kind of write to the same stream or key has succeeded with
    * it before, nothing is written, and the call returns the result of that write. */
   readonly idempotencyKey?: string;
-  /** How long the cluster remembers the idempotency key, milliseconds; at most a week.
-   * @default 24 hours */
+  /**
+   * How long the cluster remembers the idempotency key, in milliseconds; at most a week.
+   * @default 24 hours
+   */
   readonly idempotencyMillis?: number | undefined;
 }
 
@@ -116,7 +120,7 @@ export interface BatchResult {
 
 /** Options of calls that read a stream. */
 export interface StreamReadOptions extends StreamOptions {
-  /** @default 'linearizable' */
+  /** How fresh the data must be. @default 'linearizable' */
   readonly consistency?: Consistency | undefined;
 }
 
@@ -144,11 +148,14 @@ export interface ReadOptions extends StreamReadOptions, SameStreamOptions {
 /** Result of `read`. */
 export interface ReadResult {
   readonly records: readonly StreamRecord[];
-  /** The stream's id; 0: it does not exist. */
+  /** The stream's id; 0: the stream does not exist. */
   readonly streamId: number;
   /** The stream's next sequence at the time of the read. */
   readonly nextSeq: number;
-  /** The first record kept at that time: the stream has nextSeq − firstSeq records. */
+  /**
+   * The sequence of the first record kept at the time of the read. The stream has nextSeq −
+   * firstSeq records.
+   */
   readonly firstSeq: number;
   /** False if a size limit cut the result short: continue after the last record. */
   readonly complete: boolean;
@@ -162,7 +169,7 @@ export interface FollowOptions extends SameStreamOptions {
   readonly from?: number | undefined;
   /** Follow only the records with this key. @default all */
   readonly key?: string;
-  /** Instead of the options above: follow all streams whose names begin with this. */
+  /** Follow all streams whose names begin with this text, instead of one `stream`. */
   readonly prefix?: string;
   /** With `prefix`: the `position` of the last record that you have.
    * @default begin with the first that are kept */
@@ -189,26 +196,29 @@ export interface StreamFollow<Item = StreamRecord>
 
 /** Options of `streams`. */
 export interface StreamsOptions extends CallOptions {
-  /** List only names that begin with this. @default '' */
+  /** List only streams whose names begin with this text. @default '' */
   readonly prefix?: string | undefined;
   /** List only names after this one: the last name of the previous answer. @default '' */
   readonly after?: string | undefined;
   /** Maximum number of streams; an answer has at most 1000. @default 1000 */
   readonly limit?: number | undefined;
-  /** @default 'linearizable' */
+  /** How fresh the data must be. @default 'linearizable' */
   readonly consistency?: Consistency | undefined;
 }
 
 /** Streams, sorted by name. */
 export interface StreamsResult {
   readonly streams: readonly NamedStream[];
-  /** There are more: continue with `after`. */
+  /** True if there are more streams: pass the last name as `after` to list them. */
   readonly more: boolean;
 }
 
 /** Options of `seal`. */
 export interface SealOptions extends StreamChangeOptions {
-  /** Seal only if this is the newest view. Otherwise CONFLICT. @default the newest view */
+  /**
+   * Seal the stream only if its newest view has this number. Otherwise CONFLICT.
+   * @default the newest view
+   */
   readonly view?: number;
 }
 
@@ -243,7 +253,7 @@ export interface LeaseStatus extends Omit<LeaseReport, 'lease'> {
 
 /** Result of revoking a lease. */
 export interface LeaseRevoked {
-  /** How many keys were deleted with it. */
+  /** How many keys were deleted with the lease. */
   readonly keys: number;
   readonly revision: number;
 }
@@ -252,25 +262,27 @@ export interface LeaseRevoked {
 export interface LeaseReadOptions extends CallOptions {
   /** Also return the keys attached to the lease. @default false */
   readonly withKeys?: boolean | undefined;
-  /** @default 'linearizable' */
+  /** How fresh the data must be. @default 'linearizable' */
   readonly consistency?: Consistency | undefined;
 }
 
 /** Options of `leases`. */
 export interface LeaseListOptions extends CallOptions {
-  /** List only numbers after this one: the last number of the previous answer.
-   * @default 0: from the lowest */
+  /**
+   * List only leases with a greater id: pass the last id of the previous answer.
+   * @default 0: from the lowest
+   */
   readonly after?: LeaseId | undefined;
   /** Maximum number of leases; an answer has at most 10,000. @default 10000 */
   readonly limit?: number | undefined;
-  /** @default 'linearizable' */
+  /** How fresh the data must be. @default 'linearizable' */
   readonly consistency?: Consistency | undefined;
 }
 
-/** Numbers of leases in ascending order. */
+/** Ids of leases, in ascending order. */
 export interface LeasesResult {
   readonly leases: readonly LeaseId[];
-  /** There are more: continue with `after`. */
+  /** True if there are more leases: pass the last id as `after` to list them. */
   readonly more: boolean;
 }
 
@@ -288,18 +300,26 @@ export interface CanStopOptions extends CallOptions {
 
 /** Options of a backup. */
 export interface BackupOptions extends CallOptions {
-  /** What it must contain. `linearizable`: every write acknowledged before.
-   * @default 'linearizable' */
+  /**
+   * Which writes the backup must contain. `linearizable`: every write acknowledged before the call.
+   * @default 'linearizable'
+   */
   readonly consistency?: Consistency | undefined;
 }
 
 /** Options of `elect`. */
 export interface ElectOptions extends CallOptions {
-  /** How long it outlives its holder at most, milliseconds: a program that died or is cut off loses
-   * it after this time. At least 1000. @default 10000 */
+  /**
+   * How long the lock or leadership outlives its holder at most, milliseconds: a program that died
+   * or is cut off loses it after this time. At least 1000.
+   * @default 10000
+   */
   readonly ttlMillis?: number | undefined;
-  /** How long to wait for it, milliseconds; then the call rejects with LOCKED. 0: do not wait.
-   * @default forever */
+  /**
+   * How long to wait for the lock or leadership, milliseconds; then the call rejects with LOCKED.
+   * 0: do not wait.
+   * @default forever
+   */
   readonly waitMillis?: number | undefined;
 }
 
@@ -307,14 +327,20 @@ export interface ElectOptions extends CallOptions {
 export interface LockOptions extends ElectOptions {
   /** Describes the holder to others. @default the host name and the process id, `web-3:4711` */
   readonly value?: Data | undefined;
-  /** How many may hold it at once, at most 1000. CONFLICT while others hold it or wait for it with
-   * another number. @default 1 */
+  /**
+   * How many clients may hold the lock at once, at most 1000. CONFLICT while others hold the lock
+   * or wait for it with another number.
+   * @default 1
+   */
   readonly holders?: number | undefined;
 }
 
-/** Runs while a program holds a lock or leads.
- * @param holder the `fence` for its writes
- * @param signal aborted when it must end: it is lost, or may be, or the call is stopped */
+/**
+ * Runs while a program holds a lock or leads.
+ * @param holder the lock or leadership; use it as `fence` of writes
+ * @param signal aborted when the handler must end: the lock is lost, or may be lost, or the call is
+ *   stopped
+ */
 export type HolderHandler<Holder> = (holder: Holder, signal: AbortSignal) => unknown;
 
 /** Options of `whileLeading`. */
@@ -335,7 +361,7 @@ export interface WhileLockedOptions
 export interface Leader {
   /** The value given to `elect`, or proclaimed last. */
   readonly value: Uint8Array;
-  /** Greater for every new leader. */
+  /** The fencing token: greater for every new leader. */
   readonly token: number;
   /** The key that represents the leadership. With `token`, it is a fence. */
   readonly key: string;
@@ -352,8 +378,10 @@ export interface LockKindOptions extends CallOptions {
 
 /** Options of `releaseLock`. */
 export interface ReleaseOptions extends LockKindOptions {
-  /** Release it only if this token holds it. A lock that several hold needs it.
-   * @default whoever holds it */
+  /**
+   * Release the lock only if its holder has this fencing token. Required if it has several holders.
+   * @default whoever holds it
+   */
   readonly token?: number;
 }
 
@@ -361,7 +389,7 @@ export interface ReleaseOptions extends LockKindOptions {
 export interface LockStatus {
   readonly holders: readonly Leader[];
   readonly waiters: readonly Leader[];
-  /** The queue is longer: at most 2,000 are listed. */
+  /** True if the queue is longer than these lists, which have at most 2,000 entries together. */
   readonly more: boolean;
 }
 

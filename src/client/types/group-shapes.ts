@@ -6,8 +6,10 @@ import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type { CallOptions } from './calls.js';
 import type { KeyAction } from './key-shapes.js';
 
-/** Options of `consume`. The cluster stores none of them, so give all consumers of a group the same
- * ones. */
+/**
+ * Options of `consume`. The cluster stores none of these options, so give all consumers of a group
+ * the same ones.
+ */
 export interface ConsumeOptions {
   /** Name of the stream. @default 'log' */
   readonly stream?: string | undefined;
@@ -31,8 +33,11 @@ export interface ConsumeOptions {
   /** After this many deliveries, a record is copied to `deadLetterStream` and acknowledged.
    * @default 5 */
   readonly deliveriesMax?: number | undefined;
-  /** The errors of its records are in the stream with this name and `/errors`.
-   * @default `dead/STREAM/GROUP` */
+  /**
+   * The stream for the records that the group gives up. Their errors go to a second stream, whose
+   * name ends in `/errors`.
+   * @default `dead/STREAM/GROUP`
+   */
   readonly deadLetterStream?: string | undefined;
   /** Trim the records that all groups of the stream have acknowledged. @default false */
   readonly deleteAcknowledged?: boolean | undefined;
@@ -56,7 +61,10 @@ export interface Job extends StreamRecord {
    * not hold the record any more, or with the error of an action; then nothing was done.
    */
   ack(actions?: readonly KeyAction[]): Promise<void>;
-  /** Gives the record back, for another delivery. Rejects with FENCED as `ack` does. */
+  /**
+   * Gives the record back, for another delivery. Rejects with FENCED if the consumer does not hold
+   * the record any more.
+   */
   retry(options?: RetryOptions): Promise<void>;
 }
 
@@ -77,7 +85,7 @@ export interface DeadLetterOptions
 
 /** Options of `retryDeadLetters`. */
 export interface RetryDeadLettersOptions extends DeadLetterOptions {
-  /** Retry only this many, the oldest first. @default all */
+  /** Retry only this many dead letters, the oldest first. @default all */
   readonly limit?: number | undefined;
   /** Retry also if the queue has other groups. They get the records a second time.
    * @default false */
@@ -86,12 +94,12 @@ export interface RetryDeadLettersOptions extends DeadLetterOptions {
 
 /** Why a consumer group has given up a record. */
 export interface JobFailure {
-  /** The queue and the group. */
+  /** The stream from which the record was consumed. `group` is the group that gave it up. */
   readonly stream: string;
   readonly group: string;
-  /** The sequence of the record in its queue. */
+  /** The sequence of the record in the stream from which it was consumed. */
   readonly seq: number;
-  /** How often it was delivered to a handler. */
+  /** How often the record was delivered to a handler. */
   readonly deliveries: number;
   /** What the last handler has thrown, as one line of at most 1,024 bytes. */
   readonly error: string;
@@ -99,6 +107,9 @@ export interface JobFailure {
 
 /** A record of a dead-letter stream. It has the `data` and the `key` of the original. */
 export interface DeadLetter extends StreamRecord {
-  /** Null if no consumer has appended the record, or its failure was deleted. */
+  /**
+   * Why the record was given up. Null if something other than a consumer has appended it to the
+   * dead-letter stream, or if its failure was deleted.
+   */
   readonly failure: JobFailure | null;
 }

@@ -33,8 +33,10 @@ export interface PutOpOptions {
 
 /** Option of writes that a lock or leadership protects. */
 export interface FenceOption {
-  /** Write only while this is held. After it is lost, the call rejects with FENCED and does
-   * nothing, even if the holder has not noticed the loss yet. */
+  /**
+   * Write only while this lock or leadership is held. After it is lost, the call rejects with
+   * FENCED and does nothing, even if the holder has not noticed the loss yet.
+   */
   readonly fence?: Fence;
 }
 
@@ -51,9 +53,9 @@ export interface RangeOpOptions {
   readonly revision?: number | undefined;
   /** Maximum number of keys. @default the limit of an answer: 10,000 keys and about 4 MiB */
   readonly limit?: number | undefined;
-  /** @default 'key' */
+  /** The field by which the keys are sorted. @default 'key' */
   readonly sortBy?: SortTarget | undefined;
-  /** @default false */
+  /** Sort in descending order. @default false */
   readonly descending?: boolean | undefined;
   /** Return keys without values. @default false */
   readonly keysOnly?: boolean | undefined;
@@ -104,7 +106,7 @@ export interface DeleteOptions
 
 /** Options of `get`. */
 export interface GetOptions extends CallOptions {
-  /** @default 'linearizable' */
+  /** How fresh the data must be. @default 'linearizable' */
   readonly consistency?: Consistency | undefined;
   /** Read the store as of this revision. @default the current revision */
   readonly revision?: number | undefined;
@@ -118,7 +120,7 @@ export interface PutResult {
   readonly revision: number;
   readonly createRevision: number;
   readonly version: number;
-  /** Null if the key did not exist, or if `prevKv` was not set. */
+  /** The key and value before the put. Null if the key did not exist, or `prevKv` was not set. */
   readonly prevKv: KeyValue | null;
   readonly index: number;
   readonly term: number;
@@ -140,7 +142,7 @@ export interface DeleteResult {
   readonly count: number;
   /** The revision of the deletion, or the store's if nothing was deleted. */
   readonly revision: number;
-  /** Empty if `prevKv` was not set. */
+  /** The deleted keys with their values. Empty if the option `prevKv` was not set. */
   readonly prevKvs: readonly KeyValue[];
   readonly index: number;
   readonly term: number;
@@ -149,7 +151,7 @@ export interface DeleteResult {
 /** Result of `range`, with the keys in order. */
 export interface RangeRead {
   readonly keys: readonly KeyValue[];
-  /** The range has more keys than this answer. */
+  /** True if the range has more keys than this answer. */
   readonly more: boolean;
   /** Number of all keys in the range, regardless of `limit` and the revision bounds. */
   readonly count: number;
@@ -201,7 +203,10 @@ export interface Transaction {
 
 /** Options of `txn`. */
 export interface TransactionOptions extends CallOptions, FenceOption, IdempotencyOptions {
-  /** For a transaction that only reads. @default 'linearizable' */
+  /**
+   * How fresh the data must be. Applies only to a transaction that only reads.
+   * @default 'linearizable'
+   */
   readonly consistency?: Consistency | undefined;
 }
 
@@ -209,7 +214,7 @@ export interface TransactionOptions extends CallOptions, FenceOption, Idempotenc
 export interface TransactionResult {
   /** Whether all conditions held. */
   readonly succeeded: boolean;
-  /** One for each operation of the branch that was executed. */
+  /** One result for each operation of the branch that was executed. */
   readonly results: readonly KeyResult[];
   readonly revision: number;
 }
@@ -235,7 +240,7 @@ export interface WatchOptions {
    * COMPACTED: it reads the keys again and gives the difference as one item. Not together with
    * `revision` or `only`. @default false */
   readonly initial?: boolean | undefined;
-  /** @default both */
+  /** Report only changes of this type. @default both */
   readonly only?: 'put' | 'delete' | undefined;
   /** Also report the key and value before each change. @default false */
   readonly previous?: boolean | undefined;
@@ -265,27 +270,29 @@ export interface WatchedRevision {
 export interface Watch extends AsyncIterableIterator<WatchedRevision, undefined>, AsyncDisposable {
   /** Ends the watch; a pending `next` resolves as done. */
   close(): void;
-  /** Same as `close`. */
+  /** Ends the watch, like `close`. */
   return(): Promise<IteratorResult<WatchedRevision, undefined>>;
 }
 
 /** Options of `liveMap`. `timeoutMillis` limits the first read; `signal` also ends the map. */
 export interface LiveMapOptions extends CallOptions {
-  /** The map has all keys that begin with this. */
+  /** The map has all keys that begin with this prefix. */
   readonly prefix: Data;
 }
 
 /** A copy of keys that follows every change, until it or its client is closed. Its keys are whole
  * keys as text; keys that are not UTF-8 are left out. */
 export interface LiveMap extends ReadonlyMap<string, Uint8Array>, AsyncDisposable {
-  /** The revision of the last change that it has. */
+  /** The revision of the last change that the map contains. */
   readonly revision: number;
   /** Aborted when the map cannot follow any more. The reason is the error. */
   readonly signal: AbortSignal;
   /** Gives the map now, and again after each change; a slow loop gets several changes at once. Ends
    * when the map is closed. Throws the reason of `signal`. */
   changes(): AsyncIterable<LiveMap>;
-  /** Waits until the map has the write with this revision, which must have changed a key of it. */
+  /**
+   * Waits until the map has the write with this revision, which must have changed one of its keys.
+   */
   reached(revision: number): Promise<void>;
   /** Stops following. The map keeps its content. */
   close(): void;

@@ -16,14 +16,17 @@ export interface TopOptions extends CallOptions {
 
 /** Options of `disconnectClient`. */
 export interface DisconnectOptions extends CallOptions {
-  /** The name of the client's server. @default any */
+  /** Look for the connection only at the server with this name. @default any */
   readonly server?: string | undefined;
 }
 
 /** A connection of a client. */
 export interface TopClient extends v1.TopResponse_Client {}
 
-/** A prefix that is empty or ends with a slash, or else a whole name. */
+/**
+ * What `top` counts requests and data by: a prefix that is empty or ends with a slash, or else a
+ * whole name.
+ */
 export interface TopPrefix {
   readonly space: 'keys' | 'znodes' | 'streams';
   readonly prefix: Uint8Array;
