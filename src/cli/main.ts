@@ -14,13 +14,16 @@ import { etcdVersionText, withTwoDashes } from './etcd/etcd.js';
 import { buildProgram } from './program.js';
 import { originalArguments } from './text/argument-bytes.js';
 
-/** Commands that handle Ctrl-C themselves. */
+/** Commands that handle Ctrl-C themselves, and so do not get the default handler. */
 const stopThemselves: readonly string[] = ['start', 'shell', 'dev'];
 
-/** Commands that only read, and may print much. Their reader may leave early, as `head` does. */
+/**
+ * Commands that only read, and may print much. They exit with 0 if their output is closed early, as
+ * `head` does.
+ */
 const onlyPrint = /^(?:query|read|follow|get|range|watch|export|inspect|status|top|completion)$/;
 
-/** The exit code if the reader of the output leaves. */
+/** The exit code if the program that reads the output closes the pipe. */
 let brokenPipeCode: number = exitCodes.done;
 
 /** Runs the command in `args` (without node and script) and ends the process. */
@@ -55,7 +58,10 @@ async function run(args: readonly string[], ending: Ending): Promise<void> {
   else if (!(await runCommandLine(program, args))) ending.code = exitCodes.usage;
 }
 
-/** These may be copies of all data. They are deleted at an exit, but not if a signal ends Node. */
+/**
+ * Whether a command writes temporary files, which may be copies of all data. They are deleted at
+ * `process.exit`, but would stay if a signal ended Node directly.
+ */
 function hasTemporaryFiles(command: Command): boolean {
   const top = topName(command);
   if (top === 'zk') return ['import', 'export'].includes(command.name());
@@ -78,8 +84,10 @@ function quietBrokenPipe(): void {
   }
 }
 
-/** At the exit, Node resets the terminal. If its window was closed, Node aborts, and may write all
- * memory to a core file. It skips descriptors that are closed. */
+/**
+ * Closes the descriptors of a terminal whose window was closed, when the process exits. Otherwise
+ * Node would fail to reset that terminal, abort, and perhaps write all memory to a core file.
+ */
 function releaseClosedTerminal(): void {
   const terminal = [0, 1, 2].filter((descriptor) => isatty(descriptor));
   process.once('exit', () => {
@@ -88,7 +96,8 @@ function releaseClosedTerminal(): void {
 }
 
 function interrupted(signal: NodeJS.Signals): void {
-  // A progress bar may have hidden the cursor, and turned off the wrapping of lines.
+  // This shows the cursor and turns line wrapping on again: a progress bar may have turned both
+  // off.
   if (process.stderr.isTTY) process.stderr.write('\u001b[?25h\u001b[?7h\n');
   process.exit(exitCodeFor(signal));
 }

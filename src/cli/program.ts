@@ -1,6 +1,6 @@
 /**
  * The root of the command line: all commands, in the order of the help. Each is declared in the
- * file that has its code (base/command.ts).
+ * file that has its code (see common/command.ts).
  */
 
 import { Command } from 'commander';
@@ -92,7 +92,8 @@ function bareProgram(): Command {
     .helpCommand('help [command]', 'show the help of a command')
     .configureHelp({
       showGlobalOptions: true,
-      // Without those of a parent: `members plan` does not support `members --watch`.
+      // The help lists only the root's options as global, not those of a parent command:
+      // `members plan` does not support the `--watch` of `members`.
       visibleGlobalOptions: (command) => (command === program ? [] : [...program.options]),
     })
     .hook('preAction', (_, command) => validatePaths(command))

@@ -1,6 +1,7 @@
 /**
- * The commands of `quorate snapshot` for the place that `backup-to` names. Two are not for people:
- * a server runs them in processes of their own.
+ * The subcommands of `quorate snapshot` for continuous backups, which are in the directory or
+ * bucket that the setting `backup-to` names. `agent` and `restore-once` are not for people: a
+ * server runs them as child processes.
  */
 
 import { statSync } from 'node:fs';
@@ -30,7 +31,9 @@ export const pointParameters = {
   ...keyFile,
 };
 
-/** Whether a name is that of a place with continuous backups, and not of one file. */
+/**
+ * Whether a name is a directory or an S3 location with continuous backups, and not one backup file.
+ */
 export function isLocation(name: string): boolean {
   return name.startsWith('s3://') || !!statSync(name, { throwIfNoEntry: false })?.isDirectory();
 }
@@ -115,7 +118,10 @@ const key = command({
   },
 });
 
-/** Ends this process when the server has ended, even if that was killed. */
+/**
+ * Ends this child process when its server has ended, even by SIGKILL: the standard input closes
+ * then.
+ */
 function endWithServer(): void {
   process.stdin.on('close', () => process.exit(exitCodes.interrupted)).resume();
 }
@@ -140,7 +146,8 @@ const agent = command({
     }
     const { runAgent } = await import('../../tools/backup/continuous/agent.js');
     const { connectionOptions, reportProgress } = await import('../../server/backup/commands.js');
-    // All that the agent waits for has a deadline, so it need only show that it runs.
+    // Everything that the agent waits for has a deadline. So a regular sign of life is enough to
+    // tell the server that the agent does not hang.
     setInterval(reportProgress, 2000);
     const [client, root] = await Promise.all([connect(), open(location, given.keyFile)]);
     const { cluster } = await client.status(limits());
@@ -152,7 +159,7 @@ const agent = command({
     };
     const connection = connectionOptions(client.address, clusterId, options.secretFile ?? null);
     const folder = root.ofCluster(cluster, clusterId);
-    // The server writes a line when it is about to stop.
+    // The server writes a line to the agent's standard input when it is about to stop.
     const onHurry = (hurry: () => void): void => void process.stdin.on('data', hurry);
     await runAgent(
       { clusterId, everyMillis: every, retentionMillis: retention },
@@ -186,5 +193,5 @@ const restoreOnce = command({
   },
 });
 
-/** These subcommands of `snapshot`. */
+/** The subcommands of `snapshot` for continuous backups. */
 export const continuousCommands = { list, key, agent, 'restore-once': restoreOnce };

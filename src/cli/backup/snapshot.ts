@@ -135,7 +135,10 @@ export const snapshot = command({
   subcommands: { save, verify, restore, ...continuousCommands },
 });
 
-/** Translates the flags. Those of etcd bring the defaults of `quorate etcd`. */
+/**
+ * Turns the flags of `snapshot restore` into its options. If etcd's flags are used, the name and
+ * the data directory have the defaults of `quorate etcd`.
+ */
 async function restoreOptions(flags: Values<typeof restoreParameters>): Promise<RestoreArguments> {
   const { replace = false, replaceAlso, bumpRevision, name, dataDir } = flags;
   const isEtcd = (name ?? dataDir ?? flags.initialCluster) !== undefined;
@@ -148,7 +151,10 @@ async function restoreOptions(flags: Values<typeof restoreParameters>): Promise<
   return defined({ id, data, cluster, replaces, peers, bumpRevision });
 }
 
-/** Prevents replacing a backup by accident, or a device at all. */
+/**
+ * Checks where a backup is to be written: never to a terminal or a device, and over an existing
+ * file only with --force.
+ */
 function validateTarget(file: string, mayReplace: boolean): void {
   if (file !== '-') validateOutputFile(file, mayReplace);
   else if (process.stdout.isTTY) {
@@ -158,7 +164,8 @@ function validateTarget(file: string, mayReplace: boolean): void {
 
 /**
  * Returns a function that writes a backup to a file.
- * @param data the data directory of a stopped server; undefined: request it from a running one
+ * @param data the data directory of a stopped server; undefined: request the backup from a running
+ *   server
  */
 export async function saverOf(
   { connect, limits, options, signal }: CommandContext,
@@ -173,13 +180,17 @@ export async function saverOf(
   const client = await connect();
   const consistency = isStale ? 'stale' : 'linearizable';
   const sent = await client.backup({ timeoutMillis: timeLimitOf(options), signal, consistency });
-  // Must be second: the server that answers now also makes the backup.
+  // The status must be requested after the backup, so that it comes from the server that makes the
+  // backup.
   const { cluster, version, self } = await client.status(limits());
   const from = { cluster, server: self.name, version };
   return (file, reported) => saveBackup(file, from, sent, reported);
 }
 
-/** Warns if the clock could not keep revisions above those of earlier restores. */
+/**
+ * Warns if this machine's clock is behind the restored data. The new revisions may then be lower
+ * than those of an earlier restore.
+ */
 export function warnOfClock({ isClockBehind }: RestoredCluster<unknown>): void {
   if (!isClockBehind) return;
   warn(
@@ -188,7 +199,7 @@ export function warnOfClock({ isClockBehind }: RestoredCluster<unknown>): void {
   );
 }
 
-/** Names a new cluster, and says how to start it. */
+/** The lines that name a restored cluster, and say how to start it. */
 export function startLines(restored: RestoredCluster<unknown>): readonly string[] {
   const { cluster, clusterId, server, data } = restored;
   const start = `quorate start --id ${server} --cluster ${cluster} --data ${data}`;
@@ -212,7 +223,10 @@ function clientsText({ from, revision, replaces }: RestoredCluster): string {
     : `clients of the old cluster will switch to it: never start cluster ${replaces[0]} again`;
 }
 
-/** @param isReplayed it describes the state after the log, and no file */
+/**
+ * One line that says what a backup contains.
+ * @param isReplayed the summary describes the state after replaying continuous backups, not a file
+ */
 function summaryText(summary: BackupSummary | EtcdSummary, isReplayed = false): string {
   const file = `${sizeText(summary.bytes)}, SHA-256 ${summary.sha256}`;
   if ('format' in summary) {

@@ -15,10 +15,13 @@ import { type CommandContext, outputFlushed, warn } from '../common/context.js';
 import { exitCodes } from '../common/error-text.js';
 import { redirectedInput } from '../text/input.js';
 
-/** @throws CommandError if a new file must not get this name */
+/**
+ * Checks that output may be written to this file.
+ * @throws CommandError if the file exists, unless it is a regular file and `mayReplace` is set
+ */
 export function validateOutputFile(file: string, mayReplace: boolean): void {
   if (fs.lstatSync(file, { throwIfNoEntry: false }) === undefined) return;
-  // A link may point to a disk that is not mounted.
+  // The name may be a symbolic link to a disk that is not mounted, so its target may be missing.
   const target = fs.statSync(file, { throwIfNoEntry: false });
   if (!target?.isFile() || /^\/dev\/(stdout|fd\/)/.test(file)) {
     throw new CommandError(`${file} is not a regular file: name one, or "-" for standard output`);
@@ -31,7 +34,8 @@ export function validateOutputFile(file: string, mayReplace: boolean): void {
 export function toStandardOutput<T>(write: (path: string) => Promise<T>): Promise<T> {
   return withTemporaryFile('standard-output', async (path) => {
     const result = await write(path);
-    // For other commands, a reader that leaves early is no error. Half a backup is one.
+    // Other commands end quietly when their output is closed early. Here that must be an error, or
+    // half a backup would look like a success.
     const cutOff = (): void => {
       warn('the backup is incomplete: standard output did not take it');
       process.exit(exitCodes.rejected);

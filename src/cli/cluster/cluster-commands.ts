@@ -1,6 +1,6 @@
 /**
- * `quorate status`, `members` and `transfer-leader`: show the state of the cluster, remove or
- * drain a member, or change the leader.
+ * `quorate status`, `members`, `transfer-leader` and `console`: show the state of the cluster,
+ * remove or drain a member, change the leader, or print the link to the web console.
  */
 
 import { CommandError } from '../../base/errors.js';
@@ -17,13 +17,13 @@ import { watchCluster, watchedMembers, watchedStatus } from './watch.js';
 
 /**
  * Default time limit for removing or draining a member. A new leader waits for the stabilisation
- * time (5 s) before it changes members. After 20 s it gives up and reports the reason.
+ * time (5 s) before it changes members. After 20 s the leader gives up and reports the reason.
  */
 const changeMillisDefault = 30_000;
 
 const watchOption = { '-w, --watch': kind.flag('show changes until Ctrl-C') };
 
-/** The state is that of the connected server. */
+/** The command `status`: shows the state of the cluster as the connected server sees it. */
 const status = command({
   description: 'show the state of the cluster',
   parameters: watchOption,
@@ -49,7 +49,10 @@ const leave = command({
   },
 });
 
-/** The only target. Its member id identifies it on whichever server handles the request. */
+/**
+ * The name and member id of the one server that -t names. The id identifies that member on
+ * whichever server handles the request.
+ */
 async function askedServer({ options, connect, limits }: CommandContext) {
   if (targetsOf(options).length > 1) {
     throw new UsageError('which member? Give a NAME, or exactly one server with -t HOST:PORT');
@@ -163,7 +166,7 @@ const transferLeader = command({
 /** The commands for the cluster and its members. */
 export const clusterCommands = { status, members, 'transfer-leader': transferLeader };
 
-/** The command `console`. */
+/** The command `console`: prints the link to the web console of a server. */
 export const consoleLink = command({
   description: 'print a link to the web console; with a secret, it works once',
   examples: ['console', 'console -t localhost:5556 --secret-file secret.key'],

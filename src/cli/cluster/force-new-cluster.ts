@@ -58,7 +58,8 @@ space of up to three times the data. The old data is kept in a subdirectory.`,
       if (!context.json) print(reportText(report, silent));
       if (report.error !== null) throw new CommandError(printable(report.error));
       if (!yes) await confirm(context, report);
-      // The confirmation took time: other servers may have come back.
+      // The other servers are asked again, because they may have come back while the user was
+      // typing.
       const latest = yes ? answers : await askOthers(context.options, survivor);
       const answered = latest.filter((answer) => answer !== null);
       const rebuilt = await withProgress('copied', (update) => survivor.rebuild(answered, update));
@@ -102,7 +103,7 @@ async function askOthers(
 
 async function confirm({ json, shell }: CommandContext, { cluster }: RebuildReport): Promise<void> {
   const isTerminal = process.stdin.isTTY === true && process.stdout.isTTY === true;
-  // In the shell, typed lines are commands.
+  // Only a terminal can confirm. In `quorate shell` it cannot, because typed lines are commands.
   if (!isTerminal || json || shell !== undefined) {
     throw new CommandError(
       'nothing was changed; repeat the command with --yes to rebuild the cluster',

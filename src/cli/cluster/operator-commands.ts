@@ -20,7 +20,7 @@ import { labelled } from '../text/folded.js';
 import { table } from '../text/table.js';
 import { failures } from './status-text.js';
 
-/** What a state means, for people. */
+/** How `members why` words each state of a server. */
 const states: Readonly<Record<WhyReport['state'], string>> = {
   voter: 'is a voter',
   standby: 'is a standby',
@@ -35,7 +35,7 @@ const states: Readonly<Record<WhyReport['state'], string>> = {
 /** The argument that names a member. */
 export const memberName = { '<name>': kind.name('name or member id') };
 
-/** Shows what the leader would change now. */
+/** The command `members plan`: shows which change of members the leader would make now. */
 export const plan = command({
   description: 'show the next change of members, or why there is none',
   examples: ['members plan', 'members plan --json'],
@@ -46,7 +46,7 @@ export const plan = command({
   },
 });
 
-/** Shows the state of one server. */
+/** The command `members why`: explains the state of one server. */
 export const why = command({
   description: 'explain the state of one server',
   parameters: memberName,
@@ -65,7 +65,9 @@ export function unknownServer({ name, lines }: WhyReport): CommandError {
   return new CommandError(`${printable(reported)}: use one of these names or a member id`);
 }
 
-/** Shows the configurations of the past; as JSON, one object a line. */
+/**
+ * The command `members history`: lists past membership configurations; as JSON, one on each line.
+ */
 export const history = command({
   description: 'list past changes of members, with reasons',
   examples: ['members history', 'members history --json'],
@@ -187,7 +189,7 @@ function quorumText({ voters, alive, majority, tolerates }: QuorumReport): strin
   return `${names.join(', ')}: ${count}, majority ${majority}, ${left}`;
 }
 
-/** When the leader proposed it, ISO 8601; null for a bootstrap, which has no time. */
+/** When the leader proposed a configuration, in ISO 8601; null for the bootstrap configuration. */
 function timeOf(row: HistoryRow): string | null {
   return row.timeMillis === 0 ? null : new Date(row.timeMillis).toISOString();
 }

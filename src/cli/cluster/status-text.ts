@@ -10,13 +10,16 @@ import { toleranceText } from '../../proto/client/tolerance-text.js';
 import { counted, cut, folded } from '../text/folded.js';
 import { table } from '../text/table.js';
 
-/** Larger clock differences are shown, milliseconds. The servers also warn about them. */
+/**
+ * A member's clock offset is shown if it is larger than this, milliseconds. The servers also warn
+ * about such an offset.
+ */
 const clockOffsetShownMillis = 1000;
 
 /** Digits of a cluster id that are shown; --json prints all. */
 const idDigits = 12;
 
-/** The smallest cluster that survives a failure. */
+/** The number of servers in the smallest cluster that survives a failure. */
 const serversWanted = 3;
 
 /** The text of `status`. Whether the cluster is healthy comes first. */
@@ -64,14 +67,18 @@ function expiryText({ of, validUntil }: CertificateExpiry): string {
   return `${of} certificate ${new Date(validUntil).toISOString().slice(0, 10)}${warning}`;
 }
 
-/** Whether everything works. If not: whether writes still do, and what is wrong. */
+/**
+ * The `health` line of `status`: whether everything works, and if not, whether writes still work
+ * and what is wrong.
+ */
 function verdict(status: ClusterStatus): string {
   const { leader, members, self, faultTolerance, otherClusters } = status;
   if (members.length === 0) return 'starting: this server is not in a cluster yet';
   if (leader === null) return 'unavailable, writes fail: this server knows no leader';
   const errors = members.flatMap(errorOf).join(', ');
   if (!canStore(status)) return `unavailable, writes fail: ${errors}`;
-  // Some alarms stop writes, such as that of a full quota. The line of the alarm says so.
+  // With an alarm, the text does not say that writes work: some alarms stop writes, such as that of
+  // a full quota. The ALARM line has the details.
   if (self.alarm !== null) {
     return `degraded: ${errors || `${printable(self.name)} needs attention (ALARM)`}`;
   }
@@ -121,9 +128,12 @@ export async function membersText(status: ClusterStatus, isBrief = false): Promi
 
 interface Column {
   readonly head: string;
-  /** Only in `members`, not in `status`. */
+  /** The column is shown only by `members`, not by `status`. */
   readonly isDetail?: true;
-  /** @default whenever a member has a value */
+  /**
+   * Whether the column is worth showing for this cluster.
+   * @default whenever a member has a value
+   */
   readonly isWanted?: (status: ClusterStatus) => boolean;
   readonly cell: (member: MemberStatus, status: ClusterStatus) => string;
 }
@@ -141,7 +151,7 @@ const allColumns: readonly Column[] = [
   {
     head: 'HOST',
     isDetail: true,
-    // Only if it tells something: some members share a host, but not all.
+    // The hosts are shown only if they tell something: some members share a host, but not all.
     isWanted: ({ members }) => {
       const hosts = members.flatMap(({ host }) => host ?? []);
       return ![1, hosts.length].includes(new Set(hosts).size);
@@ -164,20 +174,22 @@ function healthOf(member: MemberStatus): string {
   return `${health}${silence}${troubles(member)}`;
 }
 
-/** Its last log entry on disk, and the progress of a snapshot that it receives. */
+/**
+ * The index of a member's last log entry on disk, and the progress of a snapshot that it receives.
+ */
 function onDisk({ matchIndex, snapshot }: MemberStatus): string {
   const log = String(matchIndex ?? '-');
   return snapshot === null ? log : `${log}, snapshot ${snapshot.percent} %`;
 }
 
-/** What else is wrong with a member, each after a comma; empty: nothing. */
+/** A member's problems besides its health, each after a comma, such as `, drained`; empty: none. */
 export function troubles(member: MemberStatus): string {
   const { problem, drained } = member;
   const more = [problem === 'full' ? null : problem, drained ? 'drained' : null];
   return diskTrouble(member) + more.map((text) => (text === null ? '' : `, ${text}`)).join('');
 }
 
-/** The state of a running server's disk; empty when it is well. */
+/** The problem of a running member's disk, such as `, disk full`; empty if there is none. */
 function diskTrouble({ health, disk }: MemberStatus): string {
   const isThere = health === 'alive' || health === 'suspect';
   return isThere && disk !== null && disk !== 'well' ? `, disk ${disk}` : '';

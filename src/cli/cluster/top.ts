@@ -17,10 +17,10 @@ import { jsonBytes } from '../text/printable.js';
 import { table } from '../text/table.js';
 import { watchCluster } from './watch.js';
 
-/** Interval of the polls, milliseconds. Each one asks all servers. */
+/** Interval of the polls of `top --watch`, milliseconds. Each poll asks all servers. */
 const askMillis = 2000;
 
-/** Shows the clients, the prefixes and the slow requests. */
+/** The command `top`: shows the busiest clients and prefixes, and the slowest requests. */
 export const top = command({
   description: 'show the busiest clients and prefixes of the cluster',
   parameters: {

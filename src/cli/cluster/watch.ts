@@ -15,14 +15,16 @@ import { anyCluster, type CommandContext, outputFlushed, warn } from '../common/
 import { describeError } from '../common/error-text.js';
 import { failures, membersText, statusText, troubles } from './status-text.js';
 
-/** What to ask for, and what to show of each answer. */
+/** What a command with `--watch` polls, and what it shows of each answer. */
 export interface Watched<State = ClusterStatus> {
   /** Interval of the polls, milliseconds. */
   readonly askMillis: number;
   ask(client: Client, limits: CallOptions): Promise<State>;
-  /** The whole state, for a terminal. */
+  /** Returns the whole state as text, for a terminal. */
   draw(state: State): Promise<string>;
-  /** The changes since `before`; null: this is the first answer. */
+  /**
+   * The changes between two answers, for a pipe or a file. `before` is null for the first answer.
+   */
   changes(before: State | null, now: State): readonly Change[];
 }
 
@@ -37,7 +39,7 @@ interface Change {
   readonly value: object;
 }
 
-/** `status --watch`. */
+/** What `status --watch` polls and prints. */
 export const watchedStatus: Watched = {
   ...statusPolls,
   draw: statusText,
@@ -47,14 +49,17 @@ export const watchedStatus: Watched = {
   },
 };
 
-/** `members --watch`. */
+/** What `members --watch` polls and prints. */
 export const watchedMembers: Watched = {
   ...statusPolls,
   draw: membersText,
   changes: changedMembers,
 };
 
-/** Watches until Ctrl-C. @throws the error of the first request, as any command does. */
+/**
+ * Polls the cluster and prints its changes, until Ctrl-C.
+ * @throws the error of the first request, as any command does.
+ */
 export async function watchCluster<State>(
   context: CommandContext,
   watched: Watched<State>,
@@ -87,7 +92,7 @@ export async function watchCluster<State>(
   }
 }
 
-/** A terminal. */
+/** Shows a text on the terminal, and updates it in place. */
 class Screen {
   #shown = '';
 
@@ -96,13 +101,14 @@ class Screen {
     if (text === this.#shown) return;
     const clear = this.#shown === '' ? '\u001b[2J' : '';
     this.#shown = text;
-    // Cursor to the top, each line with the rest of the old one cleared, then all below cleared.
+    // The escape codes move the cursor to the top, clear the rest of each old line, and then clear
+    // everything below the new text.
     const lines = text.split('\n').map((line) => `${line}\u001b[K\n`);
     process.stdout.write(`${clear}\u001b[H${lines.join('')}\u001b[J`);
   }
 }
 
-/** Members that were added, were removed, or have a different line. */
+/** The changes for `members --watch`: members that were added or removed, or whose line differs. */
 function changedMembers(before: ClusterStatus | null, now: ClusterStatus): readonly Change[] {
   const old = new Map(before?.members.map((each) => [each.memberId, memberLine(each, before)]));
   const present = new Set(now.members.map(({ memberId }) => memberId));
@@ -114,13 +120,18 @@ function changedMembers(before: ClusterStatus | null, now: ClusterStatus): reado
   ];
 }
 
-/** Includes the id: a server that returns with an empty directory is a new member of the same
- * name. */
+/**
+ * The line for a removed member. It includes the member id, because a server that returns with an
+ * empty directory is a new member of the same name.
+ */
 function goneLine({ name, memberId }: MemberStatus): string {
   return printable(`${name} (member ${memberId}) is no longer a member`);
 }
 
-/** One line, without values that change with every log entry. */
+/**
+ * The line for a member in `members --watch`. It leaves out values that change with every log
+ * entry.
+ */
 function memberLine(member: MemberStatus, status: ClusterStatus): string {
   const { name, memberId, role, health, zone, addresses } = member;
   const leads = status.leader?.memberId === memberId ? ', leader' : '';

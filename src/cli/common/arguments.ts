@@ -12,7 +12,7 @@ import type { GetOptions } from '../../client/types/key-shapes.js';
 import { UsageError } from './error-text.js';
 import { kindOf, type Values } from './parameters.js';
 
-/** -t may be given several times, each with several targets. */
+/** Parses the servers of one `-t`, and adds them to those of earlier `-t` options. */
 export function readTargets(text: string, before: readonly string[] | undefined): string[] {
   const targets = splitTargets(text);
   if (targets.length === 0) throw new InvalidArgumentError('Expected HOST:PORT.');
@@ -55,7 +55,7 @@ export function readCount(text: string): number {
   return value;
 }
 
-/** The id of a lease. Text that could mean two leases is rejected. */
+/** Parses the id of a lease. Text that could be either hexadecimal or decimal is rejected. */
 export function readLeaseId(text: string): LeaseId {
   const [id, ifDecimal] = leaseIdsMeantBy(text);
   if (!id) {
@@ -118,7 +118,7 @@ export function readSize(text: string, least: number): number {
   throw new InvalidArgumentError(`Expected a size such as 100MB or 2GiB, or bytes from ${least}.`);
 }
 
-/** An argument, and whether it is after `--`: then it is taken literally. */
+/** An argument with data, and whether it comes after `--`. If so, the text is taken literally. */
 export interface DataArgument {
   readonly text: string;
   readonly isLiteral: boolean;
@@ -128,7 +128,7 @@ export interface DataArgument {
 export const kind = {
   /** An option without a value. */
   flag: kindOf<boolean>(),
-  /** Any text, also an empty one. */
+  /** Any text, which may be empty. */
   text: kindOf<string>(),
   data: kindOf<DataArgument>((text, { isLiteral }) => ({ text, isLiteral })),
   name: kindOf(readName),
@@ -143,7 +143,10 @@ export const kind = {
   fence: kindOf(readFence),
 };
 
-/** Checks a command and its arguments: Node can pass on only UTF-8. */
+/**
+ * Returns the name and arguments of a child command.
+ * @throws UsageError if one is not UTF-8, because Node cannot pass other bytes to a child process
+ */
 export function passable(args: readonly string[]): readonly string[] {
   const odd = args.findIndex((argument) => !argument.isWellFormed());
   if (odd === -1) return args;
@@ -154,12 +157,16 @@ export function passable(args: readonly string[]): readonly string[] {
 const keyName = 'QUORATE_FENCE_KEY';
 const tokenName = 'QUORATE_FENCE_TOKEN';
 
-/** Environment variables that pass `fence` to a command. */
+/** The environment variables that pass a lock's key and fencing token to a child command. */
 export function fenceEnvironment({ key, token }: Fence): Readonly<Record<string, string>> {
   return { [keyName]: String(key), [tokenName]: String(token) };
 }
 
-/** The fence in the environment, as an option. @throws UsageError for an invalid token. */
+/**
+ * The option `fence` for a write, if this process runs under `quorate lock` or `elect`, which put
+ * the key and the fencing token into its environment.
+ * @throws UsageError for an invalid token.
+ */
 export function heldFence(): { readonly fence?: Fence } {
   const key = process.env[keyName] ?? '';
   if (key === '') return {};
@@ -175,7 +182,10 @@ export const idempotency = {
   ),
 };
 
-/** Options without those that are undefined, which the client rejects where it matters. */
+/**
+ * Removes the options whose value is undefined. The client library rejects an explicit undefined
+ * for options such as the conditions of a write.
+ */
 export function defined<Options extends object>(
   options: Options,
 ): { [Name in keyof Options]?: Exclude<Options[Name], undefined> } {
@@ -191,7 +201,7 @@ export const freshness = {
   '--max-staleness <time>': kind.duration('like --stale, but at most this old'),
 };
 
-/** The consistency that these options select. */
+/** The read consistency that `--stale` and `--max-staleness` select. */
 export function consistencyOf(given: Values<typeof freshness>): GetOptions['consistency'] {
   const { stale, maxStaleness } = given;
   if (stale) return 'stale';

@@ -1,7 +1,7 @@
 /**
- * Runs the command that `lock`, `elect` and `work` get after `--`. Unless it reads from the
- * terminal, it has a process group of its own, so that a signal also reaches what it has started.
- * On a terminal, these processes are looked up.
+ * Runs the child command that `lock`, `elect` and `work` get after `--`. Unless the command reads
+ * from the terminal, it has a process group of its own, so that a signal also reaches the processes
+ * that it has started. On a terminal, those processes are found with `ps`.
  */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -15,14 +15,21 @@ import { warn } from './context.js';
 /** Signals that ask a process to end. */
 const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
 
-/** The same signal within this time is a duplicate, milliseconds. One that is sent to a process
- * group arrives twice if the parent passes it on, as `npx` and `timeout` do. */
+/**
+ * The same signal within this time is a duplicate, milliseconds. A signal that is sent to a process
+ * group arrives twice if the parent passes it on, as `npx` and `timeout` do.
+ */
 const duplicateMillisMax = 250;
 
-/** A command has this share of the TTL to end after SIGTERM. */
+/**
+ * After SIGTERM, a child command has this share of its lease's time to live to end, before SIGKILL.
+ */
 export const graceShare = 1 / 3;
 
-/** What a signalled command has started may outlive it by this time, milliseconds. */
+/**
+ * After a signal has ended a child command, the processes that it started get this long to end
+ * before SIGKILL, milliseconds.
+ */
 const outliveMillisMax = 10_000;
 
 /** Longest delay that Node's timers support. */
@@ -31,11 +38,16 @@ const timerMillisMax = 2 ** 31 - 1;
 /** Time between two checks whether the processes of a command have ended, milliseconds. */
 const pollMillis = 20;
 
-/** Exit codes as in shells: the command was not found; a signal ended it (plus its number). */
+/**
+ * Exit codes as in shells: 127 if the command was not found, 128 plus the number of a fatal signal.
+ */
 const notFoundCode = 127;
 const signalledCode = 128;
 
-/** The functions that kill the running commands. After this process, nobody renews their leases. */
+/**
+ * A function that kills each running child command. They are called when this process exits,
+ * because nobody would renew the commands' leases afterwards.
+ */
 const running = new Set<() => void>();
 process.once('exit', () => {
   for (const kill of running) kill();
@@ -45,15 +57,18 @@ process.once('exit', () => {
 export interface ChildOptions {
   /** Added to the environment of this process. */
   readonly environment: Readonly<Record<string, string>>;
-  /** All of its standard input. @default it shares that of this process */
+  /** The whole standard input of the child command. @default it shares the input of this process */
   readonly input?: Uint8Array;
-  /** Where its standard output goes. @default to that of this process */
+  /** Where the child command's standard output goes. @default to the output of this process */
   readonly output?: NodeJS.WriteStream;
 }
 
 /** A running command. */
 export class ChildCommand {
-  /** Its exit code. Rejects with a CommandError if the file exists but cannot be run. */
+  /**
+   * Resolves with the child command's exit code. Rejects with a CommandError if its file exists but
+   * cannot be run.
+   */
   readonly exited: Promise<number>;
   readonly #child: ChildProcess;
   readonly #isForeground: boolean;
@@ -71,7 +86,7 @@ export class ChildCommand {
       detached: !this.#isForeground,
       env: { ...process.env, ...environment },
     });
-    // A command does not have to read its input.
+    // A command does not have to read its input, so a broken pipe is no error.
     this.#child.stdin?.on('error', () => {}).end(input);
     this.exited = this.#exit(file);
   }
@@ -84,7 +99,10 @@ export class ChildCommand {
     return this.#killing !== undefined;
   }
 
-  /** Passes on a signal that this process got, unless the terminal has sent it to both. */
+  /**
+   * Passes a signal that this process got on to the child command, unless the terminal has already
+   * sent it to both.
+   */
   pass(signal: NodeJS.Signals): void {
     this.#wasSignalled = true;
     if (!this.#isForeground || signal === 'SIGTERM') this.#send(signal);
@@ -109,7 +127,8 @@ export class ChildCommand {
       const code = await exitOf(this.#child, file);
       if (!this.wasStopped && !this.#wasSignalled) return code;
       if (!this.wasStopped) outliving = setTimeout(this.#kill, outliveMillisMax);
-      // A shell ends at SIGTERM even if what it has started goes on. That still needs the SIGKILL.
+      // A shell script ends at SIGTERM even if the processes that it started go on. Wait for those
+      // too, or they would never get the SIGKILL.
       while (!this.#wasKilled && this.#send(0)) await pause(pollMillis);
       return code;
     } finally {
@@ -124,13 +143,17 @@ export class ChildCommand {
     const { pid } = this.#child;
     if (pid === undefined) return false;
     if (!this.#isForeground) return sendTo(-pid, signal);
-    // To keep the terminal, it shares the process group of this process.
+    // A command in the foreground shares the process group of this process, to keep the terminal.
+    // So its descendants must be found and signalled one by one.
     if (signal !== 0) this.#descendants = descendantsOf([pid, ...this.#descendants]);
     return [pid, ...this.#descendants].filter((each) => sendTo(each, signal)).length > 0;
   }
 }
 
-/** @returns false if the process has ended, or belongs to another user */
+/**
+ * Sends a signal to a process, or with a negative `pid` to a process group.
+ * @returns false if the process has ended, or belongs to another user
+ */
 function sendTo(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, signal);
@@ -144,7 +167,7 @@ function sendTo(pid: number, signal: NodeJS.Signals | 0): boolean {
   }
 }
 
-/** All but the first of these processes, and all that descend from any of them. Needs `ps`. */
+/** The ids in `pids` except the first, and those of all descendants of any of them. Needs `ps`. */
 function descendantsOf(pids: readonly number[]): readonly number[] {
   const { stdout } = spawnSync('ps', ['-A', '-o', 'pid=', '-o', 'ppid='], { encoding: 'utf8' });
   const rows = [...`${stdout}`.matchAll(/(\d+) +(\d+)/g)];
@@ -156,8 +179,9 @@ function descendantsOf(pids: readonly number[]): readonly number[] {
 }
 
 /**
- * Handles the signals that ask this process to end. The usual listeners, those of the shell or the
- * command line, would end it at once and release nothing. @returns what restores them
+ * Calls `listener` for the signals that ask this process to end, instead of the usual listeners.
+ * Those would end the process at once, without releasing its lock or lease.
+ * @returns a function that restores the usual listeners
  */
 export function onEndSignals(listener: (signal: NodeJS.Signals) => void): () => void {
   const before = process.listeners('SIGINT');
@@ -193,8 +217,11 @@ function exitOf(child: ChildProcess, file: string): Promise<number> {
   });
 }
 
-/** The system reports EACCES also for a missing command, if the PATH has a directory that this user
- * may not search. Shells treat that command as not found. */
+/**
+ * Whether an error of `spawn` means that the command does not exist. The system reports EACCES for
+ * a missing command if the PATH has a directory that this user may not search. Shells treat that as
+ * not found too.
+ */
 function isNotFound(file: string, { code }: NodeJS.ErrnoException): boolean {
   if (code !== 'EACCES' || basename(file) !== file) return code === 'ENOENT';
   const directories = (process.env['PATH'] ?? '').split(delimiter);

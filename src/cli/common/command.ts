@@ -3,7 +3,7 @@
  * the shell build their parsers from the same declarations.
  *
  * All declarations are loaded at every start. So `run` imports what is large (the client, the
- * server, the tools in admin) only when it is called.
+ * server, the tools in src/tools) only when it is called.
  */
 
 import type { Command } from 'commander';
@@ -15,40 +15,42 @@ import { addParameters, type ParameterTable, type Values, valuesOf } from './par
 export interface Declaration<Given = never> {
   readonly description: string;
   readonly alias?: string;
-  /** It is not in the help. */
+  /** The command is left out of the help. */
   readonly hidden?: true;
-  /** The heading above it in the help. @default Commands */
+  /** The heading under which the help lists the command. @default Commands */
   readonly heading?: string;
   readonly parameters?: ParameterTable;
   /** More text for the help, before the examples. */
   readonly notes?: string;
-  /** Lines without `quorate`. */
+  /** Example command lines for the help, without the leading `quorate`. */
   readonly examples?: readonly string[];
   readonly subcommands?: Commands;
   /** Sets up what a table of parameters cannot express. */
   readonly customize?: (parser: Command) => void;
-  /** May return an exit code other than 0. */
+  /** Runs the command. If it returns a number, that is the exit code. */
   readonly run?: (given: Given, context: CommandContext, parser: Command) => unknown;
 }
 
 /** Commands by name, in the order of the help. */
 export type Commands = Readonly<Record<string, Declaration>>;
 
-/** Declares a command. It only gives `run` the types of the parameters. */
+/**
+ * Declares a command. Returns its argument, and exists only to give `run` the parameters' types.
+ */
 export function command<Table extends ParameterTable = Record<never, never>>(
   declaration: Declaration<Values<Table>> & { readonly parameters?: Table },
 ): Declaration<Values<Table>> {
   return declaration;
 }
 
-/** Who runs the commands of a parser. */
+/** Where the commands of a parser run: in the process itself, or in `quorate shell`. */
 interface Caller {
-  /** Gets the exit code. */
+  /** Receives the exit code that a command returns. */
   readonly ending: Ending;
   readonly shell?: ShellSide | undefined;
 }
 
-/** Sets up a command of the parser, and all below it. */
+/** Configures a command of the parser (commander) from its declaration, with all subcommands. */
 export function declare(parser: Command, declaration: Declaration, caller: Caller): Command {
   const { description, alias, parameters = {}, notes, examples, run } = declaration;
   parser.description(description);
@@ -77,8 +79,9 @@ export function declare(parser: Command, declaration: Declaration, caller: Calle
 }
 
 /**
- * The options of the root. The parser also accepts those of a group, as in `members plan --watch`.
- * @throws UsageError for these, because the command would ignore them
+ * The values of the global options. The parser also accepts the options of a parent command, as in
+ * `members plan --watch`.
+ * @throws UsageError for an option of a parent command, which the subcommand would ignore
  */
 function globalValuesOf(parser: Command): object {
   let above = parser.parent ?? parser;

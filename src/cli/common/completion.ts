@@ -31,7 +31,7 @@ const suggestNext = command({
   run({ args }, _context, parser) {
     const { candidates, files } = suggest(parser.parent ?? parser, args);
     for (const { word, help } of candidates) print(`${word}\t${help}`);
-    // This line makes the scripts complete names of files or directories.
+    // The line `:files` or `:directories` tells the completion scripts to offer such names too.
     if (files !== 'none') print(`:${files}`);
   },
 });
@@ -39,7 +39,8 @@ const suggestNext = command({
 /** The commands for completion. */
 export const completionCommands = { completion, suggest: suggestNext };
 
-// The oldest bash in wide use is the 3.2 of macOS: no mapfile, no compopt.
+// The completion script for bash. It avoids `mapfile` and tolerates a missing `compopt`, because
+// macOS still has bash 3.2.
 const bash = `
 # Completes quorate in bash: source <(quorate completion bash)
 _quorate() {

@@ -14,7 +14,7 @@ import type { GlobalOptions } from './global-options.js';
 export interface ShellSide {
   /** The shell's own options: the defaults for its commands. */
   readonly options: GlobalOptions;
-  /** Defaults for other parameters, by their keys. */
+  /** Defaults that the shell sets for parameters, by their keys, such as `-s, --stream <name>`. */
   readonly defaults: Readonly<Record<string, unknown>>;
   /** Returns the shell's only connection, opened on first use. */
   client(): Promise<Client>;
@@ -27,22 +27,30 @@ const timeoutMillisDefault = 5000;
 const requestMillisMin = 200;
 const closeMillisMax = 300;
 
-/** For `connect` in a command that only shows a state. */
+/** Options for `connect` that accept any cluster, for commands that only show a state. */
 export const anyCluster: GlobalOptions = { clusterId: 'any' };
 
-/** What a running command works with. Commands may take its functions out of it. */
+/**
+ * What a running command works with: options, client and output. The arrow functions are bound, so
+ * commands may destructure them.
+ */
 export class CommandContext {
   /** The options on the line of this command. */
   readonly ownOptions: GlobalOptions;
-  /** The same, with those of the shell as defaults. */
+  /** The options of this command, with the options of `quorate shell` as defaults. */
   readonly options: GlobalOptions;
   readonly json: boolean;
   /** The shell that runs the command, if any. */
   readonly shell: ShellSide | undefined;
-  /** In the shell, Ctrl-C aborts it. Elsewhere Ctrl-C ends the process. */
+  /**
+   * In `quorate shell`, the signal that Ctrl-C aborts. Undefined elsewhere: Ctrl-C ends the
+   * process.
+   */
   readonly signal: AbortSignal | undefined;
   #ownClient: Client | null = null;
-  /** Time that connecting took, until the first request has been charged with it. */
+  /**
+   * How long connecting took, milliseconds. It is subtracted from the first request's time limit.
+   */
   #spentMillis = 0;
 
   constructor(ownOptions: GlobalOptions, shell?: ShellSide) {
@@ -59,7 +67,7 @@ export class CommandContext {
    */
   readonly connect = async (overrides: GlobalOptions = {}): Promise<Client> => {
     if (this.#ownClient !== null) return this.#ownClient;
-    // The time limit does not include the time to type a password.
+    // The password is asked for first, so that the time limit does not include the time to type it.
     await credentialsOf(this.options);
     const startMillis = performance.now();
     const { targets, secretFile, clusterId, user, tlsCert } = this.ownOptions;
@@ -72,8 +80,8 @@ export class CommandContext {
   };
 
   /**
-   * The options for the next request. The first one gets the rest of the time limit, and each later
-   * one all of it.
+   * The time limit and signal for the next request. The first request gets the time that connecting
+   * has left, and each later request the whole limit.
    * @param longMillis the limit without --timeout, for a request that takes longer than most
    */
   readonly limits = (longMillis?: number): Required<CallOptions> => {
@@ -113,9 +121,10 @@ export async function openClient(options: GlobalOptions, signal?: AbortSignal): 
   const targets = await checkedTargets(targetsOf(options));
   const secret = await credentialsOf(options);
   const timeoutMillis = timeLimitOf(options);
-  // A command is too short for a move to the leader to pay off. People mean the first server.
+  // A command is too short for a move to the leader to pay off. The targets are tried in order,
+  // because people expect the first server that they name to answer.
   const preferences = { preferLeader: false, inOrder: true };
-  // Null: the first cluster that it reaches.
+  // With null, the client uses the first cluster that it reaches.
   const clusterId = options.clusterId ?? (process.env['QUORATE_CLUSTER_ID'] || null);
   return await connect({ targets, timeoutMillis, clusterId, signal, ...preferences, ...secret });
 }
@@ -138,7 +147,8 @@ export async function checkedTargets(named: readonly string[]): Promise<readonly
 export function targetsOf(options: GlobalOptions): readonly string[] {
   const targets = options.targets ?? defaultTargets();
   if (targets.length > 0) return targets;
-  // "$A,$B" with unset variables does not mean this machine.
+  // QUORATE_TARGETS is set but names no server, as "$A,$B" does with unset variables. That must not
+  // fall back to the servers on this machine.
   const named = process.env['QUORATE_TARGETS'];
   throw new UsageError(`QUORATE_TARGETS="${named}" has no server: expected HOST:PORT`);
 }
@@ -164,7 +174,7 @@ export async function secretOf(options: GlobalOptions): Promise<{ secret?: strin
   }
 }
 
-/** The secret, the login and the certificates, for `connect`. It may ask for a password. */
+/** The secret, the login and the certificates, for `connect`. May ask for a password. */
 export async function credentialsOf(options: GlobalOptions) {
   const { loginOf } = await import('./login.js');
   return { ...(await secretOf(options)), ...(await loginOf(options)) };

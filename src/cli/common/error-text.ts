@@ -1,11 +1,12 @@
 /**
- * Errors of commands. Each gives one line on standard error, with the reason and what to do next,
- * and an exit code. 1: rejected; 2: wrong usage; 3: no server handled the request in time.
+ * How commands report errors. Each error gives one line on standard error, with the reason and what
+ * to do next, and an exit code. 1: rejected; 2: wrong usage; 3: no server handled the request in
+ * time.
  */
 
 import { type ErrorCode, QuorateError } from '../../base/errors.js';
 
-/** Exit codes; part of the interface. */
+/** The exit codes of `quorate`. Scripts rely on them. */
 export const exitCodes = {
   done: 0,
   rejected: 1,
@@ -77,12 +78,18 @@ export function describeError(error: unknown): string {
   return oneLine(hint === null ? error.message : `${error.message}; ${hint}`);
 }
 
-/** V8 reserves 10 GiB of addresses for each instance of WebAssembly, which libp2p's Noise uses. */
+/**
+ * The message if Node cannot allocate memory for WebAssembly. V8 reserves 10 GiB of addresses for
+ * each instance of WebAssembly, which libp2p's Noise encryption uses.
+ */
 const addressSpaceAdvice =
   'the address space is too small (ulimit -v, or LimitAS of systemd); remove that limit, which ' +
   'does not measure memory, or set NODE_OPTIONS=--disable-wasm-trap-handler';
 
-/** Advice for messages that are more specific than their code; null: the message needs none. */
+/**
+ * Advice by a pattern of the error message, which replaces the advice for the error's code. Null:
+ * the message needs no advice.
+ */
 const specificAdvice: readonly (readonly [RegExp, string | null])[] = [
   [
     /--secret-file|--to-all-groups|not a whole number$|the sum is not|one reply: |--stale|see "quorate members"/,
@@ -97,9 +104,10 @@ const specificAdvice: readonly (readonly [RegExp, string | null])[] = [
   [/:\d+ did not answer in time$/, 'set a longer --timeout, or use other servers with -t'],
 ];
 
-/** What to do next; null: no advice. */
+/** The advice that is printed after an error's message; null: there is none. */
 function hintFor({ code, message }: QuorateError): string | null {
-  // It may quote any other error, whose advice would be to repeat the write.
+  // The message of a write in doubt may quote any other error. The advice for that quoted error
+  // would be to repeat the write, which could then take effect twice.
   if (message.includes('may still take effect')) return advice[code] ?? null;
   const found = specificAdvice.find(([pattern]) => pattern.test(message));
   return found === undefined ? (advice[code] ?? null) : found[1];

@@ -30,5 +30,5 @@ export const globalParameters = {
   '--json': kind.flag('print JSON, one object per line'),
 };
 
-/** Their values. Times are milliseconds. */
+/** The parsed values of the options that every command takes. Times are milliseconds. */
 export type GlobalOptions = Values<typeof globalParameters>;

@@ -1,5 +1,5 @@
 /**
- * Lets Ctrl-C end a command of the shell that waits for something that takes no signal.
+ * Lets Ctrl-C end a command of `quorate shell` while it awaits a call that takes no AbortSignal.
  */
 
 import { AbortWatch, abortReason } from '../../client/support/abort.js';

@@ -1,6 +1,6 @@
 /**
- * The user of a command. Invariant: a password or a token is never an argument, where other users
- * of the machine could see it.
+ * Finds the login and the certificates with which a command connects. Invariant: a password or a
+ * token is never an argument, where other users of the machine could see it.
  */
 
 import { readFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
 import type { GlobalOptions } from './global-options.js';
 
-/** Passwords that were typed, by user. A shell asks only once. */
+/** Passwords that were typed, by user, so that `quorate shell` asks only once. */
 const typed = new Map<string, string>();
 
 /** The options of `connect` for these flags and the environment. @throws UsageError */
@@ -43,7 +43,7 @@ function read(flag: string, file: string | undefined): string | undefined {
 
 async function askPassword(user: string): Promise<string> {
   if (!process.stdin.isTTY) throw new UsageError('--user needs a terminal, or QUORATE_PASSWORD');
-  // Without an output, what is typed is not shown.
+  // Readline gets no output stream, so that the password is not echoed.
   const terminal = createInterface({ input: process.stdin, terminal: true });
   process.stderr.write(`password of ${user}: `);
   const password = await new Promise<string | null>((resolve) => {

@@ -12,7 +12,10 @@ import { describeError } from './error-text.js';
 /** Interval of the checks, milliseconds. */
 const askMillis = 3000;
 
-/** Runs a command that continues until Ctrl-C. @param everyMillis interval of the checks */
+/**
+ * Runs a command that continues until Ctrl-C, and meanwhile reports outages of the cluster.
+ * @param everyMillis interval of the checks for an outage
+ */
 export async function withOutageNotice(
   client: Client,
   command: () => Promise<void>,
@@ -27,7 +30,10 @@ export async function withOutageNotice(
   }
 }
 
-/** Reports an outage at the second failed check in a row: by then an election has ended. */
+/**
+ * Polls the server's status until `signal` is aborted. An outage is reported only at the second
+ * failed check in a row, so that a normal election causes no warning.
+ */
 async function notice(client: Client, everyMillis: number, signal: AbortSignal): Promise<void> {
   let failedChecks = 0;
   for (;;) {
@@ -41,7 +47,7 @@ async function notice(client: Client, everyMillis: number, signal: AbortSignal):
   }
 }
 
-/** Why no changes can arrive; null: they can. */
+/** Why the server in use cannot deliver changes at the moment; null: it can. */
 async function outageAt(client: Client, timeoutMillis: number): Promise<string | null> {
   try {
     const { waitingFor } = (await client.status({ timeoutMillis })).self;

@@ -19,7 +19,7 @@ interface Details<Value> {
 
 /** Where a text was found on the command line. */
 interface Occurrence {
-  /** It is after `--`. */
+  /** True if the text comes after `--`. */
   readonly isLiteral: boolean;
   /** The value so far, if the option is repeated. */
   readonly before?: unknown;
@@ -38,7 +38,10 @@ export interface Parameter<Value = unknown> extends Details<Value> {
 /** All parameters of a command, in the order of its help. */
 export type ParameterTable = Readonly<Record<string, Parameter>>;
 
-/** Declares parameters with one kind of value. Without a default, the value may be missing. */
+/**
+ * A function that declares a parameter with one type of value. The parsed value may be undefined,
+ * unless the parameter has a default or is required.
+ */
 export interface Kind<Value> {
   (
     help: string,
@@ -47,12 +50,15 @@ export interface Kind<Value> {
   (help: string, details?: Details<Value>): Parameter<Value | undefined>;
 }
 
-/** The kind of value that `read` parses. Without it, the value stays as the parser gives it. */
+/**
+ * Creates a kind of parameter whose text `read` parses. Without `read`, the value stays as the
+ * parser gives it.
+ */
 export function kindOf<Value>(read?: Reader<Value>, choices?: readonly string[]): Kind<Value> {
   return (help: string, details?: Details<Value>) => ({ help, read, choices, ...details });
 }
 
-/** The kind for one of these texts. */
+/** A kind of parameter whose value must be one of these texts. */
 export function oneOf<const Choice extends string>(choices: readonly Choice[]): Kind<Choice> {
   return kindOf<Choice>(undefined, choices);
 }
@@ -61,7 +67,10 @@ type CamelCase<Name> = Name extends `${infer First}-${infer Rest}`
   ? `${First}${Capitalize<CamelCase<Rest>>}`
   : Name & string;
 
-/** `stream` for `-s, --stream <name>`, `wait` for `--no-wait`, `command` for `[command...]`. */
+/**
+ * The name of a parameter's value, from its key: `stream` for `-s, --stream <name>`, `wait` for
+ * `--no-wait`, `command` for `[command...]`.
+ */
 type NameOf<Key> = Key extends `${string}--${infer Long}`
   ? CamelCase<Long extends `no-${infer Name}` | `${infer Name} ${string}` ? Name : Long>
   : Key extends `${'<' | '['}${infer Name}${'>' | ']'}`
@@ -86,7 +95,10 @@ type OptionalIfUndefined<All> = {
   readonly [Name in keyof All as undefined extends All[Name] ? never : Name]: All[Name];
 } & { readonly [Name in keyof All]?: Exclude<All[Name], undefined> };
 
-/** Adds parameters to a command of the parser. @param defaults by key; they replace the table's */
+/**
+ * Adds parameters to a command of the parser.
+ * @param defaults by the parameters' keys; they replace the table's defaults
+ */
 export function addParameters(
   command: Command,
   table: ParameterTable,
@@ -136,7 +148,7 @@ function argumentOf(key: string, parameter: Parameter, command: Command): Argume
 function isBehindDashes(command: Command, position: number): boolean {
   let root = command;
   while (root.parent !== null) root = root.parent;
-  // The parser's types lack this field.
+  // Commander has the field `rawArgs`, but its types do not declare it.
   const { rawArgs: line } = root as Command & { readonly rawArgs: readonly string[] };
   const dashes = line.indexOf('--');
   return dashes !== -1 && command.args.length - position < line.length - dashes;

@@ -8,11 +8,16 @@ import type { SingleBar } from 'cli-progress';
 const unitBytes = 1024;
 const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
-/** @param total 0: unknown @param amount what is done, for people; by default the bytes */
+/**
+ * Updates a progress bar.
+ * @param total 0: unknown
+ * @param amount what is done, for people; by default the bytes
+ */
 type Update = (bytes: number, total: number, amount?: string) => void;
 
 /**
- * Runs `work` with a progress bar. Its second argument removes the bar until the next update.
+ * Runs `work` with a progress bar. The second argument of `work` removes the bar until the next
+ * update.
  * @param what the word before the amount, such as `verified`
  */
 export async function withProgress<T>(

@@ -8,7 +8,7 @@ import { readableMessage } from '../../transport/network/tls-errors.js';
 import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
 
-/** The names of the files. */
+/** The file names that `--cacert`, `--cert` and `--key` give. */
 export interface TlsFlags {
   readonly cacert?: string;
   readonly cert?: string;

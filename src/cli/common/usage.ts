@@ -8,7 +8,7 @@ import { UsageError } from './error-text.js';
 
 /**
  * Runs the command that the arguments name.
- * @returns false when they name only a group of commands, whose help was shown.
+ * @returns false when the arguments name only a group of commands, whose help was shown.
  * @throws UsageError for wrong arguments; errors of the command
  */
 export async function runCommandLine(program: Command, args: readonly string[]): Promise<boolean> {
@@ -53,7 +53,10 @@ export function validatePaths(command: Command): void {
   }
 }
 
-/** The help to refer to. @param isOption the parser took a word for an unknown option */
+/**
+ * The command that shows the right help after a usage error, such as `quorate put --help`.
+ * @param isOption the parser took an argument for an unknown option
+ */
 function helpFor(program: Command, args: readonly string[], isOption: boolean): string {
   let command = program;
   const path = ['quorate'];
@@ -79,7 +82,7 @@ export interface Suggestions {
   readonly files: 'none' | 'files' | 'directories';
 }
 
-/** A word and what it means. */
+/** A possible completion, and its line of help. */
 export interface Suggestion {
   readonly word: string;
   readonly help: string;
@@ -88,8 +91,8 @@ export interface Suggestion {
 const nothing: Suggestions = { candidates: [], files: 'none' };
 
 /**
- * Suggestions for the last word.
- * @param args all after the program's name; the last one is incomplete, and may be empty
+ * The completions for the last argument of a command line.
+ * @param args all arguments after the program's name; the last one is incomplete, and may be empty
  */
 export function suggest(program: Command, args: readonly string[]): Suggestions {
   const begun = args.at(-1) ?? '';
@@ -116,7 +119,7 @@ export function suggest(program: Command, args: readonly string[]): Suggestions 
   return { ...found, candidates: found.candidates.filter(({ word }) => word.startsWith(begun)) };
 }
 
-/** The option, if its value must come next. */
+/** The option that `word` names, if the next argument must be its value; otherwise null. */
 function awaitingValue(command: Command, word: string): Option | null {
   for (let at: Command | null = command; at !== null; at = at.parent) {
     const option = at.options.find(({ long, short }) => long === word || short === word);
@@ -144,7 +147,10 @@ function argumentsOf(command: Command, position: number): Suggestions {
   return { ...values, candidates: [...args, ...values.candidates] };
 }
 
-/** The values listed for an option or argument, or files if its name mentions them. */
+/**
+ * The completions for the value of an option or argument: its choices, and files or directories if
+ * its name contains `file` or `dir`.
+ */
 function valuesOf({ argChoices = [] }: Option | Argument, name: string): Suggestions {
   const args = argChoices.map((word) => ({ word, help: '' }));
   if (/\bdir\b/.test(name)) return { candidates: args, files: 'directories' };

@@ -1,5 +1,6 @@
 /**
- * `quorate etcd`: starts a server with etcd's flags. tools/migrate/etcd/etcd-flags.ts translates them.
+ * `quorate etcd`: starts a server with etcd's flags. tools/migrate/etcd/etcd-flags.ts translates
+ * them.
  */
 
 import { etcdVersion } from '../../api/etcd/etcd-version.js';
@@ -43,7 +44,10 @@ export function etcdVersionText(): string {
   return `etcd Version: ${etcdVersion}\nQuorate Version: ${programVersion()}\n`;
 }
 
-/** etcd's flags may have one dash. The parser would read `-trusted-ca-file` as our `-t`. */
+/**
+ * Gives etcd's long flags two dashes. etcd accepts one, but our parser would read
+ * `-trusted-ca-file` as the option `-t`.
+ */
 export function withTwoDashes(args: readonly string[]): readonly string[] {
   return args.map((argument) => argument.replace(/^-(?=[a-z][a-z\d-]{2,}(?:=|$))/, '--'));
 }

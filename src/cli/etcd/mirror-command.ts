@@ -1,5 +1,6 @@
 /**
- * The options of `quorate mirror`, and the lines that it prints. What it does is in mirror.ts.
+ * The options of `quorate mirror`, and the lines that it prints. The copying itself is in
+ * tools/migrate/etcd/mirror.ts.
  */
 
 import { InvalidArgumentError } from 'commander';
@@ -13,7 +14,7 @@ import { withOutageNotice } from '../common/outage-notice.js';
 import { kindOf } from '../common/parameters.js';
 import { type TlsFlags, tlsOf } from '../common/tls-flags.js';
 
-/** Least time between two lines of the same state. */
+/** Least time between two progress lines while the mirror stays in the same state, milliseconds. */
 const lineMillis = 2000;
 
 /** The command `mirror`. */

@@ -46,7 +46,8 @@ export const exportKeys = command({
           if (chunk.length < chunkChars) continue;
           yield Buffer.from(chunk);
           chunk = '';
-          // On standard output, the bar would be mixed with the lines, or with that of an import.
+          // No progress bar while the keys go to standard output. It would be mixed with their
+          // lines, or with the bar of an import that reads them.
           if (output !== '-') update(count, 0, counted(count, 'key'));
         }
         yield Buffer.from(chunk);

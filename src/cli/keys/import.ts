@@ -2,7 +2,8 @@
  * `quorate import`: writes the keys of an export, one transaction after the other.
  *
  * Invariants: unless the operator asks for it, no existing key changes, and no key that had a lease
- * comes back. After an error, the lines before those that it names are done, and no later one.
+ * comes back. An error names the lines that failed: all earlier lines are imported, and no later
+ * line is.
  */
 
 import { createReadStream, statSync } from 'node:fs';
@@ -28,10 +29,12 @@ import { base64 } from '../text/printable.js';
 const batchKeysMax = 500;
 const batchBytesMax = mebibyte;
 
-/** JSON may write one byte as six, and the line also has the names of its fields. */
+/** Longest line of an export. JSON may write one byte as six, and a line also has field names. */
 const lineBytesMax = 7 * commandBytesMax;
 
-/** Time limit of a transaction without --timeout, milliseconds: a failover must not end it. */
+/**
+ * Time limit of a transaction without --timeout, milliseconds: a failover must not end an import.
+ */
 const batchMillisMax = 30_000;
 
 const parameters = {
@@ -66,17 +69,22 @@ export const importKeys = command({
   },
 });
 
-/** The lines of one transaction. */
+/** The lines of an export that are imported in one transaction. */
 interface Batch {
   readonly firstLine: number;
   lastLine: number;
   bytes: number;
-  /** By their keys: a transaction cannot write a key twice. */
+  /**
+   * The parsed lines by their key in base64, to detect duplicates: a transaction cannot write a key
+   * twice.
+   */
   readonly pairs: Map<string, KeyLine>;
 }
 
-/** Reads lines only as fast as they are written. At a wrong one, it gives the lines before it, and
- * then throws. */
+/**
+ * Groups the input's lines into batches, and reads only as fast as the batches are written. At an
+ * invalid line, yields the lines before it and then throws.
+ */
 async function* batchesOf(input: Input, writer: KeyWriter): AsyncGenerator<Batch> {
   const after = (lastLine: number): Batch => {
     return { firstLine: lastLine + 1, lastLine, bytes: 0, pairs: new Map() };
@@ -106,7 +114,9 @@ async function* batchesOf(input: Input, writer: KeyWriter): AsyncGenerator<Batch
 
 /** Writes batches, and counts what happens to their keys. */
 class KeyWriter {
-  /** `existing` and `leased` keys were skipped. */
+  /**
+   * How many keys were imported, skipped because they exist, and skipped because they had a lease.
+   */
   readonly counts = { imported: 0, existing: 0, leased: 0 };
   readonly #client: Client;
   readonly #options: Options;
@@ -130,7 +140,7 @@ class KeyWriter {
 
   /** Adds to an error where it happened, and what was written before. */
   stoppedAt(where: string, error: Error): Error {
-    // In the shell, Ctrl-C gives an error whose message cannot be changed.
+    // In `quorate shell`, Ctrl-C gives an abort error, whose message is read-only.
     if (this.#context.signal?.aborted) return error;
     error.message = `${where} (before that: ${this.summary()}): ${error.message}`;
     return error;

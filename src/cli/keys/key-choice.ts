@@ -21,7 +21,10 @@ export type Choice =
 /** All keys. */
 const everyKey: Choice = { prefix: new Uint8Array(0) };
 
-/** A key or a prefix as an argument. @param advice ends the message about an empty one */
+/**
+ * A key or a prefix as an argument.
+ * @param advice is appended to the error message for an empty key
+ */
 export function keyArgument(advice = ''): Kind<Uint8Array> {
   return kindOf((text, { isLiteral }) => {
     const key = isLiteral ? argumentBytes(text) : keyOf(text);
@@ -46,7 +49,10 @@ export const choice = {
   '--all': kind.flag('all keys', { conflicts: ['prefix', 'from', 'to'] }),
 };
 
-/** The selected keys; null: none. @throws UsageError for two selections at once */
+/**
+ * The keys that the parameters select; null: they select none.
+ * @throws UsageError for two selections at once
+ */
 export function choiceOf({ key, prefix, all, from, to }: Values<typeof choice>): Choice | null {
   const isRange = from !== undefined || to !== undefined;
   if (key !== undefined) {
@@ -67,22 +73,28 @@ export const listedKeys = {
   '--to <key>': keyOption('end of the range (not included)'),
 };
 
-/** The keys that these select. @throws UsageError for two selections at once */
+/**
+ * The keys that `[prefix]`, `--from` and `--to` select; without them, all keys.
+ * @throws UsageError for two selections at once
+ */
 export function listedKeysOf({ prefix, from, to }: Values<typeof listedKeys>): Keys {
   return keysOf(choiceOf(defined({ key: prefix, prefix: true, from, to })) ?? everyKey);
 }
 
-/** @throws UsageError that says how to select keys */
+/**
+ * Fails a command that needs keys but was given none.
+ * @throws UsageError that says how to select keys
+ */
 export function nothingChosen(verb: string): never {
   throw new UsageError(`nothing to ${verb}: give KEY, --from and --to, or --all`);
 }
 
-/** The keys, as the client takes them. */
+/** Converts the selected keys to the argument that the client library takes. */
 export function keysOf(chosen: Choice): Keys {
   return 'key' in chosen ? chosen.key : chosen;
 }
 
-/** The keys, as fields for JSON. */
+/** The selected keys as fields of the output of `--json`. */
 export function chosenJson(chosen: Choice): object {
   if ('key' in chosen) return jsonBytes('key', chosen.key);
   if ('prefix' in chosen) return jsonBytes('key', chosen.prefix);
@@ -90,7 +102,7 @@ export function chosenJson(chosen: Choice): object {
   return { ...jsonBytes('from', from), ...(to === undefined ? {} : jsonBytes('to', to)) };
 }
 
-/** Says that none of the keys exists. */
+/** The message that says that none of the selected keys exists. */
 export function noneText(chosen: Choice): string {
   if ('key' in chosen) return `there is no key "${shownKey(chosen.key)}"`;
   if ('prefix' in chosen) {

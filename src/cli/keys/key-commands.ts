@@ -196,7 +196,8 @@ const range = command({
     'range --min-mod-revision 100      # what changed since',
   ],
   async run(given, { connect, limits, json, report }) {
-    // The other options have the same names in the client.
+    // The options in `others` have the same names in the client library, and are passed on as they
+    // are.
     const { prefix, from, to, limit, count, sort, stale, maxStaleness, ...others } = given;
     const keys = listedKeysOf(given);
     const client = await connect();
@@ -206,7 +207,7 @@ const range = command({
       return report({ count: found.count, revision: found.revision }, String(found.count));
     }
     const pairs: KeyValue[] = [];
-    // One key more than the limit shows whether there are more.
+    // One key more than the limit is requested, to find out whether there are more.
     for await (const pair of client.rangeAll(keys, { ...options, limit: limit + 1 })) {
       if (pairs.length === limit) {
         warn(`showing only the first ${limit} keys; use --limit for more`);
@@ -251,7 +252,7 @@ const watch = command({
   },
 });
 
-/** The JSON has the field names of the client library. */
+/** The command `txn`. Its JSON has the field names of the client library's `Transaction`. */
 const txn = command({
   description: 'run a transaction, given as JSON',
   parameters: { '[json]': kind.text('the transaction (default: standard input)'), ...idempotency },
@@ -291,7 +292,7 @@ function revisionLines({ revision, events }: WatchedRevision): readonly string[]
   });
 }
 
-/** The previous value, if it was requested. */
+/** The suffix of a line that shows a key's previous value; empty if there is none. */
 function beforeText(previous: KeyValue | null | undefined): string {
   return previous ? `  (before: ${shownData(previous.value)})` : '';
 }
@@ -316,7 +317,9 @@ function keysText(pairs: readonly KeyValue[], isKeysOnly: boolean): Promise<stri
   return table(head, rows);
 }
 
-/** A result in a form that JSON can represent, with all nested values. */
+/**
+ * Converts the result of an operation for JSON: each nested key and value becomes text or base64.
+ */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain);
   if (typeof value !== 'object' || value === null) return value;
@@ -336,7 +339,7 @@ function pairJson(pair: KeyValue): Record<string, unknown> {
   };
 }
 
-/** JSON may write one byte as six: `\u0000`. */
+/** Longest JSON of a transaction, bytes. JSON may write one byte as six: `\u0000`. */
 const bytesMax = 6 * commandBytesMax;
 
 /** The transaction in `argument`, or else in standard input. @throws UsageError */
@@ -356,7 +359,10 @@ async function givenTransaction(
   }
 }
 
-/** The `lease` of a put or a condition, written as `--json` writes it. @throws UsageError */
+/**
+ * Parses a `lease` in the JSON of a transaction, where ids are written as `--json` prints them.
+ * @throws UsageError
+ */
 function leaseIn(value: unknown): unknown {
   if (value === null || value === 0) return 0;
   if (value === 'keep') return value;
@@ -373,7 +379,10 @@ function leaseIn(value: unknown): unknown {
   }
 }
 
-/** A value of the JSON, with `{"base64": …}` decoded. @throws UsageError */
+/**
+ * Checks one value in the JSON of a transaction, and decodes `{"base64": …}` to bytes.
+ * @throws UsageError
+ */
 function checked(value: unknown): unknown {
   if (typeof value === 'string' && !value.isWellFormed()) {
     throw new UsageError(

@@ -12,7 +12,7 @@ import { counted } from '../text/folded.js';
 import { shownKey } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';
 
-/** A lease is renewed after this fraction of its TTL: one third. */
+/** A lease is renewed this many times within its time to live. */
 const keepaliveShare = 3;
 
 /** Longest time between two renewals, milliseconds. Timers support at most 24 days. */
@@ -71,7 +71,7 @@ const grant = command({
   examples: ['lease grant', 'lease grant --ttl 10s'],
   async run({ ttl, id }, { connect, limits, report }) {
     const client = await connect();
-    // The library rejects an id that is too large for a number.
+    // An id that is too large for a number is rounded here, but the client library then rejects it.
     const number = id === undefined ? undefined : Number(id);
     const granted = await client.grantLease({ ttlMillis: ttl, id: number, ...limits() });
     const [lease, ttlMillis] = [formatLeaseId(granted.id), granted.ttlMillis];

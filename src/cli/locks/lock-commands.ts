@@ -1,7 +1,7 @@
 /**
  * `quorate lock` and `quorate elect`: hold a lock or a leadership while a command runs, or until
- * Ctrl-C. Whatever ends them, they first release what they hold. With options, they show who holds
- * it, or take it away from its holder.
+ * Ctrl-C. Both release the lock or leadership before they exit. `--show` lists the holders and
+ * waiters, and `--release` takes the lock away from its holder.
  */
 
 import { CommandError, QuorateError } from '../../base/errors.js';
@@ -24,7 +24,7 @@ import { shownData } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';
 import { table } from '../text/table.js';
 
-/** Time between two looks at how long a lock is still held. */
+/** Time between two checks of how long a lock is still certainly held, milliseconds. */
 const checkMillis = 50;
 
 const holdOptions = {
@@ -85,7 +85,8 @@ export const elect = command({
   },
   examples: ['elect primary db1 -- ./serve.sh', 'elect primary --observe', 'elect primary'],
   async run(given, context) {
-    // Without a value, the parser takes the first argument after -- for it.
+    // If no value is given, the parser takes the first argument after `--` for the value. So the
+    // arguments are divided again, by whether they come after `--`.
     const rest = given.value === undefined ? [] : [given.value, ...given.command];
     const args = passable(rest.filter(({ isLiteral }) => isLiteral).map(({ text }) => text));
     const [first, ...more] = rest.filter(({ isLiteral }) => !isLiteral);
@@ -98,7 +99,10 @@ export const elect = command({
   },
 });
 
-/** Whether the options are those of an operator. @throws UsageError if they do not fit together */
+/**
+ * Whether `--show` or `--release` is given, so that the command does not take the lock itself.
+ * @throws UsageError if they do not fit together
+ */
 function isOperating({ show, release, token, etcd }: OperatorValues, args: readonly unknown[]) {
   if (token !== undefined && !release) throw new UsageError('--token needs --release');
   if (etcd && !show && !release) throw new UsageError('--etcd needs --show or --release');
@@ -108,7 +112,7 @@ function isOperating({ show, release, token, etcd }: OperatorValues, args: reado
   return show || release;
 }
 
-/** Shows a queue, or releases its holder. */
+/** Runs `--show`, which lists the holders and waiters of a lock, or `--release`. */
 async function operate(
   { connect, limits, json, report }: CommandContext,
   { name, release, token, etcd }: OperatorValues,
@@ -119,7 +123,7 @@ async function operate(
   if (release) {
     const releasing = client.releaseLock(name, { ...options, ...(token && { token }) });
     const holder = await releasing.catch((error: unknown) => {
-      // The usual advice for these codes is for writers.
+      // The usual advice for FENCED and CONFLICT is meant for writers, and would mislead here.
       const isOwn = error instanceof QuorateError && /^(?:FENCED|CONFLICT)$/.test(error.code);
       throw isOwn ? new CommandError(`${error.message}; --show lists the tokens`) : error;
     });
@@ -141,7 +145,7 @@ async function operate(
   if (more) warn('the queue is longer: these are the first in it');
 }
 
-/** etcd's clients give a lock no value. */
+/** Describes a holder by its value, or by its lease: etcd's clients give a lock no value. */
 function whoOf({ value, lease }: Leader): string {
   return value.length > 0 ? shownData(value) : `the owner of lease ${formatLeaseId(lease)}`;
 }

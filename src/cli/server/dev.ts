@@ -18,7 +18,7 @@ export const dev = command({
   examples: ['dev', 'dev --servers 5 --data data', 'dev kill-leader'],
   subcommands: { 'kill-leader': killLeader },
   async run(given, { options: { secretFile } }) {
-    // The servers inherit it.
+    // The servers are child processes, and get the secret file through the environment.
     if (secretFile !== undefined) process.env['QUORATE_SECRET_FILE'] = secretFile;
     const { runLocalCluster } = await import('./local-cluster.js');
     return runLocalCluster(given);

@@ -12,7 +12,10 @@ import { namedTargets } from '../common/context.js';
 import { counted, folded } from '../text/folded.js';
 import { givenFlags, optionOf } from './start.js';
 
-/** The settings that matter most to the checks. Others can come from the file or from variables. */
+/**
+ * The server settings that `doctor` takes as flags, because they matter most to its checks. Other
+ * settings can come from the configuration file or the environment.
+ */
 const flags = [
   'listen',
   'peers',

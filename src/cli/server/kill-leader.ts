@@ -3,7 +3,8 @@
  *
  * Invariant: no other process is killed. So no process id is taken from a file or from a server,
  * where it could be old or belong to another machine. The operating system tells which process has
- * the other end of our connection to the leader. It must have a log open, which no proxy has.
+ * the other end of our connection to the leader. That process must have a write-ahead log open, so
+ * a proxy is never killed.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -39,7 +40,10 @@ export const killLeader = command({
   },
 });
 
-/** Returns a client whose connection to the leader is the only one of this process. */
+/**
+ * Connects to the leader, and closes the previous client, so that this process has no other
+ * connection.
+ */
 async function connectToLeader(context: CommandContext) {
   const client = await context.connect();
   const status = await client.status();
@@ -51,7 +55,10 @@ async function connectToLeader(context: CommandContext) {
   return context.connect({ targets, clusterId: status.clusterId ?? 'any' });
 }
 
-/** The server at the other end of a client's connections to `address`; null: it is not visible. */
+/**
+ * The process id of the server at the other end of a client's connections to `address`; null: no
+ * such process is visible.
+ */
 export function serverProcess(files: OpenFiles, clientPid: number, address: string): number | null {
   const port = address.slice(address.lastIndexOf(':'));
   const own = files.get(clientPid) ?? [];
@@ -66,7 +73,7 @@ export function serverProcess(files: OpenFiles, clientPid: number, address: stri
   return null;
 }
 
-/** The open files according to Linux. */
+/** The open files and connections of all visible processes, from Linux's /proc. */
 function filesInProc(): OpenFiles {
   // The /proc of another pid namespace has ids that mean other processes here.
   if (unlessHidden(() => readlinkSync('/proc/self')) !== String(process.pid)) return new Map();
@@ -89,13 +96,19 @@ function filesInProc(): OpenFiles {
   return files;
 }
 
-/** An end of a connection in /proc/net/tcp. For a listener on `::`, IPv4 has a prefix. */
+/**
+ * Converts an address of /proc/net/tcp or tcp6 to `HOST:PORT`. Removes the prefix of an IPv4-mapped
+ * address, which a server that listens on `::` has.
+ */
 function endOf(text: string): string {
   const [host = '', port = ''] = text.split(':');
   return `${host.replace(/^0{16}FFFF0000/, '')}:${Number.parseInt(port, 16)}`;
 }
 
-/** Processes end at any time, and those of other users cannot be read. */
+/**
+ * Reads from /proc; null if that fails. Processes may end at any time, and those of other users
+ * cannot be read.
+ */
 function unlessHidden<T>(read: () => T): T | null {
   try {
     return read();

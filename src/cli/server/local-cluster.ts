@@ -19,7 +19,7 @@ import { UsageError } from '../common/error-text.js';
 
 const host = '127.0.0.1';
 const portDefault = 5555;
-/** Above this port, the system assigns ports to outgoing connections. */
+/** The highest port to try. Above it, the system assigns ports to outgoing connections. */
 const portMax = 32_767;
 const serversMax = 15;
 
@@ -30,14 +30,23 @@ const readyMillisMax = 60_000;
  * without it. */
 const restartMillis = 5000;
 
-/** A server that has not stopped after this time is killed, milliseconds. It may be paused. */
+/**
+ * A server that has not stopped after this time is killed, milliseconds. Its process may be
+ * suspended.
+ */
 const stopMillisMax = 10_000;
 
-/** Without it, `--data data` would take over the directory of a plain `quorate start`. */
+/**
+ * The prefix of each server's data directory. Without it, `--data data` would take over the
+ * directory of a plain `quorate start`.
+ */
 const directoryPrefix = 'dev-';
 
-/** Settings that the servers may take from the environment. Others are for other servers: a port of
- * metrics can be used only once, and a directory of backups may be that of a real cluster. */
+/**
+ * Settings that the servers may take from the environment. All other QUORATE_ variables are
+ * removed, because they are meant for other servers: a port of metrics can be used only once, and a
+ * directory of backups may be that of a real cluster.
+ */
 const settings = [
   'QUORATE_SECRET_FILE',
   'QUORATE_CONSOLE',
@@ -69,7 +78,8 @@ export async function runLocalCluster(options: LocalClusterOptions): Promise<num
   const addresses = await freeAddresses(servers, port);
   const directory = data ?? fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-dev-'));
   const cluster = new LocalCluster(addresses, directory);
-  // Also if the output of this process was closed, as by head.
+  // The cleanup is in an exit handler, so that it also runs if this process exits because its
+  // output was closed, as by `head`.
   process.once('exit', () => {
     cluster.kill('SIGKILL');
     if (data === undefined) fs.rmSync(directory, { recursive: true, force: true });
@@ -97,7 +107,11 @@ export async function runLocalCluster(options: LocalClusterOptions): Promise<num
   return 0;
 }
 
-/** Fewer servers than before may be no majority. More of them join. @throws UsageError */
+/**
+ * Checks that at least as many servers start as the data directory had before. Fewer might be no
+ * majority; additional servers simply join.
+ * @throws UsageError
+ */
 function checkServerCount(data: string, servers: number): void {
   let before = 0;
   while (fs.existsSync(path.join(data, `${directoryPrefix}server${before + 1}`))) before += 1;
@@ -114,7 +128,7 @@ class LocalCluster {
   readonly #directory: string;
   readonly #children = new Map<string, ChildProcess>();
   #fail = (_: Error): void => {};
-  /** The term of the leader that was named last. */
+  /** The term of the leader that was printed last. */
   #term = 0;
   #state: 'starting' | 'ready' | 'stopping' = 'starting';
 
@@ -147,7 +161,7 @@ class LocalCluster {
     );
   }
 
-  /** Sends a signal to all servers. @returns those that still run */
+  /** Sends a signal to all servers. @returns the processes that were still running */
   kill(signal: NodeJS.Signals): readonly ChildProcess[] {
     this.#state = 'stopping';
     const running = [...this.#children.values()].filter(
@@ -157,7 +171,10 @@ class LocalCluster {
     return running;
   }
 
-  /** The status after a read, which only succeeds with a leader and a majority. */
+  /**
+   * Returns the cluster's status once it has a leader and a majority, which a successful read
+   * proves.
+   */
   async #statusWithLeader() {
     const { connect } = await import('../../client/connect.js');
     const targets = this.#addresses;
@@ -174,7 +191,7 @@ class LocalCluster {
     }
   }
 
-  /** Prints the leader, if there was an election since one was named. */
+  /** Prints the leader's name, if there was an election since the last leader was printed. */
   async #nameNewLeader(): Promise<void> {
     // The read fails if too many servers were stopped, or if the user has turned on authentication.
     const status = await this.#statusWithLeader().catch(() => null);
@@ -188,16 +205,18 @@ class LocalCluster {
     const peers = this.#addresses.filter((other) => other !== address);
     const data = path.join(this.#directory, directoryPrefix + name);
     const args = ['--id', name, '--listen', address, '--data', data];
-    // Either way it joins no other cluster, not even one that had a server at this address.
+    // With `--leader` or `--expect`, the server joins no other cluster, not even one that once had
+    // a server at this address.
     if (peers.length === 0) args.push('--leader');
     else args.push('--peers', peers.join(), '--expect', `${this.#addresses.length}`);
     const environment = Object.entries({ QUORATE_LOG_LEVEL: 'error', ...process.env }).filter(
       ([name]) => !name.startsWith('QUORATE_') || settings.includes(name),
     );
     const child = spawn(process.execPath, [...ownProgram, 'start', ...args, '--no-mdns'], {
-      // So Ctrl-C on the terminal reaches only this process.
+      // Each server has its own process group, so that Ctrl-C on the terminal reaches only this
+      // process.
       detached: true,
-      // The server ends when this channel closes.
+      // The server ends when the IPC channel closes, so it cannot outlive this process.
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       env: Object.fromEntries(environment),
     });
@@ -223,7 +242,10 @@ class LocalCluster {
   }
 }
 
-/** Addresses with free ports. @param port of the first one; undefined: any */
+/**
+ * Finds `count` addresses with consecutive free ports.
+ * @param port the first port; undefined: any
+ */
 async function freeAddresses(count: number, port?: number): Promise<readonly string[]> {
   for (let first = port ?? portDefault; ; first += count) {
     const ports = Array.from({ length: count }, (_, i) => first + i);

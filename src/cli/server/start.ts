@@ -1,6 +1,6 @@
 /**
- * `quorate start`: the options of a server. They are passed on as written; server/settings/config.ts checks
- * them together with the configuration file and the environment.
+ * `quorate start`: the options of a server. They are passed on as written;
+ * server/settings/config.ts checks them together with the configuration file and the environment.
  */
 
 import { type Command, Option } from 'commander';
@@ -33,7 +33,7 @@ milliseconds and bytes.`,
     for (const [heading, group] of Object.entries(settingGroups)) {
       parser.optionsGroup(`${heading}:`);
       for (const [name, setting] of Object.entries(group)) {
-        // That is an option of all commands.
+        // `--secret-file` is already a global option of all commands.
         if (name !== 'secretFile') parser.addOption(optionOf(name, setting));
       }
     }
@@ -44,7 +44,10 @@ milliseconds and bytes.`,
   },
 });
 
-/** The flag of a setting. Its choices and its default are only for the help and for completion. */
+/**
+ * The command-line option for a server setting. Its choices and its default serve only the help and
+ * completion.
+ */
 export function optionOf(name: string, setting: Setting): Option {
   const { placeholder, short, choices, byDefault } = setting;
   const help = plainText(setting.help);
@@ -69,7 +72,7 @@ export function givenFlags(parser: Command): Record<string, unknown> {
       throw new UsageError(`the value of ${name} is not UTF-8`);
     given[name] = value;
   }
-  // A global option, which the parser stores separately.
+  // `--secret-file` is a global option, so `parser.opts()` does not contain it.
   const { secretFile } = parser.optsWithGlobals<GlobalOptions>();
   if (secretFile !== undefined) given['secretFile'] = secretFile;
   return given;

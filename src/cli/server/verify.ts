@@ -15,7 +15,7 @@ import { counted } from '../text/folded.js';
 
 const parameters = { '<data-dir>': kind.name('data directory of a stopped server') };
 
-/** Prints the log. */
+/** The command `inspect`: prints the Raft log of a stopped server. */
 export const inspect = command({
   description: "print a stopped server's log as JSON lines",
   parameters,
@@ -28,7 +28,10 @@ export const inspect = command({
   },
 });
 
-/** Verifies a directory. As JSON: one object for each finding, then one for the directory. */
+/**
+ * The command `verify`: checks a data directory for damage. With `--json`, it prints one object for
+ * each finding, then one for the directory.
+ */
 export const verify = command({
   description: 'check the data directory of a stopped server for damage',
   parameters,

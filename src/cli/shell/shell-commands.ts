@@ -21,7 +21,7 @@ import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
 import { terminalText } from '../text/printable.js';
 
-/** The key of `write`, `value` and `guess`. */
+/** The key of the store that the shell's commands `write`, `value` and `guess` use. */
 const guessedKey = 'value';
 
 /** Commands that do not work in the shell. */
@@ -29,7 +29,7 @@ const outside: readonly string[] = ['start', 'dev', 'shell', 'completion', 'doct
 
 /** What the shell needs to run commands. */
 export interface ShellDeps {
-  /** The parser for one line. */
+  /** Builds the parser for one line of the shell. */
   readonly program: (ending: Ending, shell: ShellSide) => Command;
   readonly open: (options: GlobalOptions) => Promise<Client>;
 }
@@ -40,14 +40,14 @@ export class ShellCommands {
   readonly #deps: ShellDeps;
   #client: Promise<Client> | null = null;
   readonly #locks = new Map<string, Lock>();
-  /** Aborts the current line. */
+  /** Aborted by Ctrl-C, to end the line that is running. */
   #lineAbort = new AbortController();
   /** The default stream. */
   #stream = 'log';
-  /** Set by `exit`. */
+  /** True after the command `exit`. */
   isClosed = false;
 
-  /** @param options those of `quorate shell` */
+  /** @param options the global options with which `quorate shell` was started */
   constructor(options: GlobalOptions, deps: ShellDeps) {
     this.#options = options;
     this.#deps = deps;
@@ -59,7 +59,7 @@ export class ShellCommands {
     const ending: Ending = { code: exitCodes.done };
     try {
       await runCommandLine(this.#program(ending), parserArguments(splitLine(line)));
-      // After the ^C that the terminal shows.
+      // This ends the line on which the terminal has echoed ^C.
       if (ending.code === exitCodes.interrupted) print('');
     } catch (error) {
       // After Ctrl-C, no message is needed.
@@ -68,7 +68,7 @@ export class ShellCommands {
     await outputFlushed();
   }
 
-  /** Interrupts the current line only. @returns false: it was interrupted before, but still runs */
+  /** Interrupts the running line. @returns false if it was interrupted before, but still runs */
   interrupt(): boolean {
     if (this.#lineAbort.signal.aborted) return false;
     this.#lineAbort.abort();
@@ -86,7 +86,7 @@ export class ShellCommands {
   async close(): Promise<void> {
     const client = this.#client;
     this.#client = null;
-    // The client releases them when it closes.
+    // The locks need no release here: closing the client revokes their leases.
     this.#locks.clear();
     const connected = await client?.catch(() => null);
     await connected?.close();
@@ -143,7 +143,10 @@ export class ShellCommands {
     }).alias('quit');
   }
 
-  /** The present connection, with its locks, ends only when the new one works. */
+  /**
+   * The shell's command `connect`. The old connection and its locks end only when the new one
+   * works.
+   */
   async #connect(servers: string): Promise<string> {
     const options = {
       ...this.#options,
@@ -151,7 +154,7 @@ export class ShellCommands {
     };
     const opening = this.#deps.open(options);
     const client = await unlessAborted(opening, this.#lineAbort.signal).catch((error: unknown) => {
-      // After Ctrl-C it may still connect.
+      // After Ctrl-C the attempt may still succeed, and its client must then be closed.
       opening.then((late) => late.close()).catch(() => {});
       throw error;
     });
@@ -168,7 +171,7 @@ export class ShellCommands {
     if (!targets.some(mayBeName)) return targets;
     const status = await this.#connected()
       .then((client) => client.status(this.#limits))
-      // The present servers may be gone.
+      // The servers of the current connection may be gone. All names are then taken as host names.
       .catch(() => null);
     this.#lineAbort.signal.throwIfAborted();
     return targets.flatMap((target) => {
@@ -201,7 +204,10 @@ export class ShellCommands {
       : 'no, the value is different';
   }
 
-  /** Does not wait for a lock that is taken: the shell runs one command at a time. */
+  /**
+   * Acquires a lock for the shell. Does not wait if the lock is taken, because the shell runs only
+   * one command at a time.
+   */
   async #hold(name: string): Promise<string> {
     if (this.#locks.get(name)?.signal.aborted === false) return 'already held';
     const client = await this.#connected();
@@ -251,7 +257,10 @@ export class ShellCommands {
   }
 }
 
-/** The arguments for the parser. Alone, `read` and `lock NAME` are commands of the shell. */
+/**
+ * Rewrites a typed line for the parser. Without further arguments, `read` and `lock NAME` mean the
+ * shell's own commands `value` and `hold`.
+ */
 function parserArguments(typed: readonly string[]): readonly string[] {
   const args = typed[0] === 'quorate' ? typed.slice(1) : typed;
   const [first = '', name = '-'] = args;
@@ -265,11 +274,15 @@ function parserArguments(typed: readonly string[]): readonly string[] {
   return args;
 }
 
-/** The contents of '…', of "…", an escaped character, plain text, spaces, an unclosed quote. */
+/**
+ * Matches the parts of a line, in this order of groups: the contents of '…', the contents of "…",
+ * an escaped character, plain text, spaces, an unclosed quote.
+ */
 const parts = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\]+)|(\s+)|(.)/gs;
 
 /**
- * The arguments of a line. '…' is taken literally; in "…" only \" and \\ are escapes.
+ * Splits a line at spaces outside quotes, as system shells do, but without variables, patterns or
+ * pipes. '…' is taken literally; in "…" only \" and \\ are escapes.
  * @throws UsageError for an unclosed quote
  */
 export function splitLine(line: string): readonly string[] {

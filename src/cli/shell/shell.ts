@@ -23,7 +23,8 @@ export async function runShell(
   options: GlobalOptions,
   program: ShellDeps['program'],
 ): Promise<void> {
-  // Reports a wrong secret at once, and asks for a password before the first line.
+  // Reading the credentials now reports a bad secret file at once, and asks for a password before
+  // the first line.
   await credentialsOf(options);
   const commands = new ShellCommands(options, { program, open: openClient });
   try {
@@ -56,7 +57,8 @@ async function readTerminal(commands: ShellCommands): Promise<void> {
   });
   print('Type help for a list of commands, exit to leave.');
   readline.on('SIGINT', () => interrupted(readline));
-  // Lines that arrived before the end of the input must still run.
+  // Lines that arrived before the end of the input must still run, but readline must not be used
+  // after it has closed.
   let isOpen = true;
   readline.once('close', () => {
     isOpen = false;
@@ -120,7 +122,9 @@ function historyFile(): string {
   return process.env['QUORATE_HISTORY'] ?? join(homedir(), '.quorate_history');
 }
 
-/** The newest line first, as readline expects; empty if the file cannot be read. */
+/**
+ * Reads the history file, the newest line first, as readline expects. Empty if it cannot be read.
+ */
 function readHistory(): string[] {
   try {
     const lines = readFileSync(historyFile(), 'utf8').split('\n').filter(Boolean);
@@ -135,6 +139,6 @@ function remember(line: string): void {
   try {
     appendFileSync(historyFile(), `${line}\n`, { mode: 0o600 });
   } catch {
-    // A home that is read-only, say.
+    // The shell works without a history, for example if the home directory is read-only.
   }
 }

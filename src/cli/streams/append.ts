@@ -27,7 +27,7 @@ import {
 import { dataOf } from '../text/notation.js';
 import { streamTo } from './read.js';
 
-/** Limits for requests in progress: enough records to fill every batch, and a number of bytes. */
+/** Limits for the appends in flight: enough records to fill every batch, and a number of bytes. */
 const inFlightRecordsMax = 4096;
 const inFlightBytesMax = 8 * 1024 * 1024;
 
@@ -78,7 +78,11 @@ export const append = command({
   },
 });
 
-/** @param isLines each line of standard input is a record. @throws UsageError */
+/**
+ * The client library's options for the flags of `append`.
+ * @param isLines each line of standard input is a record.
+ * @throws UsageError
+ */
 function appendOptions(given: Values<typeof parameters>, isLines: boolean): AppendOptions {
   const { stream, key, delay, expectLast, fence, znode, view, idempotencyKey } = given;
   if (znode !== undefined && fence === undefined)
@@ -94,7 +98,7 @@ function appendOptions(given: Values<typeof parameters>, isLines: boolean): Appe
   };
 }
 
-/** The options for a line, counted from 1. */
+/** The options for appending line number `line` (from 1): its own sequence and idempotency key. */
 function optionsOfLine(options: AppendOptions, line: number): AppendOptions {
   const { expectSeq, idempotencyKey } = options;
   return {
@@ -121,7 +125,7 @@ export async function appendLines(
     appended.lastSeq = result.seq;
     if (context.json) printJson(result);
   };
-  /** The appends that were not yet waited for, oldest first. Each gives its bytes. */
+  /** The appends in flight, oldest first. Each resolves with the size of its record, bytes. */
   const inFlight: Promise<number>[] = [];
   let [line, readBytes, inFlightBytes] = [0, 0, 0];
   const send = async (record: Uint8Array, line: number): Promise<number> => {
@@ -138,7 +142,7 @@ export async function appendLines(
         inFlight.push(send(record, ++line));
         inFlightBytes += record.length;
         readBytes += text.length + 1;
-        // A bar would overwrite what somebody types.
+        // No progress bar if the input is a terminal: it would overwrite what the user types.
         if (!process.stdin.isTTY) update(readBytes, totalBytes, counted(appended.count, 'record'));
         while (inFlight.length >= inFlightRecordsMax || inFlightBytes >= inFlightBytesMax) {
           inFlightBytes -= (await inFlight.shift()) ?? 0;
@@ -149,7 +153,8 @@ export async function appendLines(
     }
     await Promise.all(inFlight);
   });
-  // An earlier line may fail later, and be in doubt.
+  // Errors do not arrive in the order of the lines. The earliest line is reported, because its
+  // outcome may be in doubt.
   const [first] = errors.sort((a, b) => a.line - b.line);
   if (first !== undefined) {
     const where = `line ${first.line} (${appended.count} other lines were appended)`;

@@ -24,7 +24,9 @@ const seqOrEnd = kindOf<number | 'end'>((text) => {
   throw new InvalidArgumentError('Expected a sequence number or "end".');
 });
 
-/** The client library has the defaults. */
+/**
+ * The parameters of `work`. Most declare no default, because the client library has the defaults.
+ */
 const workParameters = {
   '<queue>': kind.name('name of the stream'),
   '<command...>': kind.text('command to run for each record, after --'),
@@ -62,7 +64,10 @@ the record. After any other exit code, the record is delivered again.`,
   run: runJobs,
 });
 
-/** Runs commands until a signal or the limit. @returns the exit code. */
+/**
+ * Runs the child command for each delivered record, until a signal or `--limit`.
+ * @returns the exit code.
+ */
 async function runJobs(given: WorkValues, context: CommandContext): Promise<number> {
   const args = passable(given.command);
   const client = await context.connect();
@@ -77,7 +82,7 @@ async function runJobs(given: WorkValues, context: CommandContext): Promise<numb
     const environment = jobEnvironment(given.queue, job);
     const output = context.json ? process.stderr : process.stdout;
     const child = new ChildCommand(args, { environment, input, output });
-    // A command that cannot be started would fail for every record.
+    // A command that cannot be started would fail for every record, so the worker stops.
     if (!child.hasStarted) unstarted = child;
     left -= 1;
     if (left === 0 || !child.hasStarted) stopping.abort();

@@ -12,15 +12,15 @@ import { withOutageNotice } from '../common/outage-notice.js';
 import { shownData } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';
 
-/** It has the name of its stream if a prefix is followed. */
+/** A record to print. `stream` is set only when a prefix is followed. */
 type StreamRecord = ReadResult['records'][number] & { readonly stream?: string };
 
 const pageRecords = 1000;
 
-/** The key of the parameter whose default the shell sets with `use`. */
+/** The key of the parameter `--stream`. The shell's command `use` sets its default by this key. */
 export const streamOption = '-s, --stream <name>';
 
-/** That parameter. @param verb what the command does with the stream */
+/** The parameter `--stream` of a command. @param verb what the command does with the stream */
 export function streamTo(verb: string) {
   return { [streamOption]: kind.name(`the stream to ${verb}`, { default: 'log' }) };
 }
@@ -103,7 +103,10 @@ const follow = command({
 /** The commands that print records. */
 export const readCommands = { query, read, follow };
 
-/** The pages of the records that exist now; at least one. @param limit of the records in all */
+/**
+ * Reads the records that exist now, page by page. Yields at least one page, which may be empty.
+ * @param limit the most records in all pages together
+ */
 async function* pagesOf(
   { connect, limits }: CommandContext,
   first: ReadOptions,
@@ -112,10 +115,10 @@ async function* pagesOf(
   const client = await connect();
   let options = first;
   let left = limit;
-  // The first answer contains the end of the stream; later records were not requested.
+  // The end of the stream at the first answer. Reading stops there, even if more is appended.
   let end: number | undefined;
   do {
-    // A limit of 0 still requests the number of records.
+    // Even with a limit of 0, one record is requested: the answer has the stream's length.
     const size = Math.max(1, Math.min(left, pageRecords));
     const page = await client.read({ ...options, limit: size, ...limits() });
     end ??= page.nextSeq;
@@ -170,7 +173,9 @@ function termLine({ seq, term, data }: StreamRecord): string {
   return `  ${seq}  term ${term}  ${shownData(data)}`;
 }
 
-/** The number of records; and where they begin, if older ones were trimmed. */
+/**
+ * The heading of `query`: the number of records, and where they begin if older ones were trimmed.
+ */
 function headLine({ firstSeq, nextSeq }: ReadResult): string {
   const trimmed = firstSeq === 1 ? '' : `, below ${firstSeq} trimmed`;
   return `Log entries (${nextSeq - firstSeq} total${trimmed}):`;

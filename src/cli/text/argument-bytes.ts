@@ -13,9 +13,10 @@ import { UsageError } from '../common/error-text.js';
 const surrogateBase = 0xdc00;
 
 /**
- * The arguments as they were typed.
- * @param args as Node decoded them: the last ones of this process
- * @param commandLine reads them again, each ended by a zero byte
+ * Returns the arguments with their original bytes, where Node has replaced bytes that are not
+ * UTF-8.
+ * @param args the last arguments of this process, as Node decoded them
+ * @param commandLine reads the raw arguments, each ended by a zero byte
  * @throws UsageError when bytes were replaced that cannot be read again
  */
 export function originalArguments(
@@ -43,12 +44,15 @@ function keptArguments(commandLine: () => Uint8Array): readonly string[] {
   try {
     return Buffer.from(commandLine()).toString('latin1').split('\0').slice(0, -1);
   } catch {
-    // Another system than Linux, or no /proc.
+    // The system is not Linux, or has no /proc, so the original bytes cannot be read.
     return [];
   }
 }
 
-/** Decoders differ in how many replacements they write for the same bytes. */
+/**
+ * Whether Node may have decoded `bytes` as `argument`. Repeated U+FFFD count as one, because
+ * decoders differ in how many replacement characters they write for the same bytes.
+ */
 function isDecodedAs(argument: string, bytes: Buffer): boolean {
   const shortened = (text: string): string => text.replace(/\ufffd+/g, '\ufffd');
   return shortened(bytes.toString()) === shortened(argument);
@@ -60,7 +64,8 @@ export function textOfBytes(bytes: Uint8Array): string {
   if (whole !== null) return whole;
   let text = '';
   for (let at = 0; at < bytes.length; ) {
-    // No shorter part of a character decodes.
+    // The shortest length that decodes is that of the next character: no part of a character is
+    // valid.
     const length = [1, 2, 3, 4].find((size) => decodeUtf8(bytes, at, at + size) !== null);
     text +=
       length === undefined
@@ -71,7 +76,7 @@ export function textOfBytes(bytes: Uint8Array): string {
   return text;
 }
 
-/** The bytes of an argument. */
+/** The original bytes of an argument. Each lone surrogate becomes the byte that it stands for. */
 export function argumentBytes(argument: string): Uint8Array {
   if (argument.isWellFormed()) return Buffer.from(argument);
   const bytesOf = (character: string): Uint8Array =>

@@ -53,21 +53,27 @@ export function isStandardInput(argument: DataArgument | undefined): boolean {
 
 /** Standard input. @throws UsageError in the shell, whose lines come from there */
 export function standardInput({ shell }: CommandContext): NodeJS.ReadStream {
-  // Node would read it as an empty file.
+  // Node would read a directory as an empty file, without an error.
   if (fstatSync(0).isDirectory()) throw new UsageError('standard input is a directory');
   if (shell === undefined) return process.stdin;
   const message = 'commands in the shell have no standard input: give the data as an argument';
   throw new UsageError(`${message}, or use quorate outside the shell`);
 }
 
-/** Standard input, for data that nobody types. @throws UsageError on a terminal */
+/**
+ * Standard input, for commands that read a file or a pipe but never typed text.
+ * @throws UsageError on a terminal
+ */
 export function redirectedInput(context: CommandContext): NodeJS.ReadStream {
   const input = standardInput(context);
   if (!input.isTTY) return input;
   throw new UsageError('standard input is a terminal: redirect it, or name a file');
 }
 
-/** All bytes of a file; `-` is standard input. @throws CommandError when there are too many */
+/**
+ * All bytes of a file; `-` is standard input.
+ * @throws CommandError if there are more than `bytesMax`
+ */
 export async function fileBytes(
   file: string,
   context: CommandContext,

@@ -15,22 +15,23 @@ import { argumentBytes } from './argument-bytes.js';
 
 const mark = 'base64:';
 
-/** A value or a record, for people. */
+/** Formats a value or a record for people: as plain text, as a JSON string, or as `base64:…`. */
 export function shownData(bytes: Uint8Array): string {
   const text = decodeUtf8(bytes);
   if (text === null) return encoded(bytes);
   return isPlain(text) && !text.startsWith('"') ? text : printable(JSON.stringify(text));
 }
 
-/** A key, for people and for all commands that take a key. */
+/** Formats a key as plain text or as `base64:…`. All commands that take a key accept this form. */
 export function shownKey(bytes: Uint8Array): string {
   const text = decodeUtf8(bytes);
   return text !== null && isPlain(text) ? text : encoded(bytes);
 }
 
 /**
- * The key that `shownKey` writes as `argument`. Bytes that are not UTF-8 are rejected: most come
- * from a terminal with another encoding, and other terminals could not find the key.
+ * Parses a key on the command line; the inverse of `shownKey`. Bytes that are not UTF-8 are
+ * rejected: most come from a terminal with another encoding, and other terminals could not find the
+ * key.
  * @throws UsageError
  */
 export function keyOf(argument: string): Uint8Array {
@@ -40,7 +41,10 @@ export function keyOf(argument: string): Uint8Array {
   throw new UsageError(`the key is not UTF-8; to use these bytes, write ${encoded(bytes)}`);
 }
 
-/** The value or record that `shownData` writes as `argument`. @throws UsageError */
+/**
+ * Parses a value or a record on the command line; the inverse of `shownData`.
+ * @throws UsageError
+ */
 export function dataOf(argument: string): Uint8Array {
   if (argument.startsWith(mark)) return decoded(argument);
   if (!argument.startsWith('"')) return argumentBytes(argument);
@@ -48,12 +52,12 @@ export function dataOf(argument: string): Uint8Array {
     const text: unknown = JSON.parse(argument);
     if (typeof text === 'string') return Buffer.from(text);
   } catch {
-    // Said below.
+    // Invalid JSON gets the usage error below.
   }
   throw new UsageError(`${printable(argument)} begins with a quote but is not a JSON string`);
 }
 
-/** Whether a terminal shows the text exactly as it is, and it is no other notation. */
+/** Whether a terminal shows the text exactly as it is, and it cannot be mistaken for `base64:…`. */
 function isPlain(text: string): boolean {
   const isVisible = printable(text) === text && !text.includes('\t') && text.trim() === text;
   return isVisible && text !== '' && !text.startsWith(mark);

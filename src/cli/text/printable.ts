@@ -8,7 +8,10 @@ import { printable } from '../../base/text/one-line.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { Base64 } from '../../proto/client/key-lines.js';
 
-/** Data for a terminal: text with its line breaks, without the last one; or base64. */
+/**
+ * Formats data for a terminal: text keeps its line breaks, except a final one; other bytes are
+ * base64.
+ */
 export function terminalText(bytes: Uint8Array): string {
   const text = decodeUtf8(bytes);
   if (text === null) return `base64:${base64.encode(bytes)}`;
@@ -21,7 +24,7 @@ export function jsonBytes(name: string, bytes: Uint8Array): Record<string, strin
   return text === null ? { [`${name}Base64`]: base64.encode(bytes) } : { [name]: text };
 }
 
-/** Node's base64. */
+/** Encodes and decodes base64 with Node's Buffer. */
 export const base64: Base64 = {
   encode: (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64'),
   decode: (text) => Buffer.from(text, 'base64'),

@@ -14,7 +14,10 @@ import { kindOf } from '../common/parameters.js';
 
 const daysMax = 36_500;
 
-/** The name is also part of the names of files. */
+/**
+ * The parameter for a certificate's user. Few characters are allowed, because the name becomes part
+ * of file names.
+ */
 const userName = kindOf((text) => {
   if (/^[\w@][\w.@:-]{0,63}$/.test(text)) return text;
   throw new InvalidArgumentError('Expected at most 64 letters, digits and "_.@:-".');

@@ -216,7 +216,10 @@ function namesOf({ name, on, prefix = false }: Values<typeof nameParameters>): N
   return { on, name: keyOf(name), isPrefix: prefix };
 }
 
-/** Sets the password of a file. Without a file, it makes one and prints it. */
+/**
+ * Adds a user or changes its password. The password is read from `file`; without a file, a random
+ * one is generated and printed.
+ */
 async function withPassword(
   context: CommandContext,
   $case: 'addUser' | 'setPassword',
@@ -240,7 +243,8 @@ async function withPassword(
   try {
     await client.changeAuth({ $case, value: { user, hash } }, context.limits());
   } catch (error) {
-    // After a change of one's own password, the repeat of a lost request cannot log in.
+    // If users change their own password and the answer is lost, the repeated request fails to log
+    // in with the old password. So UNAUTHENTICATED does not prove that nothing was changed.
     const isLoggedOut = $case === 'setPassword' && hasCode(error, 'UNAUTHENTICATED');
     const isInDoubt = isLoggedOut || hasCode(error, 'TIMEOUT') || hasCode(error, 'SESSION_EXPIRED');
     if (isInDoubt) show('if it was set despite the error');

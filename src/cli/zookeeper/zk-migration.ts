@@ -14,7 +14,7 @@ import { print, printJson } from '../common/context.js';
 import { withProgress } from '../common/progress.js';
 import { counted } from '../text/folded.js';
 
-/** Creates the data directory of a new cluster's first server. */
+/** The command `zk import`: creates the data directory of a new cluster from ZooKeeper's data. */
 export const importZnodes = command({
   description: "create the first server of a new cluster from ZooKeeper's data",
   parameters: {
@@ -49,7 +49,7 @@ export const importZnodes = command({
   },
 });
 
-/** Writes a data directory for ZooKeeper. */
+/** The command `zk export`: writes a data directory from which ZooKeeper can start. */
 export const exportZnodes = command({
   description: 'write a data directory from which ZooKeeper can start',
   parameters: {

@@ -84,8 +84,10 @@ const get = command({
   },
 });
 
-/** It fails when the connection ends, because ZooKeeper's protocol cannot tell what has happened
- * since. */
+/**
+ * The command `zk watch`. It fails when the connection ends, because ZooKeeper's protocol cannot
+ * report the changes that were missed meanwhile.
+ */
 const watch = command({
   description: 'print the changes of a znode, until Ctrl-C',
   parameters: {
@@ -138,7 +140,8 @@ const rm = command({
   notes,
   examples: ['zk rm /app/colour', 'zk rm -r /app'],
   async run({ path, recursive, ifVersion, ...tls }, context) {
-    // Only the last step would fail, after everything else is gone.
+    // These znodes cannot be deleted. Without this check, a recursive deletion would fail only at
+    // its last step, after all descendants are gone.
     if (['/', '/zookeeper', '/zookeeper/quota'].includes(path)) {
       throw new CommandError(`${path} cannot be deleted; name one of its children`);
     }
@@ -162,7 +165,7 @@ export const zk = command({
   subcommands: { ls, get, watch, set, rm, import: importZnodes, export: exportZnodes },
 });
 
-/** Opens a session, runs `use`, and ends the session. */
+/** Opens a ZooKeeper session, runs `use`, and ends the session. */
 async function withSession<T>(
   { options, ownOptions, signal }: CommandContext,
   flags: TlsFlags,
@@ -175,7 +178,8 @@ async function withSession<T>(
   const { unlessAborted } = await import('../common/interruptible.js');
   const { ZooKeeperClient } = await import('../../tools/migrate/zookeeper/zookeeper-client.js');
   const tls = await tlsOf(flags);
-  // Not by QUORATE_USER or the shell: without TLS, this protocol sends the password as plain text.
+  // Only an explicit --user logs in, not QUORATE_USER or the shell's user: without TLS, ZooKeeper's
+  // protocol sends the password as plain text.
   const { user, password } = ownOptions.user === undefined ? {} : await loginOf(ownOptions);
   const owner = (user === undefined && process.env['QUORATE_ZK_USER']) || null;
   const isHttps = targetsOf(options).some((target) => /^https:\/\//i.test(target));
@@ -243,7 +247,7 @@ function childOf(path: string, name: string): string {
   return `${path === '/' ? '' : path}/${name}`;
 }
 
-/** The result of a call; null if it fails for this reason. */
+/** The result of a ZooKeeper call; null if it fails with this reason, such as `noNode`. */
 async function unless<T>(reason: string, call: Promise<T>): Promise<T | null> {
   try {
     return await call;
