@@ -27,6 +27,8 @@ const periodicMillisMax = 6 * 60_000;
 /** As in etcd, a retention without a unit is in hours. */
 const hourMillis = 3_600_000;
 
+type Replica = Pick<ReplicaApi, 'state' | 'status' | 'execute'>;
+
 /** The server's settings of these names, and what follows from others. */
 export interface UpkeepSettings extends Pick<EtcdOptions, 'hash'> {
   readonly advertiseClientUrls: readonly string[];
@@ -41,7 +43,7 @@ export interface UpkeepSettings extends Pick<EtcdOptions, 'hash'> {
 /** Publishes the server's URLs. On the leader it also compacts the history. */
 export class EtcdUpkeep {
   readonly #settings: UpkeepSettings;
-  readonly #replica: Pick<ReplicaApi, 'state' | 'status' | 'execute'>;
+  readonly #replica: Replica;
   readonly #clock: Clock;
   /** Revisions that this server had, with their monotonic times, the oldest first. */
   readonly #past = new Queue<{ readonly millis: number; readonly revision: number }>();
@@ -51,11 +53,7 @@ export class EtcdUpkeep {
   #isExecuting = false;
   #timer: Timer | null = null;
 
-  constructor(
-    settings: UpkeepSettings,
-    replica: Pick<ReplicaApi, 'state' | 'status' | 'execute'>,
-    clock: Clock,
-  ) {
+  constructor(settings: UpkeepSettings, replica: Replica, clock: Clock) {
     this.#settings = settings;
     this.#replica = replica;
     this.#clock = clock;

@@ -9,7 +9,6 @@
  * at once, they exceed the memory for clients by at most one page.
  */
 
-import { assert } from '../../base/assert.js';
 import type { Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import type { KeyValue } from '../../base/data.js';
@@ -19,6 +18,7 @@ import type { RangeResponse, RangeStreamResponse } from '../../proto/generated/e
 import type { Writable } from '../../proto/protobuf.js';
 import { restOf } from '../../state/commands/built-commands.js';
 import type { RangeOp } from '../../state/commands/key-commands.js';
+import { replyOf } from '../common/api.js';
 import type { Call } from '../grpc/methods.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
@@ -214,9 +214,7 @@ export class LongRanges {
     this.#context.replica.readKeys(op, 'stale', (outcome) => {
       if (!outcome.ok) call.fail(etcdError(outcome.error));
       if (!outcome.ok || call.isClosed) return done(null);
-      const { result } = outcome.value;
-      assert(result.kind === 'range', 'a range has a result of its kind');
-      const { keys, more } = result;
+      const { keys, more } = replyOf(outcome.value.result, 'range');
       done({ keys, more, rest: more ? restOf(op, keys) : null });
     });
   }

@@ -6,7 +6,6 @@
  * Invariant: a range sees the changes that its transaction has made before it, and no others.
  */
 
-import { assert } from '../../base/assert.js';
 import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { keyAnswerBytesMax } from '../../base/limits.js';
@@ -18,6 +17,7 @@ import {
   type RangeOp,
   type TxnOp,
 } from '../../state/commands/key-commands.js';
+import { replyOf } from '../common/api.js';
 import { type Call, replyDropped, whileOpen } from '../grpc/methods.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError } from './etcd-errors.js';
@@ -183,8 +183,7 @@ export function withWholeRanges<Result extends KeyResult>(
       (outcome) => {
         if (!outcome.ok) return finish(outcome.error);
         if (isCutShort(range, outcome.value.result)) return finish();
-        const again = outcome.value.result;
-        assert(again.kind === 'range', 'a range has a result of its kind');
+        const again = replyOf(outcome.value.result, 'range');
         whole.set(found, again);
         left.keysMax -= again.keys.length;
         for (const { key, value } of again.keys) left.bytesMax -= key.length + value.length;

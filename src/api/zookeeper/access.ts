@@ -47,11 +47,6 @@ export class ZooKeeperAccess {
     return caller === anonymous ? undefined : caller;
   }
 
-  /** Whether this server may know too little to decide: it has not heard from a leader yet. */
-  get isUnsure(): boolean {
-    return !this.#authorizer.local.hasCaughtUp;
-  }
-
   /** Whether the user may read a node, or get its events. Any user may see the members. */
   mayRead(path: string): boolean {
     // Without a login the path does not matter, and each event asks for each watcher.
@@ -87,11 +82,6 @@ export class ZooKeeperAccess {
     // before.
     const isChecked = this.#needsLogin && !beforeLogin.has(operation);
     return isChecked ? this.principal.decide(operation, []) : null;
-  }
-
-  /** See `UserLimits.delay`. */
-  delay(): number {
-    return this.#authorizer.limits.delay(this.principal);
   }
 
   /** Whether the user may add one more to these watches. */

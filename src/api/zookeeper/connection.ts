@@ -23,12 +23,14 @@ import {
   type Identity,
   type ZkError,
   type ZnodeRequest,
+  type ZnodeWrite,
   zkError,
 } from '../../state/zookeeper/znode-commands.js';
 import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
 import { isPassword, passwordBytes, type ZnodeView } from '../../state/zookeeper/znodes.js';
 import type { Account } from '../admission/client-memory.js';
 import type { Authorizer } from '../auth/authorizer.js';
+import type { TurnBatcher } from '../common/turn-batcher.js';
 import { ZooKeeperAccess } from './access.js';
 import { Admission } from './admission.js';
 import { Authentication } from './authentication.js';
@@ -59,7 +61,6 @@ import {
 } from './requests.js';
 import { ended, errorName, Traffic } from './traffic.js';
 import type { Watches } from './watches.js';
-import { deleteBytes, type WriteBatches } from './write-batches.js';
 import {
   type ByteSocket,
   closeSoon,
@@ -79,6 +80,10 @@ export const sliceMillis = 4;
 /** Reads of one node between two checks of the clock. */
 const readsBetweenLooks = 64;
 
+/** The size of the shortest `delete` in a `multi`, bytes. When a session closes, each of its
+ * ephemeral nodes adds this weight to the batch of writes. */
+const deleteBytes = 19;
+
 const rejected: Read = { kind: 'known', error: zkError.noAuth };
 
 /** What the connections of one tree share. */
@@ -91,7 +96,9 @@ export interface ConnectionHost {
   readonly isOutdated: boolean;
   readonly watches: Watches;
   readonly lists: LongLists;
-  readonly batches: WriteBatches;
+  /** Collects the writes of all connections for the log, weighted by their bytes. Never add a write
+   * while the state machine applies an entry. */
+  readonly batches: TurnBatcher<ZnodeWrite>;
   readonly renewals: Renewals;
   readonly traffic: Traffic;
   /** Whether there has been no leader for longer than a failover takes. */
@@ -359,10 +366,11 @@ export class Connection implements Reader, Renewed {
 
   /** A session that begins here exists only in this server. */
   #beginReadOnly({ mayBeReadOnly, lastZxid, password, timeoutMillis }: Connect, now: number): void {
-    const { znodes } = this.host;
+    const { znodes, authorizer } = this.host;
     const known = znodes.sessions.get(this.session);
     const isForeign = known !== undefined && !isPassword(known, password);
-    if (mayBeReadOnly !== true || lastZxid > znodes.zxid || isForeign || this.access.isUnsure) {
+    const { hasCaughtUp } = authorizer.local;
+    if (mayBeReadOnly !== true || lastZxid > znodes.zxid || isForeign || !hasCaughtUp) {
       return this.close('this server has no leader');
     }
     this.session ||= this.attachment;
@@ -432,7 +440,7 @@ export class Connection implements Reader, Renewed {
       request.kind === 'write' ? this.access.audited(operation, request.request) : undefined;
     const begun = meter.begin();
     const open = { xid, code, request, bytes, reservedBytes: 0, cameAt, meter, begun, audited };
-    this.#delay(this.access.delay());
+    this.#delay(this.host.authorizer.limits.delay(this.access.principal));
     this.#isLastHeavy = request.kind !== 'write' && isHeavy(tree, request);
     if (request.kind !== 'write' && this.#open.length === 0 && this.#mayAnswer(request, 0)) {
       this.#answer(open, request);

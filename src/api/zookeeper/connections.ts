@@ -19,14 +19,18 @@ import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
 import type { ZnodeListener, ZnodeView } from '../../state/zookeeper/znodes.js';
 import type { Authorizer } from '../auth/authorizer.js';
 import type { ServerSession } from '../common/server-session.js';
+import { TurnBatcher } from '../common/turn-batcher.js';
 import { Connection, type ConnectionHost, outdatedReason, sliceMillis } from './connection.js';
 import { configText } from './members.js';
 import { LongLists } from './output.js';
 import { Renewals } from './renewals.js';
 import type { Traffic } from './traffic.js';
 import { Watches } from './watches.js';
-import { WriteBatches } from './write-batches.js';
 import type { ByteSocket, ZooKeeperDeps, ZooKeeperSettings } from './zookeeper-ports.js';
+
+/** A log command holds write requests up to this total size, bytes. A larger request gets a command
+ * of its own. */
+const batchBytesMax = 128 * 1024;
 
 /** How often connections are checked, milliseconds. */
 const tickMillis = 250;
@@ -62,7 +66,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly znodes: ZnodeView;
   readonly watches = new Watches();
   readonly lists = new LongLists();
-  readonly batches: WriteBatches;
+  readonly batches: TurnBatcher<ZnodeWrite>;
   readonly renewals: Renewals;
   /** By attachment. */
   readonly all = new Map<number, Connection>();
@@ -91,14 +95,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     const [high = 0, ...low] = deps.randomBytes(7);
     this.#lastAttachment = low.reduce((number, byte) => number * 256 + byte, high % 16);
     this.renewals = new Renewals({ clock, session, replica });
-    this.batches = new WriteBatches({
-      clock,
-      session,
-      replica,
-      failed: (writes, { message }) => {
-        for (const { attachment } of writes) this.all.get(attachment)?.close(message);
-      },
-    });
+    this.batches = new TurnBatcher(clock, batchBytesMax, (writes) => this.#propose(writes));
     znodes.listener = this;
     let hadUsers = authorizer.hasUsers;
     this.#stopChecks = replica.onAuthChanged(() => {
@@ -115,8 +112,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   }
 
   get isOutdated(): boolean {
-    const { replica } = this.#around;
-    return replica.znodes !== this.znodes;
+    return this.#around.replica.znodes !== this.znodes;
   }
 
   get isCutOff(): boolean {
@@ -188,6 +184,16 @@ export class Connections implements ConnectionHost, ZnodeListener {
     const { attachment, session } = connection;
     this.all.delete(attachment);
     if (this.#bySession.get(session) === connection) this.#bySession.delete(session);
+  }
+
+  /** Sends the writes of one turn of the event loop to the log as one command. After a failure the
+   * writes may or may not be applied, which ZooKeeper reports by closing their connections. */
+  #propose(writes: readonly ZnodeWrite[]): void {
+    const { session, replica } = this.#around;
+    session.execute({ op: 'writeZnodes', isFull: replica.isStateFull, writes }, (outcome) => {
+      if (outcome.ok) return;
+      for (const { attachment } of writes) this.all.get(attachment)?.close(outcome.error.message);
+    });
   }
 
   /** An event for thousands of connections must not delay heartbeats. */

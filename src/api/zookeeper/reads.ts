@@ -11,7 +11,7 @@ import { WireError } from '../../base/encoding/wire-error.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { allows, permission } from '../../state/zookeeper/acl.js';
 import type { Znode } from '../../state/zookeeper/znode.js';
-import { type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
+import { type AclEntry, type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
 import { type EventType, ephemeralLoadMax, eventType } from '../../state/zookeeper/znode-ops.js';
 import type { ReadableTree, ZnodeView } from '../../state/zookeeper/znodes.js';
 import type { Account } from '../admission/client-memory.js';
@@ -25,6 +25,7 @@ import {
   endParts,
   replyZxid,
   statBytes,
+  writeAcl,
   writeFailedPart,
   writeStat,
   writeWritten,
@@ -193,7 +194,7 @@ function writeNode(reader: Reader, code: number, node: Znode): void {
   const { tree } = reader.host.znodes;
   if (code === opCode.getAllChildrenNumber) return out.int(tree.totalsBelow(node).count);
   if (code === opCode.getData) out.buffer(tree.dataOf(node));
-  else if (code === opCode.getAcl) writeAcl(reader, node);
+  else if (code === opCode.getAcl) writeAcl(out, visibleAcl(reader, node));
   else if (code !== opCode.exists) out.strings(tree.childrenOf(node) as readonly string[]);
   if (code !== opCode.getChildren) writeStat(out, node);
 }
@@ -241,15 +242,12 @@ function writeParts(reader: Reader, parts: readonly NodeRead[]): void {
   endParts(out);
 }
 
-function writeAcl({ out, identities }: Reader, { acl: { entries } }: Znode): void {
+function visibleAcl({ identities }: Reader, { acl: { entries } }: Znode): readonly AclEntry[] {
   // With the hash of a password, a client could guess the password.
   const showsHashes = allows(entries, permission.admin, identities);
-  out.int(entries.length);
-  for (const { permissions, scheme, id } of entries) {
-    out.int(permissions);
-    out.string(scheme);
-    out.string(scheme === 'digest' && !showsHashes ? `${userOf(id)}:x` : id);
-  }
+  return entries.map((entry) =>
+    entry.scheme === 'digest' && !showsHashes ? { ...entry, id: `${userOf(entry.id)}:x` } : entry,
+  );
 }
 
 function writeIdentities({ out, identities }: Reader): void {

@@ -5,7 +5,7 @@
 
 import type { LeaseId } from '../../base/lease-id.js';
 import { cversionOf, type Znode } from '../../state/zookeeper/znode.js';
-import { type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
+import { type AclEntry, type ZkError, zkError } from '../../state/zookeeper/znode-commands.js';
 import type { JuteWriter } from './jute.js';
 import { opCode, type Write } from './requests.js';
 
@@ -68,6 +68,16 @@ export function writeStat(out: JuteWriter, node: Znode): void {
   out.int(node.dataBytes);
   out.int(node.children);
   out.long(node.pzxid);
+}
+
+/** Writes an ACL: the number of its entries, then the entries. */
+export function writeAcl(out: JuteWriter, entries: readonly AclEntry[]): void {
+  out.int(entries.length);
+  for (const { permissions, scheme, id } of entries) {
+    out.int(permissions);
+    out.string(scheme);
+    out.string(id);
+  }
 }
 
 /** Writes the header of a part of a `multi` that has succeeded. */

@@ -6,6 +6,7 @@
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
+import { existsSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { isIP } from 'node:net';
 import * as path from 'node:path';
@@ -77,7 +78,7 @@ export async function checkSpace(
   { data, stateBytesMax }: Pick<ServerConfig, 'data' | 'stateBytesMax'>,
   statfs = fs.statfs,
 ): Promise<Finding> {
-  const stats = await statfs(await existing(path.resolve(data))).catch(() => null);
+  const stats = await statfs(existing(path.resolve(data))).catch(() => null);
   const diskBytes = stats === null ? 0 : stats.blocks * stats.bsize;
   const freeBytes = stats === null ? 0 : stats.bavail * stats.bsize;
   if (diskBytes > 0 && freeBytes < freeBytesMin) {
@@ -166,7 +167,7 @@ export async function checkClock(): Promise<Finding> {
 
 /** Checks how long a write takes to reach the disk. */
 export async function checkDisk(data: string): Promise<Finding> {
-  const directory = await existing(path.resolve(data));
+  const directory = existing(path.resolve(data));
   try {
     const file = path.join(directory, `.quorate-doctor-${randomUUID()}`);
     return judgeWrites(directory, await measureWrites(file));
@@ -214,11 +215,7 @@ async function measureWrites(name: string): Promise<readonly number[]> {
 }
 
 /** The directory, or its nearest parent that exists. */
-async function existing(directory: string): Promise<string> {
-  const isThere = await fs.access(directory).then(
-    () => true,
-    () => false,
-  );
+function existing(directory: string): string {
   const parent = path.dirname(directory);
-  return isThere || parent === directory ? directory : existing(parent);
+  return existsSync(directory) || parent === directory ? directory : existing(parent);
 }

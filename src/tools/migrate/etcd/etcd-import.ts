@@ -42,12 +42,6 @@ const changesPerTurn = 10_000;
 /** Most bytes of a key that an error shows. */
 const shownBytesMax = 200;
 
-/** A snapshot file of etcd that was read. */
-export interface Imported {
-  readonly summary: EtcdSummary;
-  readonly machine: Machine;
-}
-
 /** Whether a file begins like a snapshot of etcd. False if it cannot be read. */
 export function isEtcdSnapshot(file: string): boolean {
   let opened: number | null = null;
@@ -75,7 +69,7 @@ export async function importEtcd(
   reported: Reported,
   rows = new ImportRows(),
   bump = 0,
-): Promise<Imported> {
+): Promise<{ readonly summary: EtcdSummary; readonly machine: Machine }> {
   const opened = fs.openSync(file, 'r');
   try {
     const bytes = fs.fstatSync(opened).size;

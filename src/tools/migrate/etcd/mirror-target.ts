@@ -10,6 +10,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { CommandError, hasCode } from '../../../base/errors.js';
 import type { LeaseId } from '../../../base/lease-id.js';
 import { commandBytesMax, keyBytesMax, leasesPerCommandMax } from '../../../base/limits.js';
+import { byteText } from '../../../base/text/byte-text.js';
 import { printable } from '../../../base/text/one-line.js';
 import type { Client } from '../../../client/client.js';
 import type { KeyAction } from '../../../client/types/key-shapes.js';
@@ -93,14 +94,14 @@ export class MirrorTarget {
     pairs: readonly SourceKey[],
     seconds: LeaseSeconds,
   ): Promise<void> {
-    const wanted = new Map(pairs.map((pair) => [textOf(pair.key), pair]));
+    const wanted = new Map(pairs.map((pair) => [byteText(pair.key), pair]));
     const changes = new Map<string, Change>(wanted);
     if (range.to !== undefined) checkKey(range.to);
     for await (const { key, value, lease, modRevision } of this.#client.rangeAll(
       range,
       this.#limits,
     )) {
-      const text = textOf(key);
+      const text = byteText(key);
       const pair = wanted.get(text);
       if (pair === undefined) changes.set(text, { key, value: noValue, lease: 0, version: 0 });
       else if (lease === pair.lease && modRevision > pair.mod_revision) {
@@ -114,7 +115,7 @@ export class MirrorTarget {
   async apply(changes: readonly Change[], seconds: LeaseSeconds): Promise<void> {
     let batch: Change[] = [];
     let bytes = 0;
-    for (const change of new Map(changes.map((each) => [textOf(each.key), each])).values()) {
+    for (const change of new Map(changes.map((each) => [byteText(each.key), each])).values()) {
       checkKey(change.key);
       const more = 2 * change.key.length + change.value.length;
       if (batch.length === batchOpsMax || bytes + more > commandBytesMax / 2) {
@@ -194,10 +195,6 @@ const noValue = new Uint8Array(0);
 
 function dueAt(ttlMillis: number): number {
   return performance.now() + Math.min(ttlMillis / 3, renewalMillisMax);
-}
-
-function textOf(key: Uint8Array): string {
-  return Buffer.from(key).toString('latin1');
 }
 
 function checkKey(key: Uint8Array): void {

@@ -6,10 +6,10 @@
 import { connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { JuteReader, JuteWriter } from '../../../api/zookeeper/jute.js';
+import { writeAcl } from '../../../api/zookeeper/replies.js';
 import { opCode } from '../../../api/zookeeper/requests.js';
 import { hostOf, portOf } from '../../../base/encoding/addresses.js';
 import { QuorateError } from '../../../base/errors.js';
-import type { LeaseId } from '../../../base/lease-id.js';
 import { permission } from '../../../state/zookeeper/acl.js';
 import { zkError } from '../../../state/zookeeper/znode-commands.js';
 import { eventType } from '../../../state/zookeeper/znode-ops.js';
@@ -106,10 +106,7 @@ export class ZooKeeperClient {
     const [scheme, id] = this.#options.isPrivate ? ['auth', ''] : ['world', 'anyone'];
     const write = (out: JuteWriter): void => {
       out.buffer(data);
-      out.int(1);
-      out.int(permission.all);
-      out.string(scheme);
-      out.string(id);
+      writeAcl(out, [{ permissions: permission.all, scheme, id }]);
       out.int(0);
     };
     return this.#call(opCode.create2, path, write, (reply) => {
@@ -233,18 +230,17 @@ export class ZooKeeperClient {
 function nothing(): void {}
 
 function readStat(reply: JuteReader) {
-  const long = (): LeaseId => reply.long();
   return {
-    czxid: long(),
-    mzxid: long(),
-    ctime: long(),
-    mtime: long(),
+    czxid: reply.long(),
+    mzxid: reply.long(),
+    ctime: reply.long(),
+    mtime: reply.long(),
     version: reply.int(),
     cversion: reply.int(),
     aversion: reply.int(),
-    ephemeralOwner: long(),
+    ephemeralOwner: reply.long(),
     dataLength: reply.int(),
     numChildren: reply.int(),
-    pzxid: long(),
+    pzxid: reply.long(),
   };
 }

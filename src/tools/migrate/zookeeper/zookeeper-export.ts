@@ -9,10 +9,11 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { JuteWriter } from '../../../api/zookeeper/jute.js';
+import { writeAcl } from '../../../api/zookeeper/replies.js';
 import { QuorateError } from '../../../base/errors.js';
 import type { Machine } from '../../../state/machine.js';
 import { floorAt, numbersBehind } from '../../../state/new-cluster.js';
-import type { Acl, Znode } from '../../../state/zookeeper/znode.js';
+import type { Znode } from '../../../state/zookeeper/znode.js';
 import { configPath } from '../../../state/zookeeper/znode-path.js';
 import type { ReadableTree } from '../../../state/zookeeper/znodes.js';
 import { promised } from '../../../storage/disk/disk-errors.js';
@@ -115,7 +116,10 @@ function* partsOf({ znodes, leases }: Machine, acls: number): Generator<Uint8Arr
   out.int(acls);
   let written = 0;
   for (const [{ acl }, number] of nodesOf(znodes.tree)) {
-    if (number > written) writeAcl(out, acl, ++written);
+    if (number > written) {
+      out.long(++written);
+      writeAcl(out, acl.entries);
+    }
     if (out.length >= partBytes) yield out.take();
   }
   for (const [node, acl] of nodesOf(znodes.tree)) {
@@ -124,16 +128,6 @@ function* partsOf({ znodes, leases }: Machine, acls: number): Generator<Uint8Arr
   }
   out.string('/');
   yield out.take();
-}
-
-function writeAcl(out: JuteWriter, { entries }: Acl, number: number): void {
-  out.long(number);
-  out.int(entries.length);
-  for (const { permissions, scheme, id } of entries) {
-    out.int(permissions);
-    out.string(scheme);
-    out.string(id);
-  }
 }
 
 function writeNode(out: JuteWriter, node: Znode, data: Uint8Array | null, acl: number): void {
