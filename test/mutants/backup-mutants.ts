@@ -98,11 +98,11 @@ export const backupMutants: readonly Mutant[] = [
     why: 'a restore goes past the wanted revision, and repeats the write that it should undo',
   },
   {
-    name: 'order-to-restore-used-twice',
-    file: 'src/tools/backup/continuous/restore-order.ts',
+    name: 'request-to-restore-used-twice',
+    file: 'src/tools/backup/continuous/restore-request.ts',
     from: 'claim.done || claim.server',
     to: 'claim.server',
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'an order to restore' },
+    killer: { file: 'integration/server/point-in-time.test.ts', test: 'a request to restore' },
     why: 'a server restores the backup again after its disk is replaced, with old data',
   },
   {

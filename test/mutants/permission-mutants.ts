@@ -327,7 +327,7 @@ export const permissionMutants: readonly Mutant[] = [
   {
     name: 'etcd-watch-behind-a-revocation',
     file: 'src/api/etcd/watch-service.ts',
-    from: 'onAuthChanged(() => this.#checkAll())',
+    from: 'onAuthChanged(() => this.#recheckPermissions())',
     to: 'onAuthChanged(() => undefined)',
     killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
     why: 'a watch of etcd goes on after its permission was revoked',

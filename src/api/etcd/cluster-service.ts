@@ -34,7 +34,7 @@ type ListCall = Call<MemberListResponse>;
 
 /** How often a promotion looks at its member, and how long at most: twice the default of
  * `stabilisation`. Milliseconds. */
-const promotionMillis = { look: 100, most: 10_000 } as const;
+const promotionMillis = { poll: 100, max: 10_000 } as const;
 
 /** The methods by their names. */
 export function clusterService(context: EtcdContext): Handlers<ClusterDefinition> {
@@ -70,7 +70,7 @@ export function clusterService(context: EtcdContext): Handlers<ClusterDefinition
       rule: toChangeMembers,
       handle: ({ ID, peerURLs }, call) => {
         const peerUrls = checkedUrls(peerURLs);
-        const update = ofOne(ID, ({ listing }, others) => {
+        const update = ofMember(ID, ({ listing }, others) => {
           return isAnyTaken(peerUrls, others)
             ? etcdErrors.peerUrlExists
             : [{ ...listing, peerUrls }];
@@ -118,7 +118,7 @@ function change<R>(
 }
 
 /** A change that replaces the listing of one member. */
-function ofOne(
+function ofMember(
   id: bigint,
   changed: (one: ListedMember, others: readonly ListedMember[]) => Change,
 ): (all: readonly ListedMember[]) => Change {
@@ -137,21 +137,21 @@ function ofOne(
  */
 function promote(context: EtcdContext, id: bigint, call: ListCall): void {
   const { clock, replica, options } = context;
-  const giveUpAt = clock.monotonicMillis() + promotionMillis.most;
-  const promoted = ofOne(id, (one) => {
+  const giveUpAt = clock.monotonicMillis() + promotionMillis.max;
+  const promoted = ofMember(id, (one) => {
     if (one.member === null || isUnready(one.member)) return etcdErrors.learnerNotReady;
     return [{ ...one.listing, isLearner: false }];
   });
-  const look = (): void => {
+  const poll = (): void => {
     if (call.isClosed) return;
     const member = memberWith(listedMembers(replica, options), id)?.member;
     const isSoonReady = member?.role === 'learner' && isUp(member) && !member.snapshot;
-    if (isSoonReady && clock.monotonicMillis() < giveUpAt) clock.after(promotionMillis.look, look);
+    if (isSoonReady && clock.monotonicMillis() < giveUpAt) clock.after(promotionMillis.poll, poll);
     else change(context, call, promoted, () => call.reply(listFor(context, call.client)));
   };
   context.whenCurrent(call, () => {
     const one = memberWith(listedMembers(replica, options), id);
-    if (one === undefined || isLearner(one)) look();
+    if (one === undefined || isLearner(one)) poll();
     else call.fail(etcdErrors.notLearner);
   });
 }
@@ -164,7 +164,7 @@ function isUp({ health }: MemberStatus): boolean {
 function remove(context: EtcdContext, id: bigint, call: ListCall): void {
   let removed: ListedMember;
   // A member's listing is stored first. Otherwise its announcement could be open again afterwards.
-  const prepare = ofOne(id, (one) => {
+  const prepare = ofMember(id, (one) => {
     removed = one;
     return one.member === null ? [] : [one.listing];
   });

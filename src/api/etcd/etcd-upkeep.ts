@@ -18,7 +18,7 @@ import type { EtcdOptions } from './etcd-context.js';
 import { listedMembers } from './listed-members.js';
 
 /** Time between two looks, milliseconds: until this server's listing is right, and afterwards. */
-const lookMillis = { unlisted: 250, listed: 1000 };
+const pollMillis = { unlisted: 250, listed: 1000 };
 
 /** As in etcd: the time between compactions by revision, and the longest between periodic ones. */
 const byRevisionMillis = 5 * 60_000;
@@ -46,7 +46,7 @@ export class EtcdUpkeep {
   readonly #replica: Replica;
   readonly #clock: Clock;
   /** Revisions that this server had, with their monotonic times, the oldest first. */
-  readonly #past = new Queue<{ readonly millis: number; readonly revision: number }>();
+  readonly #revisionSamples = new Queue<{ readonly millis: number; readonly revision: number }>();
   #compactAtMillis = 0;
   /** The last listings in which this server's own one was correct. */
   #checked: Listings | null = null;
@@ -60,7 +60,7 @@ export class EtcdUpkeep {
   }
 
   start(): void {
-    const pauseMillis = this.#checked === null ? lookMillis.unlisted : lookMillis.listed;
+    const pauseMillis = this.#checked === null ? pollMillis.unlisted : pollMillis.listed;
     this.#timer = this.#clock.after(pauseMillis, () => this.start());
     const { state } = this.#replica;
     if (state === null || this.#isExecuting) return;
@@ -117,9 +117,9 @@ export class EtcdUpkeep {
     } else if (keptMillis !== null) {
       this.#compactAtMillis = millis + Math.min(keptMillis / 10, periodicMillisMax);
       // Followers take note too, so that a new leader can go on at once.
-      this.#past.push({ millis, revision: state.revision });
-      while ((this.#past.at(0)?.millis ?? millis) <= millis - keptMillis) {
-        revision = this.#past.shift()?.revision ?? 0;
+      this.#revisionSamples.push({ millis, revision: state.revision });
+      while ((this.#revisionSamples.at(0)?.millis ?? millis) <= millis - keptMillis) {
+        revision = this.#revisionSamples.shift()?.revision ?? 0;
       }
     }
     if (revision <= state.keyChanges.compactedRevision || !this.#leads) return null;

@@ -64,7 +64,7 @@ interface LongRange {
   /** Ends the hold on its revision. */
   readonly release: () => void;
   /** Ends the call if its client does not read. */
-  late: Timer | null;
+  deadline: Timer | null;
 }
 
 /** One that has a single response. */
@@ -116,7 +116,7 @@ export class LongRanges {
 
   #begin({ revision }: RangeOp, call: Call<object>): LongRange {
     const release = this.#context.state.keyChanges.hold(revision);
-    return { call, kept: new Queue(), unkept: null, release, late: null };
+    return { call, kept: new Queue(), unkept: null, release, deadline: null };
   }
 
   #measure(): void {
@@ -200,8 +200,8 @@ export class LongRanges {
 
   /** Replaces the time that the client has left, milliseconds. */
   #limitTime(range: LongRange, millis: number): void {
-    range.late?.cancel();
-    range.late = this.#context.clock.after(millis, () => {
+    range.deadline?.cancel();
+    range.deadline = this.#context.clock.after(millis, () => {
       range.call.fail(etcdErrors.notRead);
       this.#forget(range);
     });
@@ -227,7 +227,7 @@ export class LongRanges {
 
   #forget(range: LongRange): void {
     while (range.kept.length > 0) this.#takeKept(range);
-    range.late?.cancel();
+    range.deadline?.cancel();
     range.release();
   }
 }

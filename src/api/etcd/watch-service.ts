@@ -117,11 +117,11 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #byId = new Map<number, Watch>();
   readonly #stopChecks: () => void;
   /** Watches that a compaction has ended. As in etcd, their ids are in use until a cancel. */
-  readonly #lostIds = new Set<number>();
+  readonly #compactedIds = new Set<number>();
   /** The watch that collects a large revision, and the bytes of that. The others wait for it. */
   #collecting: { readonly id: number; bytes: number } | null = null;
   #nextId = 0;
-  #looksAgain = false;
+  #isProgressDeferred = false;
   /** The watches that progress requests have checked since one was put off. */
   #checked = 0;
   #progressTimer: Timer | null = null;
@@ -134,15 +134,15 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#watches = context.replica.watches({
       mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport(id)),
       reported: (id, changes) => this.#changed(id, changes),
-      ended: (id, error) => this.#lost(id, error),
+      ended: (id, error) => this.#compacted(id, error),
     });
     call.onDrained(() => this.#watches.drained());
-    this.#stopChecks = context.replica.onAuthChanged(() => this.#checkAll());
+    this.#stopChecks = context.replica.onAuthChanged(() => this.#recheckPermissions());
   }
 
   message(request: WatchRequest): void {
     if (this.#responses.deferredCount > this.#byId.size + deferredMax) {
-      return this.#sendAway(etcdErrors.tooManyEvents);
+      return this.#failCall(etcdErrors.tooManyEvents);
     }
     if (request.create_request !== undefined) this.#createWhenCurrent(request.create_request);
     else if (request.cancel_request !== undefined) this.#cancel(request.cancel_request.watch_id);
@@ -156,13 +156,13 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#progressTimer?.cancel();
     this.#watches.stop();
     this.#stopChecks();
-    for (const id of [...this.#byId.keys(), ...this.#lostIds]) this.#forget(id);
+    for (const id of [...this.#byId.keys(), ...this.#compactedIds]) this.#forget(id);
   }
 
   /** Frees the id and the memory of a watch. @returns false if the id was not in use. */
   #forget(id: number): boolean {
     const watch = this.#byId.get(id);
-    if (!this.#byId.delete(id) && !this.#lostIds.delete(id)) return false;
+    if (!this.#byId.delete(id) && !this.#compactedIds.delete(id)) return false;
     if (watch !== undefined) this.#countWatches(-1);
     this.#call.account?.releaseKept(watch?.cost ?? watchCost);
     this.#collected(id);
@@ -174,7 +174,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (meter !== undefined) meter.watches += change;
   }
 
-  #checkAll(): void {
+  #recheckPermissions(): void {
     for (const [id, { need }] of this.#byId) {
       const denial = denialOf(this.#call, need);
       if (denial === null) continue;
@@ -231,7 +231,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const fits =
       this.#shared.collectors.add(this).size === 1 || account?.hasUrgentRoom(bytes) !== false;
     account?.reserve(bytes);
-    if (!fits) this.#sendAway(etcdErrors.tooManyEvents);
+    if (!fits) this.#failCall(etcdErrors.tooManyEvents);
   }
 
   /** If this watch has collected a revision, the others go on. */
@@ -244,12 +244,12 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   /** The changes that the watch needs were compacted. */
-  #lost(id: number, error: ErrorInfo): void {
+  #compacted(id: number, error: ErrorInfo): void {
     const cost = this.#byId.get(id)?.cost ?? watchCost;
     this.#call.account?.releaseKept(cost - watchCost);
     if (this.#byId.delete(id)) this.#countWatches(-1);
     this.#collected(id);
-    this.#lostIds.add(id);
+    this.#compactedIds.add(id);
     // Without a revision, because nothing was sent up to one.
     const header = this.#context.header(0);
     const compact_revision = error.expected ?? 0;
@@ -264,14 +264,14 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (local.isCurrent && isAllowed()) return this.#create(request);
     this.#call.setPaused(true);
     local.catchUp((error) => {
-      if (error !== null) return this.#sendAway();
+      if (error !== null) return this.#failCall();
       if (!this.#call.isClosed) this.#create(request);
       this.#call.setPaused(false);
     });
   }
 
   /** Clients give up a watch that is rejected, but repeat a failed call at another server. */
-  #sendAway(error: GrpcError = etcdErrors.stopped): void {
+  #failCall(error: GrpcError = etcdErrors.stopped): void {
     this.cancelled();
     this.#call.fail(error);
   }
@@ -317,7 +317,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       previous: request.prev_kv,
     });
     // The request is valid, so only this server cannot serve it now.
-    if (error !== null) return this.#sendAway();
+    if (error !== null) return this.#failCall();
     const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
     const { fragment, progress_notify } = request;
     this.#call.account?.tryReserveKept(cost);
@@ -339,7 +339,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 
   #isInUse(id: number): boolean {
-    return this.#byId.has(id) || this.#lostIds.has(id);
+    return this.#byId.has(id) || this.#compactedIds.has(id);
   }
 
   #freeId(): number {
@@ -357,11 +357,11 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #progress(): void {
     if (this.#byId.size === 0) return;
     this.#checked += this.#byId.size;
-    if ((this.#checked <= checkedMax && this.#sendProgress()) || this.#looksAgain) return;
+    if ((this.#checked <= checkedMax && this.#sendProgress()) || this.#isProgressDeferred) return;
     // A new watch is up to date at once in etcd, but here only at the end of this turn.
-    this.#looksAgain = true;
+    this.#isProgressDeferred = true;
     this.#context.clock.afterTurn(() => {
-      this.#looksAgain = false;
+      this.#isProgressDeferred = false;
       this.#checked = 0;
       if (!this.#call.isClosed) this.#sendProgress();
     });

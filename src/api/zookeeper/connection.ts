@@ -78,7 +78,7 @@ const connectMillisMax = 10_000;
 export const sliceMillis = 4;
 
 /** Reads of one node between two checks of the clock. */
-const readsBetweenLooks = 64;
+const readsPerClockCheck = 64;
 
 /** The size of the shortest `delete` in a `multi`, bytes. When a session closes, each of its
  * ephemeral nodes adds this weight to the batch of writes. */
@@ -108,7 +108,7 @@ export interface ConnectionHost {
   /** Calls `work` after this turn of the event loop. */
   schedule(connection: Connection): void;
   /** A client was rejected because it has seen this zxid, which the cluster has not reached. */
-  fromElsewhere(remoteAddress: string, zxid: number): void;
+  rejectedFutureZxid(remoteAddress: string, zxid: number): void;
   closed(connection: Connection): void;
 }
 
@@ -233,7 +233,7 @@ export class Connection implements Reader, Renewed {
     } catch (error) {
       this.#failed(error);
     }
-    this.#account();
+    this.#reportMemory();
   };
 
   /** As in ZooKeeper, the writes of a client that has left are done, such as `closeSession`. */
@@ -280,12 +280,12 @@ export class Connection implements Reader, Renewed {
     }
     try {
       const open = this.#open.shift();
-      const { xid, request, cameAt, audited } = open;
+      const { xid, request, arrivedAt, audited } = open;
       audited?.(errorName(error) ?? 'ok');
       const write = request as Write;
       writeWritten(this.out, write, { xid, zxid: this.host.znodes.zxid, error, nodes });
       this.#sent();
-      const millis = this.host.deps.clock.monotonicMillis() - cameAt;
+      const millis = this.host.deps.clock.monotonicMillis() - arrivedAt;
       for (const traffic of [this.traffic, this.host.traffic]) traffic.time(millis);
       this.traffic.answered(open, this.host.znodes.zxid, millis);
       this.#meter.count(ended(open, error, this.access.principal, 0));
@@ -312,8 +312,8 @@ export class Connection implements Reader, Renewed {
       }
       if (count === 1) this.#received(now);
       const isLight = this.#request(now);
-      this.#account();
-      if (isLight && count % readsBetweenLooks !== 0) continue;
+      this.#reportMemory();
+      if (isLight && count % readsPerClockCheck !== 0) continue;
       if (this.host.deps.clock.monotonicMillis() - now < sliceMillis) continue;
       this.host.schedule(this);
       return false;
@@ -381,7 +381,7 @@ export class Connection implements Reader, Renewed {
 
   #rejected(error: ZkError): void {
     if (error === zkError.connectionLoss) {
-      this.host.fromElsewhere(this.client.remoteAddress, this.#connect?.lastZxid ?? 0);
+      this.host.rejectedFutureZxid(this.client.remoteAddress, this.#connect?.lastZxid ?? 0);
     }
     if (error !== zkError.sessionExpired) return this.close(`no session: error ${error}`);
     this.session = 0;
@@ -398,7 +398,7 @@ export class Connection implements Reader, Renewed {
   }
 
   /** Handles the current frame. @returns false if that may have taken long. */
-  #request(cameAt: number): boolean {
+  #request(arrivedAt: number): boolean {
     const bytes = requestCost + this.#in.remaining;
     const [xid, code] = [this.#in.int(), this.#in.int()];
     if (code === opCode.ping) {
@@ -410,7 +410,7 @@ export class Connection implements Reader, Renewed {
     if (this.output.isDiscarded && read.kind !== 'write' && read.kind !== 'auth') return true;
     const operation = opNames.get(code) ?? 'unknown';
     const request = this.access.decide(operation) === null ? this.#prepare(read) : rejected;
-    const arrived = { xid, code, bytes, cameAt, operation, read };
+    const arrived = { xid, code, bytes, arrivedAt, operation, read };
     // A permission may be newer than the state of this server.
     const isDenied = request.kind === 'write' && this.access.firstDenied(request.request) >= 0;
     const mustSync = request.kind === 'sync' && this.#syncedReceptions < this.#receptions;
@@ -430,7 +430,7 @@ export class Connection implements Reader, Renewed {
 
   /** Answers a request, or adds it to the open ones. @returns see `#request` */
   #serve(arrived: Arrived, request: Read | Write): boolean {
-    const { xid, code, bytes, cameAt, operation, read } = arrived;
+    const { xid, code, bytes, arrivedAt, operation, read } = arrived;
     const { tree } = this.host.znodes;
     const error = request.kind === 'known' ? request.error : zkError.none;
     const isLast = error === zkError.authFailed || error === zkError.unimplemented;
@@ -439,7 +439,7 @@ export class Connection implements Reader, Renewed {
     const audited =
       request.kind === 'write' ? this.access.audited(operation, request.request) : undefined;
     const begun = meter.begin();
-    const open = { xid, code, request, bytes, reservedBytes: 0, cameAt, meter, begun, audited };
+    const open = { xid, code, request, bytes, reservedBytes: 0, arrivedAt, meter, begun, audited };
     this.#delay(this.host.authorizer.limits.delay(this.access.principal));
     this.#isLastHeavy = request.kind !== 'write' && isHeavy(tree, request);
     if (request.kind !== 'write' && this.#open.length === 0 && this.#mayAnswer(request, 0)) {
@@ -533,7 +533,7 @@ export class Connection implements Reader, Renewed {
       if (request === undefined || request.kind === 'write') return;
       if (!this.#mayAnswer(request, reservedBytes)) return;
       this.#answer(this.#open.shift(), request);
-      this.#account();
+      this.#reportMemory();
     }
   }
 
@@ -571,10 +571,10 @@ export class Connection implements Reader, Renewed {
 
   #later(): void {
     this.host.schedule(this);
-    this.#account();
+    this.#reportMemory();
   }
 
-  #account(): void {
+  #reportMemory(): void {
     this.#meter.watches = this.watched.size;
     this.#admission.holds(this.#in, this.output.heldBytes + this.#open.heldBytes);
   }

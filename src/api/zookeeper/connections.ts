@@ -48,7 +48,7 @@ const configRate = { burst: 1, perSecond: 1 };
 const warningRate = { burst: 1, perSecond: 1 / 60 };
 
 /** What lasts longer than a tree. */
-export interface Surroundings {
+export interface ServerContext {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
   readonly replica: ReplicaApi;
@@ -70,25 +70,25 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly renewals: Renewals;
   /** By attachment. */
   readonly all = new Map<number, Connection>();
-  readonly #around: Surroundings;
+  readonly #context: ServerContext;
   readonly #stopChecks: () => void;
   readonly #bySession = new Map<LeaseId, Connection>();
   readonly #scheduled = new Set<Connection>();
   /** The sessions that were sent away during this drain. */
-  readonly #sentAway = new Set<LeaseId>();
+  readonly #drainedSessions = new Set<LeaseId>();
   #willWork = false;
   #lastAttachment: number;
   #timer: Timer | null = null;
   readonly #rates = new KeyedTokenBucket(() => this.deps.clock.monotonicMillis());
 
-  constructor(znodes: ZnodeView, authorizer: Authorizer, around: Surroundings) {
-    const { deps, replica, session } = around;
+  constructor(znodes: ZnodeView, authorizer: Authorizer, context: ServerContext) {
+    const { deps, replica, session } = context;
     const { clock } = deps;
-    this.settings = around.settings;
+    this.settings = context.settings;
     this.deps = deps;
-    this.traffic = around.traffic;
+    this.traffic = context.traffic;
     this.znodes = znodes;
-    this.#around = around;
+    this.#context = context;
     this.authorizer = authorizer;
     this.meterOf = deps.meters.protocol('zookeeper');
     // 52 random bits: two servers, or two runs of one, do not use the same numbers.
@@ -112,11 +112,11 @@ export class Connections implements ConnectionHost, ZnodeListener {
   }
 
   get isOutdated(): boolean {
-    return this.#around.replica.znodes !== this.znodes;
+    return this.#context.replica.znodes !== this.znodes;
   }
 
   get isCutOff(): boolean {
-    return isCutOff(this.#around.replica);
+    return isCutOff(this.#context.replica);
   }
 
   add(socket: ByteSocket, client: ZooKeeperPath): Connection {
@@ -162,7 +162,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   }
 
   ended(session: LeaseId): void {
-    this.#sentAway.delete(session);
+    this.#drainedSessions.delete(session);
     this.#bySession.get(session)?.ended();
   }
 
@@ -175,7 +175,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     this.deps.clock.afterTurn(this.#work);
   }
 
-  fromElsewhere(client: string, zxid: number): void {
+  rejectedFutureZxid(client: string, zxid: number): void {
     const event = 'a ZooKeeper client has seen the data of another cluster: restart the client';
     this.#warn({ client, itsZxid: zxid, zxid: this.znodes.zxid }, event);
   }
@@ -189,7 +189,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   /** Sends the writes of one turn of the event loop to the log as one command. After a failure the
    * writes may or may not be applied, which ZooKeeper reports by closing their connections. */
   #propose(writes: readonly ZnodeWrite[]): void {
-    const { session, replica } = this.#around;
+    const { session, replica } = this.#context;
     session.execute({ op: 'writeZnodes', isFull: replica.isStateFull, writes }, (outcome) => {
       if (outcome.ok) return;
       for (const { attachment } of writes) this.all.get(attachment)?.close(outcome.error.message);
@@ -214,7 +214,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
 
   #tick(): void {
     const { clock } = this.deps;
-    const { replica } = this.#around;
+    const { replica } = this.#context;
     // Changes in a snapshot have no events. Clients find them when they set their watches again.
     if (this.isOutdated) return this.stop(outdatedReason);
     const now = clock.monotonicMillis();
@@ -224,19 +224,19 @@ export class Connections implements ConnectionHost, ZnodeListener {
       else if (connection.isReadOnly && hasLeader) connection.close('there is a leader again');
       else if (!connection.isReadOnly && isCutOff) connection.close('this server has no leader');
     }
-    if (!replica.isDrained) this.#sentAway.clear();
-    else if (hasLeader) this.#sendAway();
+    if (!replica.isDrained) this.#drainedSessions.clear();
+    else if (hasLeader) this.#disconnectForDrain();
     if (hasLeader && this.znodes.isConfigOld) this.#writeConfig();
     this.#timer = this.all.size === 0 ? null : clock.after(tickMillis, () => this.#tick());
   }
 
   /** Clients continue their sessions at the next server of their list. One that comes back may know
    * no other, so it stays. */
-  #sendAway(): void {
+  #disconnectForDrain(): void {
     const latest = this.deps.clock.wallMillis() - drainedMillisMin;
     for (const [session, connection] of this.#bySession) {
-      if (this.#sentAway.has(session) || connection.establishedAt > latest) continue;
-      this.#sentAway.add(session);
+      if (this.#drainedSessions.has(session) || connection.establishedAt > latest) continue;
+      this.#drainedSessions.add(session);
       connection.finish();
     }
   }
@@ -244,7 +244,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   /** Each server that has clients may write it. The first write for a configuration counts. */
   #writeConfig(): void {
     if (this.#rates.take(configPath, configRate) > 0) return;
-    const status = this.#around.replica.status();
+    const status = this.#context.replica.status();
     const text = configText(status);
     if (text === null || (text === '' && this.znodes.tree.find(configPath)?.dataBytes === 0))
       return;

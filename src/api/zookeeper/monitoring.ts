@@ -57,7 +57,7 @@ export interface Monitored {
   readonly connections: Connections;
   readonly status: ClusterStatus;
   /** The address that has sent a four-letter word. ZooKeeper counts it as a connection. */
-  readonly asker?: string;
+  readonly requester?: string;
 }
 
 /** What monitoring asks of the front end. */
@@ -73,11 +73,11 @@ const reports: Readonly<Record<string, (server: Monitored) => string>> = {
   stat: (server) => {
     const clients = listOf(server, (connection) => ` ${briefly(connection)})\n`);
     const version = `Zookeeper version: ${versionOf(server)}`;
-    return `${version}\nClients:\n${clients}${askerLine(server)}\n${summary(server)}`;
+    return `${version}\nClients:\n${clients}${requesterLine(server)}\n${summary(server)}`;
   },
   cons: (server) => {
     const clients = listOf(server, (connection) => ` ${inFull(connection)})\n`);
-    return `${clients}${askerLine(server)}\n`;
+    return `${clients}${requesterLine(server)}\n`;
   },
   mntr: (server) => linesOf(figures(server), (name, value) => `zk_${name}\t${value}`),
   conf: (server) => {
@@ -118,7 +118,7 @@ const localReports: typeof reports = {
   dump: (server) => {
     const origin = ({ client, session }: Connection): string =>
       `\tip: /${client.remoteAddress} sessionId: ${idOf(session)}\n`;
-    const clients = `${listOf(server, origin)}\tip: /${server.asker} sessionId: ${idOf(0)}\n`;
+    const clients = `${listOf(server, origin)}\tip: /${server.requester} sessionId: ${idOf(0)}\n`;
     return `ephemeral nodes dump:\n${ephemeralsOf(server)}Connections dump:\n${clients}`;
   },
 };
@@ -142,7 +142,9 @@ export function answerWord(word: string, client: ZooKeeperPath, deps: Monitoring
   const report = reports[word] ?? (client.isOnThisHost ? localReports[word] : undefined);
   if (report === undefined) return `${word} is not executed because it is not in the whitelist.\n`;
   const server = deps.serving();
-  return server === null ? `${notServing}\n` : report({ ...server, asker: client.remoteAddress });
+  return server === null
+    ? `${notServing}\n`
+    : report({ ...server, requester: client.remoteAddress });
 }
 
 /** The pages of the AdminServer, by path. */
@@ -189,7 +191,7 @@ function latencyOf({ received, timed, totalMillis, longestMillis }: Traffic) {
   };
 }
 
-function counts({ connections: { all, traffic }, status, asker }: Monitored) {
+function counts({ connections: { all, traffic }, status, requester }: Monitored) {
   let outstanding = 0;
   for (const connection of all.values()) outstanding += connection.outstanding;
   return {
@@ -197,7 +199,7 @@ function counts({ connections: { all, traffic }, status, asker }: Monitored) {
     ...latencyOf(traffic),
     packets_received: traffic.received,
     packets_sent: traffic.sent,
-    num_alive_connections: all.size + (asker === undefined ? 0 : 1),
+    num_alive_connections: all.size + (requester === undefined ? 0 : 1),
     outstanding_requests: outstanding,
   };
 }
@@ -306,8 +308,8 @@ function ephemeralsOf({ connections: { znodes } }: Monitored): string {
   return text;
 }
 
-function askerLine({ asker }: Monitored): string {
-  return ` /${asker}[0](queued=0,recved=1,sent=0)\n`;
+function requesterLine({ requester }: Monitored): string {
+  return ` /${requester}[0](queued=0,recved=1,sent=0)\n`;
 }
 
 function briefly({ client, outstanding, traffic: { received, sent } }: Connection): string {
@@ -318,11 +320,11 @@ function inFull(connection: Connection): string {
   const { session, establishedAt, timeoutMillis, traffic } = connection;
   const { avg_latency: average, max_latency: longest } = latencyOf(traffic);
   const times = `minlat=0,avglat=${Math.round(average)},maxlat=${longest}`;
-  const { lastCode, lastXid, lastZxid, lastCameAt, lastMillis } = traffic;
+  const { lastCode, lastXid, lastZxid, lastArrival, lastMillis } = traffic;
   const operation = lastCode === null ? 'SESS' : (shortNames[lastCode] ?? 'NA');
   const about = `sid=${idOf(session)},lop=${operation},est=${establishedAt},to=${timeoutMillis}`;
   const lastIds = `lcxid=${idOf(lastXid)},lzxid=${idOf(lastZxid)}`;
-  const lastTimes = `lresp=${Math.round(lastCameAt + lastMillis)},llat=${Math.round(lastMillis)}`;
+  const lastTimes = `lresp=${Math.round(lastArrival + lastMillis)},llat=${Math.round(lastMillis)}`;
   return `${briefly(connection)},${about},${lastIds},${lastTimes},${times}`;
 }
 

@@ -23,7 +23,7 @@ export interface Open {
   /** Its memory, and that which is reserved for its answer. */
   readonly bytes: number;
   readonly reservedBytes: number;
-  readonly cameAt: number;
+  readonly arrivedAt: number;
   readonly meter: RequestMeter;
   readonly begun: Begun;
   /** See `ZooKeeperAccess.audited`. */
@@ -31,7 +31,7 @@ export interface Open {
 }
 
 /** A request as it was read. */
-export interface Arrived extends Pick<Open, 'xid' | 'code' | 'bytes' | 'cameAt'> {
+export interface Arrived extends Pick<Open, 'xid' | 'code' | 'bytes' | 'arrivedAt'> {
   readonly operation: string;
   readonly read: ReturnType<typeof readRequest>;
 }

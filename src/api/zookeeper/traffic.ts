@@ -51,7 +51,7 @@ export class Traffic {
   lastXid = 0;
   lastZxid = 0;
   /** When that request came, by the monotonic clock, and how long it took, milliseconds. */
-  lastCameAt = 0;
+  lastArrival = 0;
   lastMillis = 0;
 
   /** A request has waited this long for the log. */
@@ -61,12 +61,12 @@ export class Traffic {
     this.longestMillis = Math.max(this.longestMillis, millis);
   }
 
-  answered({ xid, code, cameAt }: Open, zxid: number, millis: number): void {
+  answered({ xid, code, arrivedAt }: Open, zxid: number, millis: number): void {
     this.lastCode = code;
     // Proofs and restored watches have fixed, negative xids.
     if (xid >= 0) this.lastXid = xid;
     this.lastZxid = zxid;
-    this.lastCameAt = cameAt;
+    this.lastArrival = arrivedAt;
     this.lastMillis = millis;
   }
 

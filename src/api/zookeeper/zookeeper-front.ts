@@ -14,7 +14,7 @@ import { Principal } from '../auth/authorizer.js';
 import type { Front } from '../common/front.js';
 import { ServerSession } from '../common/server-session.js';
 import { type Connection, outdatedReason } from './connection.js';
-import { Connections, isCutOff, type Surroundings } from './connections.js';
+import { Connections, isCutOff, type ServerContext } from './connections.js';
 import { adminPages, answerWord, type MonitoringDeps, needOfWord } from './monitoring.js';
 import { Traffic } from './traffic.js';
 import {
@@ -34,7 +34,7 @@ export class ZooKeeperFront implements Front {
   readonly #traffic = new Traffic();
   #overflows = 0;
   /** Null: no client is served now. */
-  #around: Surroundings | null = null;
+  #context: ServerContext | null = null;
   /** Null until the first client comes. */
   #connections: Connections | null = null;
 
@@ -44,7 +44,7 @@ export class ZooKeeperFront implements Front {
     this.#monitoring = {
       environment: () => deps.describe('envi'),
       serving: () => {
-        const [connections, replica] = [this.#current(), this.#around?.replica];
+        const [connections, replica] = [this.#current(), this.#context?.replica];
         if (connections === null || replica === undefined || isCutOff(replica)) return null;
         return { connections, status: replica.status() };
       },
@@ -64,14 +64,14 @@ export class ZooKeeperFront implements Front {
   serve(replica: ReplicaApi): void {
     const [settings, deps] = [this.#settings, this.#deps];
     const session = new ServerSession(replica, deps.clock, { memory: deps.memory });
-    this.#around = { settings, deps, replica, session, traffic: this.#traffic };
+    this.#context = { settings, deps, replica, session, traffic: this.#traffic };
   }
 
   leave(): void {
     this.#connections?.stop('this server is stopping');
-    this.#around?.session.stop();
+    this.#context?.session.stop();
     this.#connections = null;
-    this.#around = null;
+    this.#context = null;
   }
 
   /** Serves a connection until it closes. Its first four bytes have arrived, and its TLS handshake,
@@ -121,12 +121,12 @@ export class ZooKeeperFront implements Front {
 
   /** The connections of the present tree; null: this server is in no cluster. */
   #current(): Connections | null {
-    const znodes = this.#around?.replica.znodes ?? null;
+    const znodes = this.#context?.replica.znodes ?? null;
     const authorizer = this.#deps.authorizer();
-    if (znodes === null || authorizer === null || this.#around === null) return null;
+    if (znodes === null || authorizer === null || this.#context === null) return null;
     if (this.#connections?.znodes !== znodes) {
       this.#connections?.stop(outdatedReason);
-      this.#connections = new Connections(znodes, authorizer, this.#around);
+      this.#connections = new Connections(znodes, authorizer, this.#context);
     }
     return this.#connections;
   }

@@ -50,7 +50,7 @@ const lingerMillis = 5000;
 
 /** Closes a socket after the bytes that were written to it. */
 export function closeSoon(socket: ByteSocket, clock: Clock): void {
-  const late = clock.after(lingerMillis, () => socket.destroy());
-  socket.on('close', () => late.cancel());
+  const deadline = clock.after(lingerMillis, () => socket.destroy());
+  socket.on('close', () => deadline.cancel());
   socket.destroySoon();
 }

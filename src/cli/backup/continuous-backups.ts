@@ -181,7 +181,7 @@ const restoreOnce = command({
   async run(given) {
     const { location, data, id, cluster } = given as Required<typeof given>;
     endWithServer();
-    const restoring = await import('../../tools/backup/continuous/restore-order.js');
+    const request = await import('../../tools/backup/continuous/restore-request.js');
     const report: (line: RestoreReport) => void = printJson;
     const target = { timeMillis: given.toTime, revision: given.toRevision };
     const listener: RecoveryListener = {
@@ -189,7 +189,7 @@ const restoreOnce = command({
       warn: (warning) => report({ warning }),
     };
     const folder = await open(location, given.keyFile);
-    report(await restoring.restoreOnce(folder, { data, id, cluster, target }, listener));
+    report(await request.restoreOnce(folder, { data, id, cluster, target }, listener));
   },
 });
 

@@ -1,6 +1,6 @@
 /**
  * Carries out the setting `restore-from` before a server opens its data directory. The rules of
- * the order are in tools/backup/continuous/restore-order.ts.
+ * a restore request are in tools/backup/continuous/restore-request.ts.
  */
 
 import { QuorateError } from '../../base/errors.js';
@@ -21,7 +21,7 @@ export type RestoreReport =
   | { readonly server: string; readonly file: string; readonly hasRestored: boolean };
 
 /** Does nothing without the setting, or for a server that has been a member.
- * @throws QuorateError when the order cannot be read, or the restore fails. */
+ * @throws QuorateError when the restore request cannot be read, or the restore fails. */
 export async function restoreAtStart(
   { restoreFrom, restoreTo, backupKeyFile, data, id, cluster }: ServerConfig,
   log: Log,
@@ -42,9 +42,10 @@ export async function restoreAtStart(
     if ('step' in report) return progress.moved(report);
     if ('warning' in report)
       return log.warn({ reason: report.warning }, 'the restore has a problem');
-    const { server: by, file: order, hasRestored } = report;
-    if (hasRestored) log.info({ order }, 'restored from the backups');
-    else log.info({ by, order }, 'the order to restore is taken: this server restores nothing');
+    const { server: by, file, hasRestored } = report;
+    if (hasRestored) log.info({ order: file }, 'restored from the backups');
+    else
+      log.info({ by, order: file }, 'the order to restore is taken: this server restores nothing');
   };
   await runSnapshotCommand(args, { printed, signal }).catch(({ message }: Error) => {
     const advice = 'then start this server again, or omit restore-from to join a running cluster';

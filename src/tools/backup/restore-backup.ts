@@ -46,7 +46,7 @@ import { withTemporaryStore } from '../temporary-store.js';
 import { type BackupSummary, type Reported, readWhole } from './backup.js';
 
 /** What an empty data directory may contain besides our lock: a directory of the file system. */
-const nothingNames: ReadonlySet<string> = new Set(['lost+found']);
+const ignoredNames: ReadonlySet<string> = new Set(['lost+found']);
 
 /** What a restore writes into a data directory. */
 const restoredNames = /^(?:log|snapshots|identity\.json(?:\.tmp)?)$/;
@@ -127,7 +127,7 @@ export async function restoreFrom<From>(
   }
   makeDirectory(data);
   using _lock = await lockStopped(data);
-  rejectFull(data);
+  rejectNonEmpty(data);
   const made = await newCluster(source, { id, cluster }, options);
   const segmentBytesMax = options.segmentBytesMax ?? segmentBytesFor(data);
   const input = { directory: directoryAt(data), backup, segmentBytesMax, progress: reported };
@@ -285,11 +285,11 @@ export function checkArguments({ id, data, cluster, replaces = [] }: RestoreArgu
     if (!/^[0-9a-f]{64}$/.test(lost)) errors.push(`"${lost}" is not a cluster id (64 hex digits)`);
   }
   if (!read.ok || errors.length > 0) throw new QuorateError('BAD_REQUEST', errors.join('; '));
-  if (data !== undefined) rejectFull(data);
+  if (data !== undefined) rejectNonEmpty(data);
   return { id: read.config.id, cluster: read.config.cluster ?? clusterNameDefault };
 }
 
-function rejectFull(directory: string): void {
+function rejectNonEmpty(directory: string): void {
   if (contentOf(directory).length === 0) return;
   const message = `${directory} is not empty: move it away, or name another directory with --data`;
   throw new QuorateError('BAD_REQUEST', message);
@@ -307,5 +307,5 @@ export function emptyRestored(directory: string): void {
 
 function contentOf(directory: string): readonly string[] {
   if (!fs.existsSync(directory)) return [];
-  return fs.readdirSync(directory).filter((name) => !nothingNames.has(name) && !isOfLock(name));
+  return fs.readdirSync(directory).filter((name) => !ignoredNames.has(name) && !isOfLock(name));
 }

@@ -153,13 +153,13 @@ export async function checkMulticast({ mdns }: Pick<ServerConfig, 'mdns'>): Prom
 
 /** Checks that the clock is synchronized. */
 export async function checkClock(): Promise<Finding> {
-  const words = ['show', '--property=NTPSynchronized', '--value'];
-  const said = await new Promise<string>((resolve) => {
-    execFile('timedatectl', words, { timeout: 5000 }, (_, out) => resolve(out.trim()));
+  const args = ['show', '--property=NTPSynchronized', '--value'];
+  const output = await new Promise<string>((resolve) => {
+    execFile('timedatectl', args, { timeout: 5000 }, (_, out) => resolve(out.trim()));
   });
-  if (said === 'yes') return finding('clock', 'ok', 'it is synchronized');
+  if (output === 'yes') return finding('clock', 'ok', 'it is synchronized');
   const message =
-    said === 'no'
+    output === 'no'
       ? 'it is not synchronized: start an NTP service, such as chrony'
       : 'this system does not tell whether it is synchronized: make sure that NTP is active';
   return finding('clock', 'warning', `${message}. Times of records depend on it`);

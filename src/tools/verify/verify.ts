@@ -122,11 +122,11 @@ class Verification {
   async #smallFiles(): Promise<Membership | null> {
     const identity = await this.#checked('identity.json', loadIdentity, identityAdvice);
     if (identity === null && this.#isWhole && fs.existsSync(`${this.#path}/log`)) {
-      this.#whole('damage', 'identity.json', 'it is missing, and there is a log', identityAdvice);
+      this.#report('damage', 'identity.json', 'it is missing, and there is a log', identityAdvice);
     }
     if (identity?.error !== undefined) {
       const todo = 'start this server while its cluster has a leader: it repairs itself';
-      this.#whole('damage', 'identity.json', identity.error, todo);
+      this.#report('damage', 'identity.json', identity.error, todo);
     }
     const membership = identity?.membership ?? null;
     const moveAway =
@@ -138,7 +138,7 @@ class Verification {
     await this.#checked('peers.json', checkAddressBook, remove, 'remark');
     if (fs.existsSync(`${this.#path}/ran-twice.json`)) {
       const reason = 'a copy of this directory was in use: no server starts here';
-      this.#whole('remark', 'ran-twice.json', reason, 'see "A copied data directory"');
+      this.#report('remark', 'ran-twice.json', reason, 'see "A copied data directory"');
     }
     return membership;
   }
@@ -150,13 +150,13 @@ class Verification {
     type: Finding['type'] = 'damage',
   ): Promise<T | null> {
     const [error, value] = await attempted<T>((done) => load(directoryAt(this.#path), done));
-    if (error !== null) this.#whole(type, name, unreadableText(error), todo);
+    if (error !== null) this.#report(type, name, unreadableText(error), todo);
     return value;
   }
 
   async #log(directory: string, membership: Membership | null): Promise<CheckedLog | null> {
     if (!fs.existsSync(directory)) {
-      if (membership !== null) this.#whole('damage', 'log', 'it is missing', identityAdvice);
+      if (membership !== null) this.#report('damage', 'log', 'it is missing', identityAdvice);
       return null;
     }
     const listener: CheckListener = {
@@ -193,17 +193,17 @@ class Verification {
     });
     if (error === null) return;
     if (error.code === 'LOG_TRUNCATED') {
-      return this.#whole('damage', 'log', error.message, truncatedLogAdvice);
+      return this.#report('damage', 'log', error.message, truncatedLogAdvice);
     }
     const isReplaceable = hasSnapshot || log.base.index === log.origin.index;
     if (isReplaceable && (error.code === 'ENOENT' || error.code === 'NOT_ADMITTED')) return;
     const todo = isReplaceable
       ? 'delete that directory: the next start builds it again'
       : 'let this server repair itself from the other members; without any, restore a backup';
-    this.#whole('damage', storeName, error.message, todo);
+    this.#report('damage', storeName, error.message, todo);
   }
 
-  #whole(type: Finding['type'], name: string, reason: string, todo: string): void {
+  #report(type: Finding['type'], name: string, reason: string, todo: string): void {
     this.#found(aboutFile(type, `${this.#path}/${name}`, reason, todo));
   }
 }

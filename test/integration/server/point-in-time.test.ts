@@ -19,7 +19,7 @@ import {
   restorableSpans,
 } from '../../../src/tools/backup/continuous/backup-folder.js';
 import { restoreToPoint } from '../../../src/tools/backup/continuous/recovery.js';
-import { restoreOnce } from '../../../src/tools/backup/continuous/restore-order.js';
+import { restoreOnce } from '../../../src/tools/backup/continuous/restore-request.js';
 import { sample } from '../../soak.js';
 import { HandClock } from '../../support/replica/hand-clock.js';
 import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.js';
@@ -355,20 +355,20 @@ test('a copy of the cluster neither continues its backups, nor is mixed into the
   assert.match(await errorOf(cluster.ship()), 'a copy of this cluster has written to');
 });
 
-test('an order to restore is carried out by one server, once', async () => {
+test('a request to restore is carried out by one server, once', async () => {
   await using cluster = await ShippedCluster.start();
   await write(cluster, 'one');
   const { contents } = await write(cluster, 'two');
   const dataOf = (id: string): string => path.join(cluster.directory, id);
-  const order = (id: string, folder = cluster.folder) =>
+  const request = (id: string, folder = cluster.folder) =>
     restoreOnce(folder, { id, data: dataOf(id), target: {} }, cluster.listener);
   const root = await BackupFolder.open(cluster.directory);
-  assert.match(await errorOf(order('a', root)), `the lost cluster: ${cluster.folder.location}`);
+  assert.match(await errorOf(request('a', root)), `the lost cluster: ${cluster.folder.location}`);
 
   // A failed restore does not use it up, and it stays with its server.
   const [file = ''] = await cluster.files('log');
   flipByte(file);
-  assert.match(await errorOf(order('a')), 'cannot be used');
+  assert.match(await errorOf(request('a')), 'cannot be used');
   flipByte(file);
   const elsewhere = { id: 'a', data: dataOf('other'), target: {} };
   fs.mkdirSync(`${elsewhere.data}/log`, { recursive: true });
@@ -377,16 +377,16 @@ test('an order to restore is carried out by one server, once', async () => {
   assert.equal(fs.readdirSync(elsewhere.data), ['log']);
   const byHand = { id: 'a', data: dataOf('a'), target: { revision: 2 } };
   await restoreToPoint(cluster.folder, byHand, cluster.listener);
-  assert.match(await errorOf(order('a')), 'is not empty');
+  assert.match(await errorOf(request('a')), 'is not empty');
   fs.rmSync(dataOf('a'), { recursive: true });
   // This is left if the server is killed while it writes its directory.
   fs.mkdirSync(`${dataOf('a')}/log`, { recursive: true });
   fs.writeFileSync(`${dataOf('a')}/backup.key`, 'of the operator');
-  assert.match(await errorOf(order('a')), 'is not empty');
+  assert.match(await errorOf(request('a')), 'is not empty');
   fs.rmSync(`${dataOf('a')}/backup.key`);
   const downloads = temporaryNameFor('restore', dataOf('a'));
   fs.mkdirSync(downloads);
-  const claims = await Promise.all(['b', 'a', 'c'].map((id) => order(id)));
+  const claims = await Promise.all(['b', 'a', 'c'].map((id) => request(id)));
   assert.equal(
     claims.map(({ server, hasRestored }) => `${server} ${hasRestored}`),
     ['a false', 'a true', 'a false'],
@@ -394,7 +394,7 @@ test('an order to restore is carried out by one server, once', async () => {
   assert.not.ok(fs.existsSync(downloads));
   // This is left if it is killed just before the end.
   fs.writeFileSync(String(claims[1]?.file), JSON.stringify({ ...claims[1], done: false }));
-  assert.ok((await order('a')).hasRestored);
+  assert.ok((await request('a')).hasRestored);
   const corrected = { id: 'a', data: dataOf('a'), target: { revision: 2 } };
   const second = restoreOnce(cluster.folder, corrected, cluster.listener);
   assert.match(await errorOf(second), 'is not empty');
@@ -402,13 +402,13 @@ test('an order to restore is carried out by one server, once', async () => {
   assert.equal(await contentsOf(cluster.client), contents);
   await cluster.stop();
   fs.rmSync(dataOf('a'), { recursive: true });
-  assert.not.ok((await order('a')).hasRestored);
+  assert.not.ok((await request('a')).hasRestored);
   assert.equal(['a', 'b', 'c'].map(dataOf).filter(fs.existsSync), []);
 
   fs.truncateSync(String(claims[0]?.file), 9);
-  assert.match(await errorOf(order('a')), 'restore-to-end.json is damaged: delete it');
+  assert.match(await errorOf(request('a')), 'restore-to-end.json is damaged: delete it');
   fs.rmSync(String(claims[0]?.file));
-  const race = await Promise.all(['a', 'b', 'c'].map((id) => order(id)));
+  const race = await Promise.all(['a', 'b', 'c'].map((id) => request(id)));
   assert.is(race.filter(({ hasRestored }) => hasRestored).length, 1);
 });
 

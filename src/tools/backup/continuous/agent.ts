@@ -79,12 +79,12 @@ export async function runAgent(
 
 function shipInTime(shipper: Shipper, clock: Clock): Promise<boolean> {
   return new Promise((resolve, reject) => {
-    const late = clock.after(roundMillisMax, () => {
+    const deadline = clock.after(roundMillisMax, () => {
       reject(new QuorateError('TIMEOUT', 'the store does not answer'));
     });
     shipper
       .ship()
-      .finally(() => late.cancel())
+      .finally(() => deadline.cancel())
       .then(resolve, reject);
   });
 }
@@ -98,15 +98,15 @@ async function takeBackup(
   using directory = temporaryPath(temporaryDirectory);
   const file = path.join(directory.path, 'full.backup');
   const tooFull = new AbortController();
-  const look = (): void => {
+  const checkFreeSpace = (): void => {
     const { bavail, bsize } = fs.statfsSync(path.dirname(directory.path));
     if (bavail * bsize >= freeBytesMin) return;
     const message = `a full backup leaves less than ${formatSize(freeBytesMin)} free`;
     const advice = `free some space for ${directory.path}, or set TMPDIR to another disk`;
     tooFull.abort(new Error(`${message}: ${advice}`));
   };
-  look();
-  const watch = setInterval(look, freeSpaceMillis);
+  checkFreeSpace();
+  const watch = setInterval(checkFreeSpace, freeSpaceMillis);
   const saving = saveByCommand(file, connection, tooFull.signal);
   const saved = (await saving.finally(() => clearInterval(watch))) as BackupSummary;
   const { index, revision, time } = saved;

@@ -137,14 +137,14 @@ export class BackupFolder {
 
   /** Deletes these full backups, then the log up to entry `last`, and incomplete files of both. */
   async prune(fulls: readonly StoredFile[], last: Index): Promise<void> {
-    for (const { name } of fulls) await this.#ask((store) => store.delete(this.#path + name));
+    for (const { name } of fulls) await this.#request((store) => store.delete(this.#path + name));
     await this.#deleteBefore('full/', padded(last));
     await this.#deleteBefore('log/', padded(last + 1));
   }
 
   /** Reads a small file that is not encrypted; null: there is none. */
   readText(name: string): Promise<string | null> {
-    return this.#ask(async (store) => {
+    return this.#request(async (store) => {
       const body = await store.get(this.#path + name);
       return body && String(await buffer(body));
     });
@@ -153,7 +153,7 @@ export class BackupFolder {
   /** Writes such a file. @param isNew leave an existing one as it is */
   async writeText(name: string, text: string, isNew = false): Promise<void> {
     const path = this.#path + name;
-    await this.#ask<unknown>((store) =>
+    await this.#request<unknown>((store) =>
       isNew ? store.create(path, text) : store.put(path, Readable.from([Buffer.from(text)])),
     );
   }
@@ -164,7 +164,7 @@ export class BackupFolder {
   }
 
   #list(folder: string, after: string): Promise<readonly string[]> {
-    return this.#ask(async (store) => {
+    return this.#request(async (store) => {
       const names: string[] = [];
       for await (const name of store.list(this.#path + folder, after)) names.push(name);
       return names;
@@ -172,7 +172,7 @@ export class BackupFolder {
   }
 
   #deleteBefore(folder: string, end: string): Promise<void> {
-    return this.#ask(async (store) => {
+    return this.#request(async (store) => {
       for await (const name of store.list(this.#path + folder, '')) {
         if (name >= end) break;
         const isOwn = namePattern.test(name.replace(temporaryPattern, ''));
@@ -188,7 +188,7 @@ export class BackupFolder {
     const name = `${this.#path}${kind}/${padded(index)}-${first}-${revision}-${time}${suffix}`;
     try {
       const body = (await this.#keys?.encrypt(plain)) ?? plain;
-      await this.#ask((store) => store.put(name, body));
+      await this.#request((store) => store.put(name, body));
     } finally {
       plain.destroy();
     }
@@ -200,11 +200,11 @@ export class BackupFolder {
       const advice = 'give its key file with --key-file, or to a server with backup-key-file';
       throw new QuorateError('BAD_REQUEST', `${this.location} is encrypted: ${advice}`);
     }
-    const body = await this.#ask((store) => store.get(this.#path + name));
+    const body = await this.#request((store) => store.get(this.#path + name));
     if (body === null) throw new Error('it was deleted');
     // A download that breaks off is no damage of the file.
     const chunks = body[Symbol.asyncIterator]();
-    const next = () => this.#ask(() => chunks.next());
+    const next = () => this.#request(() => chunks.next());
     const bytes = Readable.from(
       { [Symbol.asyncIterator]: () => ({ next }) },
       { objectMode: false },
@@ -218,7 +218,7 @@ export class BackupFolder {
   }
 
   /** @throws QuorateError DISK_FAILED with the location. */
-  async #ask<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
+  async #request<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
     try {
       return await request(this.#store);
     } catch (error) {

@@ -12,12 +12,12 @@ import type { ObjectStore } from './object-store.js';
 
 /** The longest time without progress, milliseconds. AWS's SDK makes three attempts of ten seconds.
  * An upload shows progress only with each part of 16 MiB. */
-const silenceMillisMax = { usual: 40_000, upload: 600_000 };
+const idleMillisMax = { usual: 40_000, upload: 600_000 };
 
 /** The pauses before the retries, milliseconds. Progress begins them anew. */
 const pausesMillis = [250, 1000, 4000];
 
-const passingCodes = /^(ECONNRESET|ECONNABORTED|EPIPE|ETIMEDOUT|EAI_AGAIN|EIO|ESTALE)$/;
+const transientCodes = /^(ECONNRESET|ECONNABORTED|EPIPE|ETIMEDOUT|EAI_AGAIN|EIO|ESTALE)$/;
 
 /** A store with deadlines and retries. */
 export class RetryingStore implements ObjectStore {
@@ -62,18 +62,18 @@ export class RetryingStore implements ObjectStore {
   /** Not repeated, because a stream can be read only once. The shipper does that. */
   put(name: string, body: Readable): Promise<void> {
     return new Promise((resolve, reject) => {
-      const wait = () => this.#clock.after(silenceMillisMax.upload, () => reject(silence()));
-      let late = wait();
+      const wait = () => this.#clock.after(idleMillisMax.upload, () => reject(timeoutError()));
+      let deadline = wait();
       async function* watched(): AsyncGenerator<Uint8Array> {
         for await (const chunk of body) {
-          late.cancel();
-          late = wait();
+          deadline.cancel();
+          deadline = wait();
           yield chunk;
         }
       }
       this.#store
         .put(name, Readable.from(watched(), { objectMode: false }))
-        .finally(() => late.cancel())
+        .finally(() => deadline.cancel())
         .then(resolve, reject);
     });
   }
@@ -124,18 +124,19 @@ export class RetryingStore implements ObjectStore {
   async #pauseAfter(error: unknown, failures: number): Promise<void> {
     const { code = '', name } = error as NodeJS.ErrnoException;
     const millis = pausesMillis[failures];
-    if (millis === undefined || !(passingCodes.test(code) || name === 'TimeoutError')) throw error;
+    if (millis === undefined || !(transientCodes.test(code) || name === 'TimeoutError'))
+      throw error;
     await new Promise<void>((resolve) => this.#clock.after(millis, resolve));
   }
 
   #inTime<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const late = this.#clock.after(silenceMillisMax.usual, () => reject(silence()));
-      work.finally(() => late.cancel()).then(resolve, reject);
+      const deadline = this.#clock.after(idleMillisMax.usual, () => reject(timeoutError()));
+      work.finally(() => deadline.cancel()).then(resolve, reject);
     });
   }
 }
 
-function silence(): Error {
+function timeoutError(): Error {
   return Object.assign(new Error('the store does not answer'), { code: 'ETIMEDOUT' });
 }

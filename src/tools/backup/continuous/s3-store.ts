@@ -9,7 +9,7 @@ import { Upload } from '@aws-sdk/lib-storage';
 import type { ObjectStore } from './object-store.js';
 
 /** A request fails if it cannot connect, or moves no byte, within this time, milliseconds. */
-const silenceMillisMax = 10_000;
+const idleMillisMax = 10_000;
 
 /** S3 takes 10,000 parts, so this allows a backup of 156 GiB. Two parts are in memory. */
 const partBytes = 16 * 1024 * 1024;
@@ -33,7 +33,7 @@ export class S3Store implements ObjectStore {
       followRegionRedirects: true,
       // Other services seldom have a host name for each bucket.
       forcePathStyle: Boolean(env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL']),
-      requestHandler: { connectionTimeout: silenceMillisMax, socketTimeout: silenceMillisMax },
+      requestHandler: { connectionTimeout: idleMillisMax, socketTimeout: idleMillisMax },
     });
   }
 

@@ -32,7 +32,7 @@ const endedLeaseMillis = 60_000;
 const renewalMillisMax = 5000;
 
 /** Time between two looks at the leases; short compared with etcd's usual minimum of 2 s. */
-const lookMillis = 200;
+const pollMillis = 200;
 
 /** The mirror waits this long for a cluster that is not available: a day. */
 const waitLimitMillis = 86_400_000;
@@ -77,7 +77,7 @@ export class MirrorTarget {
   /** Renews the leases until the signal is aborted. */
   async keepAlive(): Promise<never> {
     for (;;) {
-      await pause(lookMillis, undefined, { signal: this.#limits.signal });
+      await pause(pollMillis, undefined, { signal: this.#limits.signal });
       await this.#renew();
     }
   }

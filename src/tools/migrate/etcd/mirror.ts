@@ -91,10 +91,10 @@ class Mirror {
       const advice = 'check the address, the certificates and ETCDCTL_USER';
       throw new CommandError(`cannot read etcd at ${from.url}: ${error.message}; ${advice}`);
     }
-    await Promise.race([this.#target.keepAlive(), this.#persist()]);
+    await Promise.race([this.#target.keepAlive(), this.#runWithRetries()]);
   }
 
-  async #persist(): Promise<never> {
+  async #runWithRetries(): Promise<never> {
     for (;;) {
       try {
         await this.#logIn();

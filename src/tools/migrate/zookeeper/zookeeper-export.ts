@@ -62,7 +62,7 @@ export async function exportZooKeeper(
       const { tree, sessions } = machine.znodes;
       const { acls, hasTtlNodes } = surveyOf(tree);
       using file = temporaryPath(join(directory, `export.${process.pid}`));
-      await saveFile(file.path, { parts: sealed(partsOf(machine, acls)), check: () => {} });
+      await saveFile(file.path, { parts: withChecksum(partsOf(machine, acls)), check: () => {} });
       // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
       const unused = numbersBehind(machine.znodes.zxid, floorAt(Date.now()));
       const zxid = Math.ceil(unused / zxidsPerEpoch) * zxidsPerEpoch;
@@ -143,7 +143,7 @@ function writeNode(out: JuteWriter, node: Znode, data: Uint8Array | null, acl: n
 }
 
 /** Adds the checksum. */
-function* sealed(parts: Iterable<Uint8Array>): Generator<Uint8Array> {
+function* withChecksum(parts: Iterable<Uint8Array>): Generator<Uint8Array> {
   let sum = 1;
   for (const part of parts) {
     sum = adler32(part, sum);

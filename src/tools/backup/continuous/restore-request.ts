@@ -92,7 +92,7 @@ async function isRestored(data: string, incarnation: string): Promise<boolean> {
 
 function parseClaim(text: string, file: string): Claim {
   try {
-    return parseJson(claimSchema, text, 'the order');
+    return parseJson(claimSchema, text, 'the request');
   } catch {
     const advice = 'delete it, unless a cluster that was restored from here still runs';
     throw new QuorateError('BAD_REQUEST', `${file} is damaged: ${advice}`);
