@@ -51,14 +51,14 @@ const errors = {
   longPassword: { code: unknown, message: 'bcrypt: password length exceeds 72 bytes' },
 } satisfies Record<AuthError, GrpcError> & Record<string, GrpcError>;
 
-/** What etcd shows as the permission of the role root. */
+/** The permission that etcd shows for the role `root`: read and write on all keys. */
 const everything = { permType: 2, range_end: Uint8Array.of(0) } as const;
 
 type ChangeCall = Call<HeaderOnly>;
 
 type Auth = Handlers<AuthDefinition>;
 
-/** The methods whose names begin with a word. */
+/** The methods of the Auth service whose names begin with `Word`. */
 type Named<Word extends string> = Pick<Auth, Extract<keyof Auth, `${Word}${string}`>>;
 
 const toReadUser: Auth['userGet']['rule'] = ({ name }, caller) =>
@@ -67,7 +67,7 @@ const toReadUser: Auth['userGet']['rule'] = ({ name }, caller) =>
 const toReadRole: Auth['roleGet']['rule'] = ({ role }, caller, { users }) =>
   users.get(caller.name)?.roles.includes(role) ? [] : 'root';
 
-/** The methods by their names. */
+/** Creates the handlers of etcd's Auth service, by method name. */
 export function authService(context: EtcdContext): Auth {
   return { ...loginMethods(context), ...userMethods(context), ...roleMethods(context) };
 }
@@ -171,7 +171,7 @@ function roleMethods(context: EtcdContext): Named<'role'> {
   };
 }
 
-/** A method that answers from the newest users and roles. */
+/** Creates the handler of a method that answers from a linearizable read of the users and roles. */
 function reading<Request, Response extends { readonly header: ResponseHeader | undefined }>(
   context: EtcdContext,
   rule: Rule<Request>,
@@ -190,7 +190,8 @@ function reading<Request, Response extends { readonly header: ResponseHeader | u
   return { rule, handle };
 }
 
-/** A method that makes one change. */
+/** Creates the handler of a method that makes one change to users, roles or authentication. Only
+ * root may call the method. */
 function changing<Request>(
   context: EtcdContext,
   changeOf: (request: Request) => AuthChange,
@@ -206,7 +207,8 @@ function change(context: EtcdContext, call: ChangeCall, change: AuthChange): voi
   });
 }
 
-/** @throws GrpcFailure */
+/** Hashes a password and passes the hash to `then`. If hashing fails, the call fails.
+ * @throws GrpcFailure if the password is too long */
 function withHash(
   { authorizer }: EtcdContext,
   call: ChangeCall,
@@ -217,7 +219,8 @@ function withHash(
   authorizer.logins.options.hash(password, orFail(call, then));
 }
 
-/** A hash that the client has made, from base64. Empty: it is none, so no password fits. */
+/** Decodes a password hash that the client has sent in base64. Returns an empty string, which
+ * matches no password, if the value is not a valid hash. */
 function givenHash(base64: string): string {
   const hash = /^[A-Za-z0-9+/]{80}$/.test(base64) ? atob(base64) : '';
   return isPasswordHash(hash) ? hash : '';

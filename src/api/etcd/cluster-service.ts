@@ -32,18 +32,19 @@ import { addressOf, idOf, type ListedMember, listedMembers } from './listed-memb
 
 type ListCall = Call<MemberListResponse>;
 
-/** How often a promotion looks at its member, and how long at most: twice the default of
- * `stabilisation`. Milliseconds. */
+/** How often MemberPromote checks whether the learner is ready (`poll`), and how long it waits at
+ * most (`max`: twice the default of the setting `stabilisation`), milliseconds. */
 const promotionMillis = { poll: 100, max: 10_000 } as const;
 
-/** The methods by their names. */
+/** Creates the handlers of etcd's Cluster service, by method name. */
 export function clusterService(context: EtcdContext): Handlers<ClusterDefinition> {
   const answer = (call: ListCall) => (): void => call.reply(listFor(context, call.client));
   return {
     memberList: {
       rule: 'user',
       handle: ({ linearizable }, call) => {
-        // Clients would replace their endpoints by the empty list of a server without a cluster.
+        // A server that is in no cluster must not answer from its own state: clients would replace
+        // their endpoints by its empty list of members.
         if (linearizable || context.replica.state === null) context.whenCurrent(call, answer(call));
         else answer(call)();
       },
@@ -95,10 +96,12 @@ export function clusterService(context: EtcdContext): Handlers<ClusterDefinition
   };
 }
 
-/** New listings, or why the call fails. */
+/** The new listings (the ids and URLs under which etcd's clients see the members), or the error
+ * with which the call fails. */
 type Change = readonly Listing[] | GrpcError;
 
-/** Changes the listings. It begins again if another change comes first. */
+/** Computes new listings (the ids and URLs of the members) with `changed`, and writes them to the
+ * log. Starts again if a concurrent change was committed first. */
 function change<R>(
   context: EtcdContext,
   call: Call<R>,
@@ -117,7 +120,8 @@ function change<R>(
   });
 }
 
-/** A change that replaces the listing of one member. */
+/** Builds a change that replaces the listing (id and URLs) of the member with this id by the result
+ * of `changed`. The change fails if there is no such member. */
 function ofMember(
   id: bigint,
   changed: (one: ListedMember, others: readonly ListedMember[]) => Change,
@@ -132,8 +136,9 @@ function ofMember(
 }
 
 /**
- * etcd promotes a learner as soon as it has caught up. Quorate's leader first watches it for some
- * seconds. The call waits for that, so that success means that the member can vote.
+ * Handles MemberPromote. etcd promotes a learner as soon as it has caught up, but Quorate's leader
+ * first watches the learner for some seconds. The call waits for the end of that time, so that
+ * success means that the member can vote.
  */
 function promote(context: EtcdContext, id: bigint, call: ListCall): void {
   const { clock, replica, options } = context;
@@ -156,21 +161,24 @@ function promote(context: EtcdContext, id: bigint, call: ListCall): void {
   });
 }
 
-/** A follower may not have heard from a new member yet. */
+/** Whether a member may be running. The health `unknown` counts, because a follower may not have
+ * heard from a new member yet. */
 function isUp({ health }: MemberStatus): boolean {
   return health === 'alive' || health === 'unknown';
 }
 
 function remove(context: EtcdContext, id: bigint, call: ListCall): void {
   let removed: ListedMember;
-  // A member's listing is stored first. Otherwise its announcement could be open again afterwards.
+  // Store the member's listing under its peer id before the removal. Otherwise the entry that
+  // MemberAdd has created for the member could appear again as a member that has not started yet.
   const prepare = ofMember(id, (one) => {
     removed = one;
     return one.member === null ? [] : [one.listing];
   });
   change(context, call, prepare, () => {
     const answer = (): void => {
-      // This server may not have the new configuration yet.
+      // This server may not have the new configuration yet, so the removed member is filtered out
+      // of the answer.
       const { header, members } = listFor(context, call.client);
       call.reply({ header, members: members.filter(({ ID }) => ID !== removed.listing.id) });
     };
@@ -191,18 +199,19 @@ function remove(context: EtcdContext, id: bigint, call: ListCall): void {
   });
 }
 
-/** Finds a member by the id in a request. */
+/** Finds a member by the id under which etcd's clients know it. */
 export function memberWith(all: readonly ListedMember[], id: bigint): ListedMember | undefined {
   return all.find(({ listing }) => listing.id === id);
 }
 
-/** Whether etcd's clients see a member as a learner. A standby is none, unless it was announced
- * as one. */
+/** Whether etcd's clients see a member as a learner. A standby (a learner that has caught up) is
+ * shown as a voter, unless MemberAdd has announced it as a learner. */
 export function isLearner({ listing, member }: ListedMember): boolean {
   return listing.isLearner || isUnready(member);
 }
 
-/** It has no vote, and could not get one now. */
+/** Whether a member has no vote and could not get a vote now: a learner that has not caught up, or
+ * a read replica. */
 function isUnready(member: ListedMember['member']): boolean {
   return member?.role === 'learner' || member?.role === 'replica';
 }
@@ -211,7 +220,9 @@ function listingsOf(all: readonly ListedMember[]): readonly Listing[] {
   return all.map(({ listing }) => listing);
 }
 
-/** @returns them sorted, as etcd does. @throws GrpcFailure */
+/** Validates the peer URLs of a request.
+ * @returns the URLs, sorted as etcd does
+ * @throws GrpcFailure if there are no URLs, too many, or an invalid URL */
 function checkedUrls(urls: readonly string[]): readonly string[] {
   const isValid = (url: string): boolean =>
     utf8Length(url) <= listingLimits.urlBytes && addressOf(url) !== null;
@@ -234,7 +245,8 @@ function listFor(context: EtcdContext, client: ClientPath) {
   const members = listed.map((one): Writable<Member> => {
     const { id, peerId, peerUrls, clientUrls } = one.listing;
     const { name = '', addresses = [] } = seen.find((each) => each.peerId === peerId) ?? {};
-    // The one port of a server serves peers and clients.
+    // A server serves peers and clients on one port, so its own addresses are the default for both
+    // kinds of URL.
     const own = addresses.map((address) => `${client.usesTls ? 'https' : 'http'}://${address}`);
     const given = clientUrls.flatMap((url) => reachable(url, addresses, client));
     return {
@@ -248,7 +260,9 @@ function listFor(context: EtcdContext, client: ClientPath) {
   return { header: context.header(0), members };
 }
 
-/** The URLs by which a client can reach a listener. @param addresses those of its server */
+/** Turns the URL of a listener into URLs that this client can reach. A wildcard host is replaced by
+ * the server's hosts, and a loopback URL is hidden from remote clients.
+ * @param addresses the addresses of the server that has the listener */
 function reachable(url: string, addresses: readonly string[], client: ClientPath): string[] {
   const address = addressOf(url) ?? '';
   const host = hostOf(address);

@@ -1,6 +1,7 @@
 /**
- * etcd's v3 API: its services, their paths as JSON, and its pages for health checks. Source of
- * the methods' rules: etcd's files `apply_auth.go`, `v3_server.go` and `v3rpc/maintenance.go`.
+ * Assembles etcd's v3 API: the gRPC services, their HTTP paths for JSON, and the pages for health
+ * checks. The permissions that the methods require follow etcd's files `apply_auth.go`,
+ * `v3_server.go` and `v3rpc/maintenance.go`.
  */
 
 import { AuthDefinition } from '../../proto/generated/etcdserverpb/auth.js';
@@ -26,7 +27,8 @@ import { LongRanges } from './long-ranges.js';
 import { maintenanceService } from './maintenance-service.js';
 import { watchService } from './watch-service.js';
 
-/** Methods by the last parts of their paths. Source: etcd's file `rpc.proto`. */
+/** The gRPC method behind each HTTP path of etcd's JSON gateway. The paths omit a prefix such as
+ * `/v3/`. Source: etcd's file `rpc.proto`. */
 const paths: Readonly<Record<string, string>> = {
   'kv/range': 'etcdserverpb.KV/Range',
   'kv/put': 'etcdserverpb.KV/Put',
@@ -81,7 +83,7 @@ const paths: Readonly<Record<string, string>> = {
   'election/resign': 'v3electionpb.Election/Resign',
 };
 
-/** Creates the API for a replica. */
+/** Creates etcd's API on top of this server's replica. */
 export function etcdApi(backend: Backend, options: EtcdOptions): Api {
   const context = new EtcdContext(backend, options);
   const longRanges = new LongRanges(context);

@@ -1,5 +1,6 @@
 /**
- * The common part of the services of etcd's API.
+ * What all services of etcd's API share: their options, response headers, and the execution of
+ * commands.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -21,13 +22,14 @@ import type { Call } from '../grpc/methods.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import { idOf, listedMembers } from './listed-members.js';
 
-/** Long work in short steps. Null: a step without a result. The first step freezes the state. */
+/** Long work on a frozen state, divided into short steps so that the caller can pause between them.
+ * A step without a result yields null. The first step freezes the state. */
 export type Steps<T> = Generator<T | null, void>;
 
-/** Shows a state as etcd would store it. */
+/** Presents the replicated state as etcd would store it, for the calls Snapshot, Hash and HashKV. */
 export interface EtcdStorage {
-  /** The parts of a snapshot file, each with the number of bytes that follow it. The last part is
-   * the SHA-256 of all others, and is not counted. */
+  /** Yields the parts of an etcd snapshot file, each with the number of bytes that follow it. The
+   * last part is the SHA-256 of all other parts, and does not count in `remaining`. */
   snapshot(state: StateView): Steps<{ readonly bytes: Uint8Array; readonly remaining: number }>;
   /** etcd's hash of the keys at a revision, which must not be compacted. */
   hash(state: StateView, revision: number): Steps<number>;
@@ -35,32 +37,36 @@ export interface EtcdStorage {
 
 /** What etcd's API needs from its server. */
 export interface EtcdOptions {
-  /** A hash of a text, such as SHA-256. */
+  /** Hashes a text, for example with SHA-256. etcd's numeric ids of the cluster and its members are
+   * derived with this function. */
   readonly hash: (text: string) => Uint8Array;
   /** A random whole number from 0 to below 2^47. */
   readonly random: () => number;
   /** Time between progress reports for watches that ask for them, milliseconds. */
   readonly progressMillis: number;
-  /** While this many bytes wait for a client's watches, further events stay in the store, not in
-   * memory. @default 256 KiB */
+  /** While this many bytes wait to be sent to a client, its watches get no further events. The
+   * events stay in the store, and take no memory. @default 256 KiB */
   readonly watchBytesMax?: number;
-  /** The longest response that is encoded at once, bytes. It is in memory several times, and
-   * blocks the server meanwhile. */
+  /** The size of the largest response that is encoded in one piece, bytes. Such a response is in
+   * memory several times, and its encoding blocks the event loop. */
   readonly responseBytesMax: number;
-  /** Most comparisons, and most operations in each branch, of a transaction. For a nested one,
-   * subtract the longest list of each transaction around it. */
+  /** The maximum number of comparisons in a transaction, and of operations in each of its branches.
+   * For a nested transaction, the limit is lower by the longest list of each transaction around
+   * it. */
   readonly txnOpsMax: number;
-  /** Largest request that writes, bytes. */
+  /** The maximum size of a write request, bytes. */
   readonly requestBytesMax: number;
   readonly storage: EtcdStorage;
-  /** Returns null while this server has no store. @default the rows are not in a file */
+  /** Returns the file of this server's store, or null while the server has no store. @default the
+   * state is not kept in a file */
   readonly storeFile?: () => StoreFile | null;
 }
 
 /** The file of this server's store. */
 export interface StoreFile {
   readonly sizes: { readonly fileBytes: number; readonly usedBytes: number };
-  /** Gives its free space back. Resolves to null, or to why it could not. */
+  /** Returns the file's free space to the file system. Resolves to null on success, else to the
+   * error. */
   shrink(): Promise<StoreError | null>;
 }
 
@@ -75,7 +81,8 @@ export class EtcdContext implements Backend {
   #clusterId: bigint | null = null;
   #memberId = 0n;
   #lastLeaseId = 0;
-  /** The listings from which `#memberId` comes. */
+  /** The listings (ids and URLs of the members) from which `#memberId` was computed. The id is
+   * computed again when the state has other listings. */
   #listings: Listings | undefined | null = null;
 
   constructor({ replica, session, local, authorizer, clock }: Backend, options: EtcdOptions) {
@@ -87,14 +94,15 @@ export class EtcdContext implements Backend {
     this.options = options;
   }
 
-  /** An id for a lease, from 2^32 to 2^53. Some clients use its lower 32 bits as a time to live.
-   * The first one is random. Then they ascend as in etcd, so older leases are listed first. */
+  /** Returns an id for a new lease, from 2^32 to 2^53. Some clients use the lower 32 bits of the id
+   * as a time to live. The first id is random. Later ids ascend as in etcd, so that older leases
+   * are listed first. */
   leaseId(): number {
     this.#lastLeaseId ||= 2 ** 32 + this.options.random() * 63;
     return ++this.#lastLeaseId;
   }
 
-  /** The header of a response. @param revision 0: without one */
+  /** Builds the header of a response. @param revision 0 for a header without a revision */
   header(revision: number = this.replica.revision): Writable<ResponseHeader> {
     const { clusterId, term } = this.replica;
     this.#clusterId ??= clusterId === null ? null : idOf(clusterId, this.options);
@@ -118,13 +126,15 @@ export class EtcdContext implements Backend {
     return state;
   }
 
-  /** Calls `done` when this server has applied all that was committed before. */
+  /** Calls `done` when this server has applied all entries that were committed before now. Fails
+   * the call if the server cannot catch up. */
   whenCurrent<R>(call: Call<R>, done: () => void): void {
     this.local.catchUp((error) => (error === null ? done() : call.fail(etcdError(error))));
   }
 
-  /** Adds a command of a client to the log.
-   * @param done called after it was applied here, or earlier if this server lags */
+  /** Proposes a client's command to the log.
+   * @param done called after the command was applied on this server, or earlier if this server
+   * lags behind the leader */
   execute<R>(
     command: UntaggedCommand,
     call: Call<R>,
@@ -138,5 +148,6 @@ export class EtcdContext implements Backend {
   }
 }
 
-/** Handles the outcome of a read. If it failed, the call ends with the error. */
+/** Wraps a callback for the outcome of a read: the callback gets the value, and a failure ends the
+ * gRPC call with etcd's error. */
 export const orFail = orFailWith(etcdError);

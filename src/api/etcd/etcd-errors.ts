@@ -1,5 +1,6 @@
 /**
- * Errors of etcd's API. Clients compare the texts. Source: etcd's file `rpctypes/error.go`.
+ * The errors of etcd's API. Clients compare the texts, so they must equal etcd's. Source: etcd's
+ * file `rpctypes/error.go`.
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
@@ -8,12 +9,12 @@ import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
 const { invalidArgument, failedPrecondition, notFound, outOfRange, resourceExhausted } = statusCode;
 const { unavailable, unimplemented, unknown } = statusCode;
 
-/** An error with one of etcd's texts. */
+/** Builds a gRPC error with etcd's prefix `etcdserver:`. */
 export function etcd(code: number, text: string): GrpcError {
   return { code, message: `etcdserver: ${text}` };
 }
 
-/** Errors that a front end detects itself. */
+/** The gRPC errors that the handlers of etcd's API return, by name. */
 export const etcdErrors = {
   emptyKey: etcd(invalidArgument, 'key is not provided'),
   keyNotFound: etcd(invalidArgument, 'key not found'),
@@ -67,7 +68,8 @@ export const etcdErrors = {
   },
 } as const satisfies Record<string, GrpcError>;
 
-/** Errors of the replica. If the outcome of a write is unknown, it must not suggest a retry. */
+/** etcd's error for each of Quorate's error codes. If the outcome of a write is unknown, the error
+ * must not suggest that a retry is safe. */
 const byCode: Partial<Record<ErrorCode, GrpcError>> = {
   NO_LEADER: etcdErrors.noLeader,
   NOT_LEADER: etcdErrors.noLeader,
@@ -93,7 +95,7 @@ const byCode: Partial<Record<ErrorCode, GrpcError>> = {
   FUTURE_REVISION: etcdErrors.futureRevision,
 };
 
-/** An error of the replica as etcd's clients know it. */
+/** Translates an error of Quorate into the gRPC error that etcd's clients know. */
 export function etcdError({ code, message }: ErrorInfo): GrpcError {
   return byCode[code] ?? { code: unknown, message: `quorate: ${message}` };
 }

@@ -15,7 +15,7 @@ const versions = {
   storage: etcdMinorVersion,
 };
 
-/** The pages by their paths. */
+/** Creates etcd's HTTP pages for the version and for health checks, by path. */
 export function etcdPages(context: EtcdContext): Readonly<Pages> {
   const { replica } = context;
   const alarms = () => (replica.state === null ? [] : alarmsOf(context).map(({ type }) => type));
@@ -23,7 +23,8 @@ export function etcdPages(context: EtcdContext): Readonly<Pages> {
     '/version': () => ({ status: 200, body: versions }),
     '/health': (query) => {
       const alarm = alarms().find((type) => !query.getAll('exclude').includes(type));
-      // Liveness probes ask like this. A restart does not help a server that lacks a leader.
+      // Liveness probes ask with `serializable=true`. They must pass without a leader, because a
+      // restart would not help the server.
       const why = query.get('serializable') === 'true' ? null : whyNotServing(context);
       const reason = alarm === undefined ? healthReason(why) : `ALARM ${alarm}`;
       return { status: reason === '' ? 200 : 503, body: { health: `${reason === ''}`, reason } };
@@ -33,21 +34,25 @@ export function etcdPages(context: EtcdContext): Readonly<Pages> {
       data_corruption: () => (alarms().includes('CORRUPT') ? 'alarm activated: CORRUPT' : null),
       serializable_read: () => null,
       linearizable_read: () => whyNotServing(context),
-      // Unlike those of etcd, learners serve clients.
+      // This check always passes: Quorate's learners serve clients, unlike etcd's.
       non_learner: () => null,
-      // etcd has no such check.
+      // etcd has no such check. It reports a server that an operator has drained for maintenance as
+      // not ready.
       not_drained: () => (replica.isDrained ? 'this server is drained' : null),
     }),
   };
 }
 
-/** In the words of etcd, whose check first looks for a leader and then reads. */
+/** Words the reason for a failed health check as etcd does, whose check first looks for a leader
+ * and then reads. Returns an empty string for a healthy server. */
 function healthReason(why: ReturnType<typeof whyNotServing>): string {
   if (why === null) return '';
   return why === 'no leader' ? 'RAFT NO LEADER' : `RANGE ERROR:${why}`;
 }
 
-/** A page with all checks, and one for each. @param errors each returns why it fails, or null */
+/** Creates a page at `path` that runs all health checks, and a page below `path` for each single
+ * check.
+ * @param errors the checks by name; each returns why it fails, or null */
 function checks(path: string, errors: Readonly<Record<string, () => string | null>>): Pages {
   const pageOf = (names: readonly string[], query: URLSearchParams): Page => {
     const lines = names.map((name) => {

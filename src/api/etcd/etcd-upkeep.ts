@@ -1,6 +1,7 @@
 /**
- * What a server does regularly for etcd's API. It stores its URLs in its listing. As leader, it
- * compacts the history as `auto-compaction-retention` says, and sets the limit of the history.
+ * A server's periodic tasks for etcd's API. Every server stores its URLs in its listing (its entry
+ * in etcd's member list). The leader also compacts the history of keys as
+ * `auto-compaction-retention` says, and sets the size limit of that history.
  *
  * Invariant: an automatic compaction leaves at least the history that the settings ask for.
  */
@@ -17,10 +18,12 @@ import type { Command } from '../../state/commands/commands.js';
 import type { EtcdOptions } from './etcd-context.js';
 import { listedMembers } from './listed-members.js';
 
-/** Time between two looks, milliseconds: until this server's listing is right, and afterwards. */
+/** The time between two checks for pending tasks, milliseconds: until this server's URLs are stored
+ * in etcd's member list (`unlisted`), and afterwards (`listed`). */
 const pollMillis = { unlisted: 250, listed: 1000 };
 
-/** As in etcd: the time between compactions by revision, and the longest between periodic ones. */
+/** The time between automatic compactions in the mode `revision`, and the longest time between them
+ * in the mode `periodic`, milliseconds. Both values are etcd's. */
 const byRevisionMillis = 5 * 60_000;
 const periodicMillisMax = 6 * 60_000;
 
@@ -29,7 +32,8 @@ const hourMillis = 3_600_000;
 
 type Replica = Pick<ReplicaApi, 'state' | 'status' | 'execute'>;
 
-/** The server's settings of these names, and what follows from others. */
+/** The server's settings that the periodic tasks need. Most fields are the settings of the same
+ * names; the others are derived from settings. */
 export interface UpkeepSettings extends Pick<EtcdOptions, 'hash'> {
   readonly advertiseClientUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
@@ -40,15 +44,18 @@ export interface UpkeepSettings extends Pick<EtcdOptions, 'hash'> {
   readonly historyMib: number | null;
 }
 
-/** Publishes the server's URLs. On the leader it also compacts the history. */
+/** Publishes this server's URLs in etcd's member list. On the leader, also compacts the history of
+ * keys. */
 export class EtcdUpkeep {
   readonly #settings: UpkeepSettings;
   readonly #replica: Replica;
   readonly #clock: Clock;
-  /** Revisions that this server had, with their monotonic times, the oldest first. */
+  /** Samples of the store's revision with their monotonic times, oldest first. A periodic
+   * compaction goes up to the newest sample that is older than the retention. */
   readonly #revisionSamples = new Queue<{ readonly millis: number; readonly revision: number }>();
   #compactAtMillis = 0;
-  /** The last listings in which this server's own one was correct. */
+  /** The stored member list in which this server's own URLs were last found correct; null: never.
+   * The list is checked again only after it has changed. */
   #checked: Listings | null = null;
   #isExecuting = false;
   #timer: Timer | null = null;
@@ -67,7 +74,7 @@ export class EtcdUpkeep {
     const command = this.#listing(state) ?? this.#historyLimit(state) ?? this.#compaction(state);
     if (command === null) return;
     this.#isExecuting = true;
-    // After a failure, a later look finds the same work.
+    // The outcome is ignored: after a failure, a later check finds the same task and repeats it.
     this.#replica.execute(encodeCommand(command), () => {
       this.#isExecuting = false;
     });
@@ -84,7 +91,7 @@ export class EtcdUpkeep {
     const own = listings.find((listing) => listing.peerId === peerId);
     if (own === undefined || listings.length > listingLimits.listings) return null;
     const clientUrls = clientUrlsOf(this.#settings);
-    // Those of MemberAdd and MemberUpdate stay.
+    // Peer URLs that MemberAdd or MemberUpdate has set must not be overwritten by the settings.
     const peerUrls = own.peerUrls.length > 0 ? own.peerUrls : this.#settings.advertisePeerUrls;
     const old = stored.listings.find((listing) => listing.peerId === peerId);
     if (`${clientUrls} ${peerUrls}` === `${old?.clientUrls ?? ''} ${old?.peerUrls ?? ''}`) {
@@ -116,7 +123,8 @@ export class EtcdUpkeep {
       revision = state.revision - Number(autoCompactionRetention);
     } else if (keptMillis !== null) {
       this.#compactAtMillis = millis + Math.min(keptMillis / 10, periodicMillisMax);
-      // Followers take note too, so that a new leader can go on at once.
+      // Followers record samples too. Otherwise a new leader could not compact until a whole
+      // retention time has passed.
       this.#revisionSamples.push({ millis, revision: state.revision });
       while ((this.#revisionSamples.at(0)?.millis ?? millis) <= millis - keptMillis) {
         revision = this.#revisionSamples.shift()?.revision ?? 0;

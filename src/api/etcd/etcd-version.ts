@@ -2,8 +2,11 @@
  * The version of etcd that Quorate reports. Source: docs/adr/0025.
  */
 
-/** Clients compare three numbers. */
+/**
+ * The etcd version that servers report. Clients compare it as three numbers, so it has no suffix.
+ */
 export const etcdVersion = '3.7.1';
 
-/** The version of the cluster and of its storage, which in etcd have no patch level. */
+/** The version that is reported for the cluster and its storage. As in etcd, the patch level is
+ * always 0. */
 export const etcdMinorVersion = etcdVersion.replace(/\d+$/, '0');

@@ -43,21 +43,24 @@ import type {
 } from '../../state/commands/key-commands.js';
 import { etcdErrors } from './etcd-errors.js';
 
-/** The store's range end for "to the last key". In etcd's requests, it is one zero byte. */
+/** The range end that means "up to the last key" in Quorate's store. etcd's requests use one zero
+ * byte instead. */
 const toLastKey = new Uint8Array(0);
 
-/** The keys of a request. @throws GrpcFailure when there is no key */
+/** Translates `key` and `range_end` of an etcd request into a range of the store.
+ * @throws GrpcFailure if the key is empty */
 export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   if (key.length === 0) throw new GrpcFailure(etcdErrors.emptyKey);
   if (rangeEnd.length === 0) return { key, end: null };
   if (rangeEnd.length === 1 && rangeEnd[0] === 0) return { key, end: toLastKey };
-  // The end is not above the first key: the range is empty.
+  // An end that is not above the first key is replaced by that key, which gives an empty range.
   return { key, end: compareBytes(rangeEnd, key) > 0 ? rangeEnd : key };
 }
 
 const sortTargets: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 'value'];
 
-/** @throws GrpcFailure */
+/** Translates a Range request into an operation of the store.
+ * @throws GrpcFailure if the key is empty, or a sort option is invalid */
 export function rangeOp(request: RangeRequest): RangeOp {
   const range = keyRange(request.key, request.range_end);
   const sortBy = sortTargets[request.sort_target];
@@ -80,17 +83,20 @@ export function rangeOp(request: RangeRequest): RangeOp {
   };
 }
 
-/** Limits a number to those of the store. Clients may send any 64-bit number. */
+/** Clamps a revision or a limit to the range that the store accepts. Clients may send any 64-bit
+ * number. */
 export function counter(number: bigint): number {
   return Math.min(Math.max(0, Number(number)), counterMax);
 }
 
-/** No key has revision 1, so a bound below 0 excludes all keys. */
+/** Translates the maximum revision of a filter. A bound below 0 must exclude all keys, so it
+ * becomes 1: no key has revision 1. */
 function upperBound(revision: bigint): number {
   return revision < 0 ? 1 : counter(revision);
 }
 
-/** @throws GrpcFailure */
+/** Translates a Put request into an operation of the store.
+ * @throws GrpcFailure if the key is empty, or an ignored value or lease is given */
 export function putOp(request: PutRequest): PutOp {
   const { key } = keyRange(request.key, toLastKey);
   if (request.ignore_value && request.value.length > 0) {
@@ -106,13 +112,16 @@ export function putOp(request: PutRequest): PutOp {
   };
 }
 
-/** @throws GrpcFailure */
+/** Translates a DeleteRange request into an operation of the store.
+ * @throws GrpcFailure if the key is empty */
 export function deleteRangeOp(request: DeleteRangeRequest): DeleteRangeOp {
   const range = keyRange(request.key, request.range_end);
   return { op: 'deleteRange', ...range, prevKv: request.prev_kv };
 }
 
-/** @param opsMax see `EtcdOptions.txnOpsMax`. @throws GrpcFailure */
+/** Translates a Txn request into an operation of the store.
+ * @param opsMax the maximum length of each list in the request (`EtcdOptions.txnOpsMax`)
+ * @throws GrpcFailure if a list is too long, or an operation is invalid */
 export function txnOp({ compare, success, failure }: TxnRequest, opsMax: number): TxnOp {
   const left = opsMax - Math.max(compare.length, success.length, failure.length);
   if (left < 0) throw new GrpcFailure(etcdErrors.tooManyOps);
@@ -127,7 +136,7 @@ export function txnOp({ compare, success, failure }: TxnRequest, opsMax: number)
 /** The bytes that etcd needs for an operation besides its keys and values, roughly. */
 const opBytes = 12;
 
-/** The size of an operation in etcd's log, roughly. */
+/** Estimates the size that an operation would have in etcd's log, bytes. */
 export function requestBytes(op: KeyOp): number {
   if (op.op === 'put') return opBytes + op.key.length + (op.value?.length ?? 0);
   if (op.op === 'range' || op.op === 'deleteRange') return rangeBytes(op);
@@ -173,7 +182,8 @@ function compareOp(compare: Compare): CompareOp {
   if (number >= 0 && number < counterMax) {
     return { ...range, relation, target: { of, number } };
   }
-  // The store has no such numbers, so the comparison always holds, or never.
+  // The number is outside the range of the store's versions and revisions, so the comparison is
+  // always true or always false. A comparison with `counterMax` has the same result.
   const holds = relation === '!=' || relation === (number < 0 ? '>' : '<');
   return { ...range, relation: holds ? '!=' : '=', target: { of, number: counterMax } };
 }
@@ -189,7 +199,7 @@ function numberCompared(compare: Compare): readonly ['version' | 'create' | 'mod
   }
 }
 
-/** A key in etcd's format. */
+/** Converts a stored key to etcd's message `KeyValue`. */
 export function keyValue(stored: StoredKey): Writable<KeyValue> {
   return {
     key: stored.key,
@@ -203,25 +213,25 @@ export function keyValue(stored: StoredKey): Writable<KeyValue> {
 
 type Header = Writable<ResponseHeader>;
 
-/** The response to a range. */
+/** Builds etcd's response to Range from the store's result. */
 export function rangeResponse(header: Header, result: RangeResult): Writable<RangeResponse> {
   return { header, kvs: result.keys.map(keyValue), more: result.more, count: result.count };
 }
 
-/** The response to a put. */
+/** Builds etcd's response to Put from the store's result. */
 export function putResponse(header: Header, { prevKv }: PutResult): Writable<PutResponse> {
   return prevKv === null ? { header } : { header, prev_kv: keyValue(prevKv) };
 }
 
-/** The response to a deletion. */
+/** Builds etcd's response to DeleteRange from the store's result. */
 export function deleteResponse(header: Header, result: DeleteRangeResult): Writable<Deleted> {
   return { header, deleted: result.count, prev_kvs: result.prevKvs.map(keyValue) };
 }
 
 /**
- * The response to a transaction. Each operation has a header with only a revision: the old one
- * until something has changed, then the new one.
- * @param revision the store's after the transaction
+ * Builds etcd's response to Txn. The response of each operation has a header with only a revision:
+ * the old revision until an operation has changed a key, then the new revision.
+ * @param revision the store's revision after the transaction
  */
 export function txnResponse(header: Header, result: TxnResult, revision: number) {
   let current = hasChanged(result) ? revision - 1 : revision;

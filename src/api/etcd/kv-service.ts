@@ -1,5 +1,5 @@
 /**
- * etcd's KV service.
+ * etcd's KV service: Range, RangeStream, Put, DeleteRange, Txn and Compact.
  */
 
 import type { TxnResult } from '../../base/data.js';
@@ -37,7 +37,7 @@ import { isCutShort, WholeRanges } from './whole-ranges.js';
 
 type KV = Handlers<KVDefinition>;
 
-/** The methods by their names. */
+/** Creates the handlers of etcd's KV service, by method name. */
 export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
   const { replica } = context;
   const wholeRanges = new WholeRanges(context);
@@ -117,7 +117,8 @@ function rangeStreamMethod(context: EtcdContext, longRanges: LongRanges): KV['ra
       if (op.minModRevision || op.maxModRevision || op.minCreateRevision || op.maxCreateRevision) {
         return call.fail(etcdErrors.filteredStream);
       }
-      // This read takes no memory. Keys are read only when there is room for them.
+      // The first read only counts the keys, and so takes no memory. The keys are read later, page
+      // by page, when there is room for them.
       const counted = orFail(call, ({ revision, result }: KeysRead) => {
         const summary = { header: context.header(revision), count: replyOf(result, 'range').count };
         longRanges.stream(pinned(op, revision), call, summary);
@@ -136,7 +137,8 @@ function txnMethod(context: EtcdContext, wholeRanges: WholeRanges): KV['txn'] {
       const writes = !isReadOnly(op);
       const answer = (result: TxnResult, revision: number): void => {
         wholeRanges.complete({ op, result, revision }, call, (whole, readAt) => {
-          // After a write, an error would suggest that nothing was done.
+          // A transaction that has written must not fail for an incomplete range: the error would
+          // tell the client that nothing was written.
           if (!writes && isCutShort(op, whole)) return call.fail(etcdErrors.tooManyKeys);
           call.reply(txnResponse(context.header(readAt), whole, readAt));
         });
@@ -165,18 +167,21 @@ function consistencyOf(serializable: boolean, { local }: EtcdContext): 'stale' |
   return serializable && local.isCurrent ? 'stale' : 'linearizable';
 }
 
-/** A range whose pages all show one revision. @param revision the store's at its first read */
+/** Fixes the revision of a range, so that all its pages show the same state.
+ * @param revision the store's revision at the first read; used unless the range names a revision */
 function pinned(op: RangeOp, revision: number): RangeOp {
   return { ...op, revision: op.revision || revision };
 }
 
-/** Returns a write. @throws GrpcFailure if its request is too large */
+/** Checks the size of a write, and returns the write unchanged.
+ * @throws GrpcFailure if the request is too large */
 function limited<Op extends KeyOp>(op: Op, { options }: EtcdContext): Op {
   if (requestBytes(op) <= options.requestBytesMax) return op;
   throw new GrpcFailure(etcdErrors.tooLarge);
 }
 
-/** Whether a transaction may read what this server has, as each of its ranges may. */
+/** Whether a transaction may be read from this server's possibly stale state: all its operations
+ * are ranges with the flag `serializable`. */
 function isSerializable({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].every((op) => op.request_range?.serializable === true);
 }

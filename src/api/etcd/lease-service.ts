@@ -1,5 +1,5 @@
 /**
- * etcd's Lease service. Its times are in seconds, those of Quorate in milliseconds.
+ * etcd's Lease service. etcd's times are in seconds, and Quorate's in milliseconds.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -27,10 +27,12 @@ import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import type { LongRanges } from './long-ranges.js';
 
-/** The shortest time to live that etcd grants with its default settings. */
+/**
+ * The shortest time to live of a lease, seconds. etcd has this minimum with its default settings.
+ */
 const secondsMin = 2;
 
-/** A call receives no more renewals while this many of them wait for their command. */
+/** A LeaseKeepAlive stream is paused while this many of its renewals wait to be proposed. */
 const waitingMax = 1024;
 
 /** The estimated memory of a renewal that is not answered yet, bytes. */
@@ -38,7 +40,7 @@ const renewalBytes = 64;
 
 const toHoldLease = ({ ID }: LeaseRequest): Need => [toUseLease(leaseIdOf64(ID))];
 
-/** The methods by their names. */
+/** Creates the handlers of etcd's Lease service, by method name. */
 export function leaseService(
   context: EtcdContext,
   longRanges: LongRanges,
@@ -84,7 +86,8 @@ export function leaseService(
           const grantedTTL = Math.floor(ttlMillis / 1000);
           const summary = { header: context.header(), ID, TTL, grantedTTL };
           if (!more) return call.reply({ ...summary, keys });
-          // etcd's answer has all keys, also those that one of our own could not hold.
+          // The lease has more keys than one read returns, but etcd's answer lists all of them. So
+          // the range around the keys is read in pages, and filtered by the lease.
           longRanges.answer(rangeAround(context, ID), call, {
             summary: () => summary,
             part: (page) => {
@@ -115,7 +118,8 @@ export function leaseService(
   };
 }
 
-/** A range with the keys of a lease. Unlike the lease's own list, it can be read at a revision. */
+/** The smallest range that contains all keys of a lease, and perhaps other keys. Unlike the lease's
+ * own list of keys, a range can be read at a fixed revision. */
 function rangeAround({ state, replica }: EtcdContext, lease: LeaseId): RangeOp {
   const { first, last } = state.leases.keyBounds(lease);
   const end = keyAfter(textBytes(last)) ?? new Uint8Array(0);
@@ -126,13 +130,14 @@ function rangeAround({ state, replica }: EtcdContext, lease: LeaseId): RangeOp {
   };
 }
 
-/** Renews leases, with one command at a time. A lease that is gone has a time to live of 0. */
+/** Serves one LeaseKeepAlive stream. Its renewals are batched, with one command in flight at a
+ * time. A lease that no longer exists is answered with a time to live of 0. */
 class KeepAliveCall implements MessageReceiver<LeaseRequest> {
   readonly #context: EtcdContext;
   readonly #call: Call<LeaseKeepAliveResponse>;
-  /** The leases for the next command. Empty unless one is under way. */
+  /** The leases that the next command will renew. Empty unless a command is in flight. */
   readonly #waiting: LeaseId[] = [];
-  /** How many renewals the account has. */
+  /** The number of renewals whose memory is reserved in the client's memory account. */
   #counted = 0;
   #isRenewing = false;
   #hasEnded = false;
@@ -149,13 +154,15 @@ class KeepAliveCall implements MessageReceiver<LeaseRequest> {
     this.#renew();
   }
 
-  /** The client may stop sending before it has all its answers. */
+  /** Called when the client has stopped sending. The stream ends only after all renewals are
+   * answered. */
   ended(): void {
     this.#hasEnded = true;
     this.#renew();
   }
 
-  /** The command that is under way goes on. */
+  /** Called when the client has left. The command in flight goes on, so its memory is counted as
+   * abandoned. */
   cancelled(): void {
     this.#call.account?.reserveAbandoned({ transit: 0, kept: this.#counted * renewalBytes });
     this.#release(this.#counted);
@@ -174,7 +181,8 @@ class KeepAliveCall implements MessageReceiver<LeaseRequest> {
       if (this.#hasEnded) call.end();
       return;
     }
-    // From before the renewal. With a later one, a client could assume that deleted keys exist.
+    // The header must have the revision from before the renewal. With a later revision, a client
+    // could assume that keys still exist although they were deleted.
     const { revision } = context.replica;
     const answer = orFail(call, (reply: Reply) => {
       const header = context.header(revision);

@@ -1,7 +1,8 @@
 /**
- * The members as etcd's clients see them: Quorate's members with their listings, and the members
- * that were announced by MemberAdd. A server that joins from the address of an announcement takes
- * over its listing, and with it its id (docs/adr/0025).
+ * The members as etcd's clients see them. Each has a listing: its id and URLs in etcd's member
+ * list. There are Quorate's real members, and members that MemberAdd has announced but that have
+ * not joined yet. A server that joins from an announced address takes over that listing, with its
+ * id (docs/adr/0025).
  */
 
 import { formatAddress, parseAddress } from '../../base/encoding/addresses.js';
@@ -9,25 +10,26 @@ import type { MemberStatus } from '../../proto/client/client-messages.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Listing } from '../../state/commands/cluster-commands.js';
 
-/** A member and its listing. */
+/** A member and its listing: the id and the URLs under which etcd's clients see the member. */
 export interface ListedMember {
   readonly listing: Listing;
-  /** Null: it was announced, and has not joined yet. */
+  /** The member's status; null if MemberAdd has announced the member, and it has not joined yet. */
   readonly member: MemberStatus | null;
 }
 
-/** Has a hash of a text, such as SHA-256. */
+/** Provides a hash function such as SHA-256, from which etcd's numeric ids are derived. */
 interface Hashing {
   readonly hash: (text: string) => Uint8Array;
 }
 
-/** etcd's number for a cluster id or a peer id: 64 bits of its hash. */
+/** Derives etcd's numeric id from a cluster id or a peer id: the first 64 bits of the hash. */
 export function idOf(text: string, { hash }: Hashing): bigint {
   const { buffer, byteOffset } = hash(text);
   return new DataView(buffer, byteOffset).getBigUint64(0);
 }
 
-/** All members, then all open announcements. Listings of former members are left out. */
+/** Returns etcd's member list: the real members, then the members that MemberAdd has announced but
+ * that have not joined. Former members are left out. */
 export function listedMembers(
   replica: Pick<ReplicaApi, 'status' | 'state'>,
   hashing: Hashing,
@@ -46,7 +48,7 @@ export function listedMembers(
   return [...members, ...[...announced].map((listing) => ({ listing, member: null }))];
 }
 
-/** The `host:port` of a URL such as `https://10.0.0.4:2380`; null: it is no such URL. */
+/** The `host:port` of a URL such as `https://10.0.0.4:2380`; null if the text is not such a URL. */
 export function addressOf(url: string): string | null {
   const parsed = parseAddress(/^https?:\/\/([^/\s]+:\d+)$/.exec(url)?.[1] ?? '');
   return parsed.ok ? formatAddress(parsed.address) : null;

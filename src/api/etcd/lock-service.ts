@@ -32,7 +32,8 @@ import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import { keyValue } from './key-requests.js';
 
-/** Time to live of the lease for a client that brings none, milliseconds. */
+/** The time to live of the lease that the server grants if a Lock or Campaign request names no
+ * lease, milliseconds. */
 const sessionMillis = 60_000;
 
 const noLeader: GrpcError = { code: statusCode.unknown, message: 'election: no leader' };
@@ -46,7 +47,8 @@ const expired: GrpcError = {
   message: 'mutex: session is expired',
 };
 
-/** Without a lease, the key is not known yet. The machine checks it later. */
+/** The permissions that Lock and Campaign need: to read the queue, and to write the client's key.
+ * For a request without a lease, that key is not known yet; the state machine checks it later. */
 const toQueue = ({ name, lease }: LockRequest): Need => [
   toRead(etcdQueueOf(name).keys),
   ...(lease === 0n ? [] : [toWrite({ key: keyOf(name, lease), end: null })]),
@@ -57,7 +59,7 @@ const toLead = ({ leader }: ResignRequest): Need =>
 
 const toReadLeader = ({ name }: LeaderRequest): Need => [toRead(etcdQueueOf(name).keys)];
 
-/** The methods of Lock by their names. */
+/** Creates the handlers of etcd's Lock service, by method name. */
 export function lockService(context: EtcdContext): Handlers<LockDefinition> {
   return {
     lock: {
@@ -83,7 +85,7 @@ export function lockService(context: EtcdContext): Handlers<LockDefinition> {
   };
 }
 
-/** The methods of Election by their names. */
+/** Creates the handlers of etcd's Election service, by method name. */
 export function electionService(context: EtcdContext): Handlers<ElectionDefinition> {
   return {
     campaign: {
@@ -145,8 +147,9 @@ export function electionService(context: EtcdContext): Handlers<ElectionDefiniti
   };
 }
 
-/** Like `EtcdContext.execute`. In these services, etcd's errors have no code of their own. But
- * those that pass keep theirs, so that clients try again. */
+/** Like `EtcdContext.execute`, with the errors of etcd's Lock and Election services: permanent
+ * errors get the gRPC code UNKNOWN, as in etcd. Transient errors keep their code, so that clients
+ * try again. */
 function execute<R>(
   context: EtcdContext,
   command: UntaggedCommand,
@@ -159,12 +162,13 @@ function execute<R>(
   });
 }
 
-/** The key that a lease has in a queue. */
+/** The key with which the holder of a lease waits for a lock or an election: `NAME/LEASE`. */
 function keyOf(name: Uint8Array, lease: LeaseId): Uint8Array {
   return joinBytes([name, utf8Bytes(etcdSuffixOf(lease))]);
 }
 
-/** Puts a key into a queue, and waits until it is the first. A client without a lease gets one. */
+/** Puts the client's key into the queue of a lock or an election, and calls `done` when the key is
+ * first in the queue. Grants a lease if the request names none. */
 function takeTurn<R>(
   context: EtcdContext,
   call: Call<R>,
@@ -176,10 +180,11 @@ function takeTurn<R>(
   const lease = hasLease ? leaseIdOf64(request.lease) : context.leaseId();
   const key = keyOf(name, lease);
   let renewal: Timer | null = null;
-  // The client does not know its new lease yet, so the server renews it during the wait.
+  // The client does not know its new lease yet, so the lease would expire during the wait unless
+  // the server renews it.
   const renewLater = (): void => {
     renewal = context.clock.after(sessionMillis / 3, () => {
-      // After an error, the next renewal is still in time.
+      // An error is ignored: the next renewal still comes before the lease expires.
       context.session.executeRepeatable({ op: 'renewLeases', leases: [lease] }, () => {});
       renewLater();
     });

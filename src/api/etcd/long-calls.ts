@@ -1,6 +1,6 @@
 /**
- * Runs calls that read the whole state, such as Snapshot. They work in slices, so that heartbeats
- * continue, and only as fast as their clients read.
+ * Runs calls that read the whole state, such as Snapshot. The calls work in short time slices, so
+ * that heartbeats continue, and only as fast as their clients read.
  *
  * Invariant: each frozen state is released, also if the client leaves or stops reading.
  */
@@ -11,16 +11,19 @@ import { type Call, isFull } from '../grpc/methods.js';
 import type { Steps } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 
-/** Most calls at one time. Each keeps a frozen state in memory. */
+/** The maximum number of calls that read the whole state at one time. Each call keeps a frozen
+ * state in memory. */
 const callsMax = 4;
 
 /** How long a call works in one turn of the event loop, milliseconds. */
 const sliceMillis = 3;
 
-/** A call pauses while this many bytes wait for its client. */
+/** A call pauses while this many bytes wait to be sent to its client. */
 const queuedBytesMax = 512 * 1024;
 
-/** A call fails if it has to pause for this long, milliseconds. */
+/**
+ * A call fails if it has been paused for this long because its client does not read, milliseconds.
+ */
 const pauseMillisMax = 60_000;
 
 /** Runs calls that read the whole state, in slices and at their client's speed. */
@@ -32,7 +35,8 @@ export class LongCalls {
     this.#clock = clock;
   }
 
-  /** Passes each result to `take`, and then ends the call. The first step runs at once. */
+  /** Runs `steps` in time slices, passes each result to `take`, and then ends the call. The first
+   * step runs at once. */
   run<R, T>(call: Call<R>, steps: Steps<T>, take: (result: T) => void): void {
     if (this.#running >= callsMax) return call.fail(etcdErrors.tooManyRequests);
     const clock = this.#clock;
@@ -48,7 +52,8 @@ export class LongCalls {
       try {
         slice();
       } catch (error) {
-        // A snapshot has replaced the store that the call reads, or its hold has ended.
+        // A QuorateError is expected, and fails only this call: a snapshot has replaced the store
+        // that the call reads, or the server no longer holds the frozen revision.
         if (!(error instanceof QuorateError)) throw error;
         call.fail(etcdError(error));
         stop();

@@ -1,12 +1,12 @@
 /**
  * Answers ranges that do not fit one read of the store, page by page and as fast as their clients
  * read. `RangeStream` sends each page as a message. Other calls have one response, however large,
- * and that begins with its length. So their range is first measured. Pages for which there is no
- * memory until they are sent are read again.
+ * which must begin with its length. So their range is read first to measure the response. Pages
+ * that cannot be kept in memory until they are sent are read again.
  *
- * Invariants: all pages show the same revision, even if it is compacted meanwhile. Only one
- * response is measured at a time, and only one page is read to be sent. So however many calls begin
- * at once, they exceed the memory for clients by at most one page.
+ * Invariants: all pages show the same revision, even if that revision is compacted meanwhile. Only
+ * one response is measured at a time, and only one page is read to be sent. So however many calls
+ * begin at once, they exceed the memory limit for clients by at most one page.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -24,31 +24,35 @@ import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
 import { keyValue } from './key-requests.js';
 
-/** How a response is made of the keys of a range. */
+/** Describes how a long response is built from the keys of a range. */
 export interface ResponseOfKeys<Response> {
-  /** Its fields without the list. @param more the range has more keys than its limit */
+  /** Returns the fields of the response other than the list of keys.
+   * @param more true if the range has more keys than its limit */
   readonly summary: (more: boolean) => Writable<Response>;
-  /** Encodes a response that has only a part of its list. */
+  /** Encodes a response that contains only these keys. Protobuf decodes the concatenation of such
+   * parts as one response. */
   readonly part: (keys: readonly KeyValue[]) => Uint8Array;
 }
 
-/** A page is the server's own read, with the limits of a reply. */
+/** The options for reading one page of a range on this server. A page has the size limits of an
+ * ordinary reply. */
 const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 0, noCount: true };
 
-/** A message of a stream is smaller, as in etcd: gRPC's libraries take 4 MiB by default. */
+/** The options for reading one page of `RangeStream`. As in etcd, these pages are smaller, because
+ * gRPC's libraries accept only 4 MiB per message by default. */
 const ofStream = { ...local, bytesMax: mebibyte };
 
-/** Go's client takes no longer message. */
+/** The maximum size of a response, bytes. etcd's Go client accepts no longer message. */
 const responseBytesMax = 2 ** 31 - mebibyte;
 
-/** The next page waits while this many bytes wait for the client. */
+/** The next page is not sent while this many bytes wait to be sent to the client. */
 const queuedBytesMax = 512 * 1024;
 
-/** A client has a minute to read its response, and a second more for each MiB. In a stream, it has
- * a minute for each message. */
+/** The time that a client has to read its response, milliseconds: a minute, and a second more for
+ * each MiB. In a stream, the client has a minute for each message. */
 const readMillis = { base: 60_000, perByte: 1000 / mebibyte };
 
-/** Some keys of a range, and the keys after them; null: they are the last. */
+/** One page of a range. `rest` is the range after the page; null if this is the last page. */
 interface Page {
   readonly keys: readonly KeyValue[];
   readonly more: boolean;
@@ -58,18 +62,20 @@ interface Page {
 /** A range that is being answered. */
 interface LongRange {
   readonly call: Call<object>;
-  /** The pages that are not sent yet: first those in memory, then the keys to read. */
+  /** The pages that are not sent yet: first the encoded pages in memory (`kept`), then the range
+   * that must still be read (`unkept`; null if nothing is left). */
   readonly kept: Queue<Uint8Array>;
   unkept: RangeOp | null;
-  /** Ends the hold on its revision. */
+  /** Ends the hold that keeps the range's revision readable despite compactions. */
   readonly release: () => void;
-  /** Ends the call if its client does not read. */
+  /** The timer that fails the call if its client does not read in time. */
   deadline: Timer | null;
 }
 
-/** One that has a single response. */
+/** A long range that is answered with a single response, whose length must be measured first. */
 interface MeasuredRange extends LongRange, ResponseOfKeys<object> {
-  /** The keys that are not measured yet, and the length of the others. */
+  /** The rest of the range that is not measured yet. `bytes` is the encoded length of the pages
+   * that are measured. */
   unmeasured: RangeOp;
   bytes: number;
 }
@@ -77,7 +83,7 @@ interface MeasuredRange extends LongRange, ResponseOfKeys<object> {
 /** Sends at most one page, and then calls `done`. */
 type Step = (done: () => void) => void;
 
-/** The long ranges of one server. */
+/** Answers the ranges of one server that do not fit one read of the store. */
 export class LongRanges {
   readonly #context: EtcdContext;
   readonly #measuring = new Queue<MeasuredRange>();
@@ -87,7 +93,9 @@ export class LongRanges {
     this.#context = context;
   }
 
-  /** Sends one response. @param op sorted by key, and with a revision that was read in this turn */
+  /** Answers a range with a single response.
+   * @param op must be sorted by key, and name a revision that was read in this turn of the event
+   * loop */
   answer<Response extends object>(
     op: RangeOp,
     call: Call<Response>,
@@ -99,9 +107,10 @@ export class LongRanges {
   }
 
   /**
-   * Sends a message for each page. Only the last one may have no keys, as Kubernetes requires.
+   * Answers `RangeStream` with a message for each page. Only the last message may have no keys, as
+   * Kubernetes requires.
    * @param op as for `answer`
-   * @param summary the other fields, which only the last message has
+   * @param summary the fields other than the keys, which only the last message has
    */
   stream(op: RangeOp, call: Call<RangeStreamResponse>, summary: Writable<RangeResponse>): void {
     const range = this.#begin(op, call);
@@ -133,12 +142,13 @@ export class LongRanges {
     });
   }
 
-  /** Adds a page to the length of the response, and keeps it if there is memory. */
+  /** Adds an encoded page to the length of the response, and keeps the page if there is memory. */
   #count(range: MeasuredRange, part: Uint8Array): void {
     const bytes = part.length;
     range.bytes += bytes;
     if (range.bytes > responseBytesMax) return range.call.fail(etcdErrors.tooManyBytes);
-    // The other calls of its client need memory too.
+    // A page is kept only if twice its size is free, because the client's other calls need memory
+    // too.
     const { account } = range.call;
     if (range.unkept === null && account?.hasRoom(2 * bytes)) {
       range.kept.push(part);
@@ -153,7 +163,8 @@ export class LongRanges {
     this.#send(range, ({ keys }) => call.sendPart(range.part(keys)));
   }
 
-  /** Sends all pages, and ends the call. @param sendPage for those that were not kept */
+  /** Sends all pages of a range, and ends the call.
+   * @param sendPage sends a page that was not kept in memory, after it has been read */
   #send(range: LongRange, sendPage: (page: Page) => void): void {
     const { call, kept } = range;
     let isPaused = false;
@@ -186,7 +197,8 @@ export class LongRanges {
     this.#enqueue(step);
   }
 
-  /** Runs a step after those of the other calls, in a turn of its own. */
+  /** Queues a step behind the steps of the other calls. Each step runs in its own turn of the event
+   * loop. */
   #enqueue(step: Step): void {
     const [steps, { clock }] = [this.#steps, this.#context];
     const runFirst = (): void =>
@@ -198,7 +210,8 @@ export class LongRanges {
     if (steps.length === 1) clock.afterTurn(runFirst);
   }
 
-  /** Replaces the time that the client has left, milliseconds. */
+  /** Sets a new deadline, `millis` from now, at which the call fails because its client has not
+   * read the response. */
   #limitTime(range: LongRange, millis: number): void {
     range.deadline?.cancel();
     range.deadline = this.#context.clock.after(millis, () => {
@@ -207,7 +220,8 @@ export class LongRanges {
     });
   }
 
-  /** Reads the first page of some keys. @param done gets null if the call is over */
+  /** Reads the first page of the range `op`.
+   * @param done gets null if the call has failed or is closed */
   #read(range: LongRange, op: RangeOp, done: (page: Page | null) => void): void {
     const { call } = range;
     if (call.isClosed) return done(null);

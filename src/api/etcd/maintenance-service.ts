@@ -1,5 +1,6 @@
 /**
- * etcd's Maintenance service.
+ * etcd's Maintenance service: Status, Alarm, Defragment, Hash, HashKV, Snapshot, MoveLeader and
+ * Downgrade.
  */
 
 import { memberReference } from '../../proto/client/member-reference.js';
@@ -31,15 +32,15 @@ import { etcdMinorVersion, etcdVersion } from './etcd-version.js';
 import { listedMembers } from './listed-members.js';
 import { LongCalls } from './long-calls.js';
 
-/** The types of alarms by their numbers. */
+/** The types of alarms, indexed by their numbers in etcd's protocol. */
 const alarmTypes = [undefined, 'NOSPACE', 'CORRUPT'] as const;
 
-/** The actions of Alarm by their numbers. */
+/** The numbers of the actions GET, ACTIVATE and DEACTIVATE in etcd's Alarm request. */
 const [list, raise, clear] = [0, 1, 2];
 
 const toHash = (): Need => [toRead(action('storage'))];
 
-/** The methods by their names. */
+/** Creates the handlers of etcd's Maintenance service, by method name. */
 export function maintenanceService(context: EtcdContext): Handlers<MaintenanceDefinition> {
   const { replica, options } = context;
   const longCalls = new LongCalls(context.clock);
@@ -66,7 +67,8 @@ export function maintenanceService(context: EtcdContext): Handlers<MaintenanceDe
       },
     },
 
-    // etcd's hash covers its whole file, which no other program can have.
+    // etcd's Hash covers its whole database file, which no other program can reproduce. So this
+    // method returns the hash of the keys, as HashKV does.
     hash: {
       rule: toHash,
       handle: (_request, call) => {
@@ -130,9 +132,10 @@ function statusOf(context: EtcdContext): Writable<StatusResponse> {
     ({ member }) => member !== null && member.memberId === leader?.memberId,
   );
   const { used = 0, limit = 0 } = replica.usages().find(({ name }) => name === 'state') ?? {};
-  // `etcdctl endpoint status` divides by it.
+  // The size must be at least 1, because `etcdctl endpoint status` divides by it.
   const dbSizeInUse = Math.max(1, Math.ceil(used));
-  // Tools compare these with the quota, and take their difference as what `defrag` would free.
+  // Tools compare `dbSize` and `dbSizeInUse` with the quota, and take their difference as the space
+  // that `defrag` would free. So the difference is the free space in the store's file.
   const { fileBytes = 0, usedBytes = 0 } = options.storeFile?.()?.sizes ?? {};
   const raised = replica.state?.alarms ?? [];
   return {
@@ -179,8 +182,9 @@ function alarm(context: EtcdContext, request: AlarmRequest, call: Call<AlarmResp
   }
 }
 
-/** The alarms of operators, and those that end with their cause: of members with a full disk, and
- * of this one if its state has reached a limit. */
+/** Returns the active alarms: the alarms that operators have raised, and NOSPACE for each member
+ * with a full disk and for this member if its state has reached a limit. These automatic alarms
+ * end with their cause. */
 export function alarmsOf({ replica, options, state }: EtcdContext): readonly Alarm[] {
   const { peerId } = replica.status().self;
   const limits = replica.usages().filter(({ name }) => name.startsWith('state'));
@@ -193,8 +197,9 @@ export function alarmsOf({ replica, options, state }: EtcdContext): readonly Ala
   return [...full, ...state.alarms.filter((one) => !isFullToo(one))];
 }
 
-/** A snapshot has all writes that this server has answered. But without a leader it has what is
- * there, because that is how etcd's operators save the data of a lost cluster. */
+/** Handles Snapshot. The server first catches up, so that the snapshot has all writes that this
+ * server has answered. Without a leader it sends its state as it is, because etcd's operators save
+ * the data of a lost cluster in this way. */
 function sendSnapshot(context: EtcdContext, calls: LongCalls, call: Call<SnapshotResponse>): void {
   const send = (): void => {
     calls.run(call, context.options.storage.snapshot(context.state), ({ bytes, remaining }) => {

@@ -1,10 +1,11 @@
 /**
- * Sends the responses of one call of Watch. Like etcd, it puts several revisions from the past into
- * one response. Some clients read only the first response of a watch.
+ * Sends the responses of one Watch stream. As in etcd, several past revisions are joined into one
+ * response, because some clients read only the first response of a watch.
  *
- * Invariants: no response passes an earlier one of its watch, and no progress report passes any.
- * Nothing comes between the fragments of a revision: Go's client has one buffer for them in each
- * call, and would drop events without an error. Source: `run` in etcd's file `client/v3/watch.go`.
+ * Invariants: no response overtakes an earlier response of its watch, and a progress report
+ * overtakes no response at all. Nothing comes between the fragments of a revision: Go's client has
+ * one buffer for fragments in each stream, and would drop events without an error. Source: `run` in
+ * etcd's file `client/v3/watch.go`.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -16,7 +17,8 @@ type Response = Writable<WatchResponse>;
 
 type Events = Writable<Event>[];
 
-/** Most bytes of joined revisions. etcd joins 1,000, and so exceeds the limits of its clients. */
+/** The maximum size of the past revisions that are joined into one response, bytes. etcd joins
+ * 1,000 revisions whatever their size, and so can exceed the limits of its clients. */
 const joinedBytesMax = 512 * 1024;
 
 /** The bytes that a key takes in a response besides its name and value, roughly. */
@@ -35,15 +37,17 @@ function bytesOf(events: Events): number {
 export class WatchResponses {
   readonly #call: Call<WatchResponse>;
   readonly #clock: Clock;
-  /** What is not sent yet, by the id of its watch. */
+  /** The joined responses that are not sent yet, by watch id. */
   readonly #joined = new Map<number, Response & { readonly events: Events }>();
   #joinedBytes = 0;
-  /** The watch whose last response was a fragment, and the responses that wait for its rest. */
+  /** The id of the watch that is in the middle of a fragmented revision; undefined if there is
+   * none. Responses of other watches wait in `#deferred` until the last fragment is sent. */
   #fragmentedId: number | undefined;
   readonly #deferred: Response[] = [];
   readonly #onLastFragment: () => void;
 
-  /** @param onLastFragment called when all watches may send again */
+  /** @param onLastFragment called after the last fragment of a revision, when all watches may send
+   * again */
   constructor(call: Call<WatchResponse>, clock: Clock, onLastFragment: () => void) {
     this.#call = call;
     this.#clock = clock;
@@ -54,7 +58,8 @@ export class WatchResponses {
     return this.#deferred.length;
   }
 
-  /** Whether a response for this watch would have to wait for the fragments of another. */
+  /** Whether a response for this watch would have to wait until another watch has sent its last
+   * fragment. */
   mustDefer(id: number | undefined): boolean {
     return this.#fragmentedId !== undefined && this.#fragmentedId !== id;
   }
@@ -71,7 +76,8 @@ export class WatchResponses {
     this.#onLastFragment();
   }
 
-  /** Sends the events of a revision at the end of this turn, with those that follow until then. */
+  /** Queues the events of a past revision. All events that are queued for a watch until the end of
+   * this turn of the event loop are sent as one response. */
   join(watch_id: number, header: NonNullable<Response['header']>, events: Events): void {
     if (this.#fragmentedId !== undefined) return this.send({ header, watch_id, events });
     const bytes = bytesOf(events);

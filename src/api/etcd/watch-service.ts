@@ -1,10 +1,11 @@
 /**
- * etcd's Watch service: one call carries many watches.
+ * etcd's Watch service: one gRPC stream carries many watches.
  *
- * Invariants: the revision in a header promises that everything up to it was sent, because clients
- * resume behind it. The changes of one revision are never split over responses, unless the client
- * allows it (`fragment`). A watch gets no change that was made after its user lost the permission.
- * Its memory counts in the account of its client. Source: etcd's file `v3rpc/watch.go`.
+ * Invariants: the revision in a header promises that all events up to that revision were sent,
+ * because clients resume after it. The changes of one revision are never split over responses,
+ * unless the client allows it (`fragment`). A watch gets no change that was made after its user
+ * lost the permission. The memory of a watch counts against its client's limit. Source: etcd's file
+ * `v3rpc/watch.go`.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -34,46 +35,52 @@ type Change = {
   -readonly [K in keyof Writable<Event>]: Writable<Event>[K];
 };
 
-/** See `EtcdOptions`. */
+/** The default of `EtcdOptions.watchBytesMax`: watches pause while this many bytes wait to be sent
+ * to their client. */
 const watchBytesDefault = 256 * 1024;
 
 /** Estimated bytes in V8 of a watch without its range, and of an event without its keys. */
 const watchCost = 600;
 const eventCost = 400;
 
-/** How many answers may wait for the last fragment of a revision, besides one for each watch. */
+/** How many responses may wait for the last fragment of a revision, besides one for each watch.
+ * With more, the next request fails the stream. */
 const deferredMax = 1000;
 
-/** Each progress request checks all watches of its call. After so many, the further requests of a
- * turn get one answer together. */
+/** Each progress request checks all watches of its stream. After this many checks, further progress
+ * requests get one common answer at the end of the turn of the event loop. */
 const checkedMax = 10_000;
 
-/** The id of responses that concern no single watch. */
+/** The watch id in responses that concern no single watch. */
 const noWatch = -1;
 
 /** A watch as the client requested it. */
 interface Watch {
   readonly request: Pick<WatchCreateRequest, 'fragment' | 'progress_notify'>;
-  /** No progress report may be older: than its start, its creation, or its last event. */
+  /** The lowest revision that a progress report for this watch may have: the highest of its start
+   * revision, the revision at its creation, and the revision of its last event. */
   progressMin: number;
   readonly need: Need;
-  /** Its estimated memory, bytes. */
+  /** The estimated memory of the watch, bytes. */
   readonly cost: number;
-  /** The revision in the response that created it. */
+  /** The revision in the response that confirmed the creation of the watch. */
   readonly createdAt: number;
-  /** The revision of the last compaction at that time. The values before it are gone. */
+  /** The compacted revision when the watch was created. Events of that revision have no previous
+   * values, because the compaction has dropped them. */
   readonly compactedAt: number;
-  /** It wants neither puts nor deletes. The store can filter only one kind. */
+  /** True if the client has filtered out both puts and deletes. The store can filter only one kind,
+   * so the remaining events are dropped here. */
   readonly filtersAll: boolean;
-  /** Changes of a revision that is not complete yet. */
+  /** The events collected so far for a revision that the store has not reported completely yet. */
   changes: Change[];
-  /** That revision is too large for one response, and is sent in fragments. */
+  /** True while the current revision is being sent in fragments, because it is too large for one
+   * response. */
   isSplit: boolean;
-  /** It got no event since the last periodic progress report. */
+  /** True if the watch has had no event since the last periodic progress report. */
   isQuiet: boolean;
 }
 
-/** The methods by their names. */
+/** Creates the handler of etcd's Watch service. */
 export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
   const shared = new SharedByCalls(context);
   return {
@@ -84,12 +91,14 @@ export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
   };
 }
 
-/** What the calls of one server share. */
+/** The state that all Watch streams of one server share. */
 class SharedByCalls {
-  /** The calls that collect a large revision. */
+  /** The streams that are collecting the events of a large revision in memory, to send them in one
+   * response. */
   readonly collectors = new Set<WatchCall>();
   readonly #context: EtcdContext;
-  /** By the rows, which watches of the same change share. */
+  /** The last response for each change, keyed by the change's array of rows. All watches of a
+   * change get the same array, so its events are built only once. */
   readonly #responses = new WeakMap<readonly WatchRow[], Writable<WatchResponse>>();
 
   constructor(context: EtcdContext) {
@@ -116,13 +125,16 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #watches: ClientWatches;
   readonly #byId = new Map<number, Watch>();
   readonly #stopChecks: () => void;
-  /** Watches that a compaction has ended. As in etcd, their ids are in use until a cancel. */
+  /** The ids of watches that a compaction has ended. As in etcd, these ids stay in use until the
+   * client cancels them. */
   readonly #compactedIds = new Set<number>();
-  /** The watch that collects a large revision, and the bytes of that. The others wait for it. */
+  /** The watch that is collecting the events of a large revision, and the bytes collected so far;
+   * null if there is none. The other watches of the stream wait meanwhile. */
   #collecting: { readonly id: number; bytes: number } | null = null;
   #nextId = 0;
   #isProgressDeferred = false;
-  /** The watches that progress requests have checked since one was put off. */
+  /** The number of watches that progress requests have checked since the last deferred progress
+   * report. Limited by `checkedMax`. */
   #checked = 0;
   #progressTimer: Timer | null = null;
 
@@ -149,7 +161,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     else if (request.progress_request !== undefined) this.#progress();
   }
 
-  /** The client sends nothing more, but still listens. */
+  /** Called when the client has stopped sending. The stream stays open, because the client still
+   * receives events. */
   ended(): void {}
 
   cancelled(): void {
@@ -180,7 +193,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       if (denial === null) continue;
       this.#forget(id);
       this.#watches.cancel(id);
-      // Without a revision, because the watch may have been behind.
+      // The header has no revision: the watch may have been behind, and a client that resumed after
+      // the current revision would miss events.
       const header = this.#context.header(0);
       this.#responses.send({
         header,
@@ -208,7 +222,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     }
     const known = watch.changes.length;
     addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
-    // Go's client joins fragments even if it has not asked for them.
+    // A revision that is too large is sent in fragments even if the client has not asked for them.
+    // Go's client joins fragments in any case.
     const isTooLarge = (this.#collecting?.bytes ?? 0) > this.#context.options.responseBytesMax;
     watch.isSplit = more && (watch.isSplit || watch.request.fragment || isTooLarge);
     if (more && !watch.isSplit) return this.#collect(id, rows, watch.changes.length - known);
@@ -220,9 +235,9 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     else this.#responses.send({ header, watch_id: id, events, fragment: more });
   }
 
-  /** Counts rows that wait for the rest of their revision, and the events that they have added.
-   * Above the limit, the client must come again later. A single call may exceed it, or it would
-   * never get its revision. */
+  /** Reserves memory for the rows and events that wait for the rest of their revision. If the
+   * memory for clients is used up, the stream fails, and the client must try again later. A stream
+   * that collects alone may exceed the limit, or it would never get its revision. */
   #collect(id: number, rows: readonly WatchRow[], events: number): void {
     const bytes = rows.reduce((sum, row) => sum + watchedBytes(row), events * eventCost);
     this.#collecting ??= { id, bytes: 0 };
@@ -234,7 +249,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (!fits) this.#failCall(etcdErrors.tooManyEvents);
   }
 
-  /** If this watch has collected a revision, the others go on. */
+  /** If this watch was collecting a large revision, releases that memory and lets the other watches
+   * of the stream continue. */
   #collected(id: number): void {
     if (this.#collecting?.id !== id) return;
     this.#call.account?.release(this.#collecting.bytes);
@@ -243,21 +259,24 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#watches.drained();
   }
 
-  /** The changes that the watch needs were compacted. */
+  /** Cancels a watch because the revisions that it still needs were compacted, and tells the
+   * client. */
   #compacted(id: number, error: ErrorInfo): void {
     const cost = this.#byId.get(id)?.cost ?? watchCost;
     this.#call.account?.releaseKept(cost - watchCost);
     if (this.#byId.delete(id)) this.#countWatches(-1);
     this.#collected(id);
     this.#compactedIds.add(id);
-    // Without a revision, because nothing was sent up to one.
+    // The header has no revision, because a revision would promise that all events up to it were
+    // sent.
     const header = this.#context.header(0);
     const compact_revision = error.expected ?? 0;
     this.#responses.send({ header, watch_id: id, canceled: true, compact_revision });
   }
 
-  /** A watch from now on must begin behind all that its client has written here. And only the
-   * newest permissions may reject one, because its client does not try again. */
+  /** Creates a watch, after this server has caught up if necessary. A watch without a start
+   * revision must begin after all writes that its client has made through this server. And only
+   * the newest permissions may reject a watch, because clients do not retry a rejected watch. */
   #createWhenCurrent(request: WatchCreateRequest): void {
     const { local } = this.#context;
     const isAllowed = () => denialOf(this.#call, [toRead(watchedRange(request))]) === null;
@@ -270,7 +289,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     });
   }
 
-  /** Clients give up a watch that is rejected, but repeat a failed call at another server. */
+  /** Fails the whole stream. Clients give up a watch that is rejected, but repeat a failed stream
+   * at another server. */
   #failCall(error: GrpcError = etcdErrors.stopped): void {
     this.cancelled();
     this.#call.fail(error);
@@ -316,7 +336,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       only: noPuts ? 'delete' : noDeletes ? 'put' : null,
       previous: request.prev_kv,
     });
-    // The request is valid, so only this server cannot serve it now.
+    // The request is valid, and only this server cannot serve it now. Failing the stream makes the
+    // client try again, whereas a rejected watch would be given up.
     if (error !== null) return this.#failCall();
     const compactedAt = this.#context.replica.state?.keyChanges.compactedRevision ?? 0;
     const { fragment, progress_notify } = request;
@@ -353,12 +374,14 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#responses.send({ header: this.#context.header(), watch_id: id, canceled: true });
   }
 
-  /** Answers if all watches are up to date. Otherwise the client asks again. */
+  /** Handles a progress request. The request is answered only if all watches are up to date;
+   * otherwise the client has to ask again. */
   #progress(): void {
     if (this.#byId.size === 0) return;
     this.#checked += this.#byId.size;
     if ((this.#checked <= checkedMax && this.#sendProgress()) || this.#isProgressDeferred) return;
-    // A new watch is up to date at once in etcd, but here only at the end of this turn.
+    // Check again at the end of this turn of the event loop. A new watch is up to date only then,
+    // whereas in etcd it is up to date at once.
     this.#isProgressDeferred = true;
     this.#context.clock.afterTurn(() => {
       this.#isProgressDeferred = false;
@@ -367,7 +390,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     });
   }
 
-  /** @returns false if a watch is not up to date */
+  /** Sends a progress report for the whole stream.
+   * @returns false if nothing was sent, because there is no watch or a watch is not up to date */
   #sendProgress(): boolean {
     const { revision, isUpToDate } = this.#position();
     if (this.#byId.size === 0 || ![...this.#byId].every(isUpToDate)) return false;
@@ -375,7 +399,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     return true;
   }
 
-  /** Regularly reports the progress to watches that have asked for it, unless they get events. */
+  /** Starts the periodic progress reports for watches that have asked for them. A watch that got
+   * events during the period gets no report. */
   #reportLater(): void {
     const { clock, options } = this.#context;
     this.#progressTimer = clock.after(options.progressMillis, () => {
@@ -391,7 +416,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     });
   }
 
-  /** The revision up to which events were sent, and whether a watch may be told so. */
+  /** Returns the revision up to which events were sent, and a test of whether a watch may get a
+   * progress report with that revision. */
   #position(): { revision: number; isUpToDate: (watch: [number, Watch]) => boolean } {
     const progress = this.#watches.progress();
     const { revision } = progress;
@@ -403,14 +429,15 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   }
 }
 
-/** A denial as Go prints the status of a call. Clients compare the text. */
+/** Formats a denied permission as Go prints a gRPC status, for `cancel_reason`. Clients compare the
+ * text. */
 function reasonOf(denial: ErrorInfo): string {
   const names = { UNAUTHENTICATED: 'InvalidArgument', LOGIN_EXPIRED: 'Unauthenticated' };
   const name = names[denial.code as keyof typeof names] ?? 'PermissionDenied';
   return `rpc error: code = ${name} desc = ${etcdError(denial).message}`;
 }
 
-/** @returns `changes` */
+/** Appends the events for these rows of the store to `changes`. @returns `changes` */
 function addChanges(changes: Change[], rows: readonly WatchRow[]): Change[] {
   for (const { kind, pair } of rows) {
     const last = changes.at(-1);
@@ -423,7 +450,7 @@ function addChanges(changes: Change[], rows: readonly WatchRow[]): Change[] {
 }
 
 function watchedRange({ key, range_end }: WatchCreateRequest): KeyRange {
-  // The first possible key: no key has this name, but all come after it. The copies let go of the
-  // buffer that the request came in.
+  // An empty key becomes one zero byte, the lowest possible key. The bytes are copied so that the
+  // watch does not keep the request's buffer in memory.
   return keyRange(Uint8Array.from(key.length === 0 ? [0] : key), Uint8Array.from(range_end));
 }

@@ -1,9 +1,10 @@
 /**
- * Completes ranges that did not fit the answer of the store, and cannot be read in pages: those in
- * a transaction, and those that are not sorted by key. Each is read again from the history, with
- * higher limits.
+ * Completes ranges that did not fit one answer of the store, and cannot be read in pages: ranges in
+ * a transaction, and ranges that are not sorted by key. Each such range is read again from the
+ * history, with higher limits.
  *
- * Invariant: a range sees the changes that its transaction has made before it, and no others.
+ * Invariant: a range sees the changes that its transaction has made before the range, and no
+ * others.
  */
 
 import type { KeyResult } from '../../base/data.js';
@@ -22,15 +23,16 @@ import { type Call, replyDropped, whileOpen } from '../grpc/methods.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
 import { etcdError } from './etcd-errors.js';
 
-/** Most keys that are read again for one response. It is encoded in one turn of
- * the event loop, which must be shorter than an election timeout. */
+/** The maximum number of keys that are read again for one response. The response is encoded in one
+ * turn of the event loop, which must be shorter than an election timeout. */
 const keysMax = 100_000;
 
-/** Most responses that are completed at once. No account counts them until they are sent. */
+/** The maximum number of responses that are completed at once. Their memory counts against no
+ * client's limit until they are sent. */
 const completingMax = 2;
 
-/** Whether a range has fewer keys than the client asked for, because they do not fit one read. etcd
- * never does that, so clients would not notice it. */
+/** Whether a range has fewer keys than the client asked for, because they do not fit one read of
+ * the store. etcd never cuts a range short, so clients would not notice the missing keys. */
 export function isCutShort(op: KeyOp, result: KeyResult): boolean {
   if (op.op === 'range' && result.kind === 'range') {
     return result.more && result.keys.length !== (op.limit || -1);
@@ -47,10 +49,10 @@ interface Executed<Result> {
   readonly revision: number;
 }
 
-/** Gets a result with its ranges completed, as far as possible. */
+/** Receives a result whose ranges were completed as far as the limits allow. */
 type Completed<Result> = (result: Result, revision: number) => void;
 
-/** Completes the results of one server, a few at a time. */
+/** Completes ranges that the store has cut short, for a few responses at a time. */
 export class WholeRanges {
   readonly #context: EtcdContext;
   readonly #completing = new Semaphore(completingMax, 'bothEnds');
@@ -59,7 +61,8 @@ export class WholeRanges {
     this.#context = context;
   }
 
-  /** Calls `done`, or fails the call. A read may be repeated, and have a later revision then. */
+  /** Completes the ranges of a result and calls `done`, or fails the call. A read-only operation
+   * may be executed again, and then has a later revision. */
   complete<Result extends KeyResult>(
     executed: Executed<Result>,
     call: Call<object>,
@@ -72,7 +75,8 @@ export class WholeRanges {
     else this.#completeWrite(executed, call, done);
   }
 
-  /** While it waits, nothing may refer to its result. */
+  /** Completes a read-only operation. If it must wait for a permit, its result is dropped and read
+   * again later. So no closure may refer to `executed`, or the result would stay in memory. */
   #completeRead<Result extends KeyResult>(
     executed: Executed<Result>,
     call: Call<object>,
@@ -85,7 +89,7 @@ export class WholeRanges {
       permit.release();
       call.fail(etcdError(outcome.error));
     };
-    // This server's state is at least as new as at the first read.
+    // A stale read is enough, because this server's state is at least as new as at the first read.
     const permit = this.#completing.permit(() => {
       call.onCancelled(() => undefined);
       this.#context.replica.readKeys(op, 'stale', again, whileOpen(call));
@@ -94,7 +98,8 @@ export class WholeRanges {
     else call.onCancelled(permit.release);
   }
 
-  /** A write cannot be repeated, so its result waits, and counts for its client. */
+  /** Completes a transaction that has written. A write cannot be repeated, so its result waits in
+   * memory for a permit, and counts against its client's limit. */
   #completeWrite<Result extends KeyResult>(
     executed: Executed<Result>,
     call: Call<object>,
@@ -136,9 +141,9 @@ export class WholeRanges {
 }
 
 /**
- * Passes the result to `done`, with its ranges completed. A range stays cut short if it is too
- * large even so. If a read fails after a write, the error is TIMEOUT: others would tell the client
- * that nothing was written.
+ * Reads the ranges that were cut short again, and passes the completed result to `done`. A range
+ * stays cut short if it exceeds the higher limits too. If a read fails after a write, the error is
+ * TIMEOUT: other errors would tell the client that nothing was written.
  */
 export function withWholeRanges<Result extends KeyResult>(
   { replica, clock, options }: EtcdContext,

@@ -12,16 +12,17 @@
  *     bucket  root page u64 · sequence u64. If the root is 0, the only leaf follows
  */
 
-/** Length of the head of a page, of an element, and of the description of a bucket, bytes. */
+/** The length of a page's header, bytes. An element of a page and the description of a bucket have
+ * the same length. */
 export const headBytes = 16;
 
-/** Offsets in the head of a page. */
+/** The byte offsets of the fields in a page's header. */
 export const pageAt = { kind: 8, count: 10, overflow: 12 } as const;
 
-/** Kinds of page. */
+/** The values of the field `kind` in a page's header. */
 export const pageKind = { branch: 1, leaf: 2, meta: 4, freeList: 16 } as const;
 
-/** Offsets in a meta page. */
+/** The byte offsets of the fields in a meta page, from the start of the page. */
 export const metaAt = {
   magic: 16,
   version: 20,
@@ -33,7 +34,7 @@ export const metaAt = {
   checksum: 72,
 } as const;
 
-/** Marks a file of bbolt. */
+/** The number in the meta pages that identifies a bbolt file. */
 export const magic = 0xed0c_daed;
 
 /** The version of the format; it has not changed since etcd 3.0. */

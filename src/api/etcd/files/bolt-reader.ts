@@ -1,8 +1,8 @@
 /**
  * Reads the buckets of a bbolt file (bolt-format.ts), one page at a time.
  *
- * Invariant: whatever the file contains, the reader reads at most as many bytes as it has, and
- * throws only WireError, or the error of the disk.
+ * Invariant: whatever the file contains, the reader reads at most as many bytes as the file has,
+ * and throws only WireError or an error of the disk.
  */
 
 import { readSync } from 'node:fs';
@@ -17,13 +17,15 @@ import {
   pageKind,
 } from './bolt-format.js';
 
-/** Longest page, bytes. A long leaf has about four values; this is far above Quorate's limit. */
+/** The longest page that the reader accepts, bytes. A long leaf has about four values, so this is
+ * far above what Quorate's size limit for values needs. */
 const pageBytesMax = 256 * 1024 * 1024;
 
-/** Highest tree. A branch has at least two children, so no real file comes near it. */
+/** The greatest depth of a B+ tree that the reader accepts. A branch has at least two children, so
+ * no real file comes near this depth. */
 const depthMax = 64;
 
-/** Whether an open file begins like one of bbolt. */
+/** Whether the file with this descriptor begins with bbolt's magic number. */
 export function isBoltFile(file: number): boolean {
   const start = Buffer.alloc(metaAt.version);
   readSync(file, start, 0, start.length, 0);
@@ -38,7 +40,8 @@ export class BoltReader {
   readonly #buckets = new Map<string, Buffer>();
   #readBytes = 0;
 
-  /** @param names the buckets that will be read */
+  /** Reads the meta pages and the root bucket of a file.
+   * @param names the buckets that will be read */
   constructor(file: number, fileBytes: number, names: readonly string[]) {
     this.#file = file;
     this.#fileBytes = fileBytes;
@@ -123,7 +126,8 @@ function* leafEntries(page: Buffer): Generator<BoltEntry> {
   }
 }
 
-/** A number that is rounded here lies behind the end of every file. */
+/** Reads an unsigned 64-bit number. Rounding above 2^53 does no harm: such a page id lies beyond
+ * the end of every file. */
 function u64At(bytes: Buffer, at: number): number {
   return Number(bytes.readBigUInt64LE(at));
 }

@@ -17,23 +17,26 @@ import {
 
 const pageBytes = 4096;
 
-/** The list of free pages follows the meta pages; it is empty. */
+/** The id of the page that lists the free pages. This page follows the two meta pages, and its list
+ * is empty. */
 const freeListPage = 2;
 
-/** Most children of a branch. With the keys of etcd, they fit into one page. */
+/** The maximum number of children of a branch page. With keys as short as etcd's, so many fit into
+ * one page. */
 const childrenMax = 100;
 
-/** The entries of each bucket by its name, sorted by their keys. They are read twice. Null: there
- * is none yet, but the caller may pause. */
+/** The entries of each bucket by the bucket's name, sorted by key. The writer iterates over them
+ * twice. A null item is no entry, but a point at which the caller may pause. */
 export type Buckets = Readonly<Record<string, Iterable<BoltEntry | null>>>;
 
-/** Bytes of a file, and how many follow them. */
+/** A part of a file, and the number of bytes that follow the part. */
 export interface FilePart {
   readonly bytes: Uint8Array;
   readonly remaining: number;
 }
 
-/** Yields the pages of a file. Null: there is none yet, but the caller may pause. */
+/** Yields the pages of a bbolt file with these buckets. A null item is no page, but a point at
+ * which the caller may pause. */
 export function* boltPages(buckets: Buckets): Generator<FilePart | null> {
   const counted = new Pages();
   for (const _ of counted.ofBuckets(buckets)) yield null;
@@ -52,14 +55,14 @@ export function* boltPages(buckets: Buckets): Generator<FilePart | null> {
   assert(remaining === 0, 'both passes have the same entries');
 }
 
-/** A page, as its parent refers to it. */
+/** A child page, as its parent branch refers to it: by the child's first key and its page id. */
 interface Child {
   readonly key: Uint8Array;
   readonly id: number;
 }
 
 class Pages {
-  /** Number of pages so far. */
+  /** The number of pages so far, which is also the id of the next page. */
   count = freeListPage + 1;
   #root = 0;
 
@@ -86,7 +89,7 @@ class Pages {
     return bytes;
   }
 
-  /** @returns the id of its root. */
+  /** Yields the pages of a B+ tree with these entries. @returns the id of the root page */
   *#tree(entries: Iterable<BoltEntry | null>): Generator<Buffer | null, number> {
     /** For each level of the tree, the pages that have no parent yet. */
     const levels: Child[][] = [];
@@ -113,8 +116,8 @@ class Pages {
     }
   }
 
-  /** Adds a page to a level. It leaves two of a full one, because bbolt requires at least two
-   * children of each branch. */
+  /** Adds a page to a level of the tree. When the level is full, a branch is written for all but
+   * the last two pages: bbolt requires at least two children in each branch. */
   *#add(levels: Child[][], level: number, child: Child): Generator<Buffer> {
     levels[level] ??= [];
     const children = levels[level];
@@ -158,7 +161,7 @@ class Pages {
     }
     this.count += bytes.length / pageBytes;
     yield bytes;
-    // A copy, because the key may be a view of much more memory.
+    // The key is copied, because it may be a view that would keep a much larger buffer in memory.
     return { id, key: Uint8Array.from(entries[0]?.key ?? []) };
   }
 }

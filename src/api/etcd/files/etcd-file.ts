@@ -15,13 +15,16 @@ import { WireError } from '../../../base/encoding/wire-error.js';
 import { revisionSkippedMax } from '../../../base/limits.js';
 import type { Machine } from '../../../state/machine.js';
 
-/** The entries of `meta` with the revision of the last compaction, begun and completed. */
+/** The keys in etcd's bucket `meta` that hold the revisions of the last finished and the last
+ * scheduled compaction. */
 export const compactionNames = ['finishedCompactRev', 'scheduledCompactRev'];
 
-/** Length of a position without the mark of a deletion, bytes. */
+/** The length of a key in etcd's bucket `key` (revision and sub-revision), bytes. The key of a
+ * deletion has one more byte. */
 export const positionBytes = 17;
 
-/** Encodes a position. */
+/** Encodes a key of etcd's bucket `key`: the revision, the number of the change within the
+ * revision, and a mark for a deletion. */
 export function positionOf(revision: number, number: number, isDeletion: boolean): Uint8Array {
   const bytes = Buffer.alloc(positionBytes + Number(isDeletion), 't');
   bytes.writeBigInt64BE(BigInt(revision), 0);
@@ -30,7 +33,8 @@ export function positionOf(revision: number, number: number, isDeletion: boolean
   return bytes;
 }
 
-/** The revision in a position. @throws WireError */
+/** Reads the revision from a key of etcd's bucket `key`.
+ * @throws WireError if the key is malformed, or the revision is too high */
 export function revisionOf(position: Uint8Array): number {
   const bytes = Buffer.from(position.buffer, position.byteOffset, position.length);
   const isDeletion = bytes.length === positionBytes + 1 && bytes[positionBytes] === 0x74;
@@ -40,7 +44,9 @@ export function revisionOf(position: Uint8Array): number {
   return revision;
 }
 
-/** The number within the revision of a valid position. @throws WireError */
+/** Reads the sub-revision (the number of a change within its revision) from a valid key of etcd's
+ * bucket `key`.
+ * @throws WireError if the number is too high */
 export function subRevisionOf(position: Uint8Array): number {
   const number = new DataView(position.buffer, position.byteOffset).getBigUint64(9);
   if (number >= 2n ** 32n) throw new WireError(`a revision with ${number} changes`);

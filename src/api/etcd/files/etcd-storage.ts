@@ -1,7 +1,7 @@
 /**
- * Shows a state as etcd would store it (etcd-file.ts): as a snapshot file, and as the hash of its
- * keys. Both are made in small steps from a frozen state, so a server can go on meanwhile. Memory:
- * at most 32 MiB, and 8 bytes for each lease.
+ * Presents the replicated state as etcd would store it (etcd-file.ts): as a snapshot file, and as
+ * the hash of the keys. Both are computed in small steps from a frozen state, so the server keeps
+ * serving meanwhile. Memory: at most 32 MiB, and 8 bytes for each lease.
  */
 
 import { createHash } from 'node:crypto';
@@ -21,10 +21,10 @@ import { type Buckets, boltPages, type FilePart } from './bolt-writer.js';
 import { compactionNames, positionOf } from './etcd-file.js';
 import { authBuckets } from './etcd-users.js';
 
-/** The buckets of etcd that stay empty. */
+/** The buckets that a snapshot file of etcd has, but that Quorate leaves empty. */
 const emptyBuckets = 'alarm cluster members members_removed'.split(' ');
 
-/** The size of the parts of a snapshot, bytes. It is etcd's. */
+/** The size of the parts in which a snapshot is sent, bytes. etcd uses the same size. */
 const partBytes = 32 * 1024;
 
 /** Computes etcd's snapshot file and hash of keys from a frozen state. */
@@ -33,7 +33,8 @@ export const etcdStorage: EtcdStorage = {
   hash: (state, revision) => withFrozenKeys(state, (keys) => hash(keys, revision)),
 };
 
-/** @throws QuorateError COMPACTED if the server stops holding the keys between two steps. */
+/** Freezes the keys of the state, runs `steps` on them, and releases them at the end.
+ * @throws QuorateError COMPACTED if the server stops holding the keys between two steps. */
 function* withFrozenKeys<T>(state: StateView, steps: (keys: FrozenKeys) => Steps<T>): Steps<T> {
   const keys = state.freezeKeys();
   try {
@@ -67,7 +68,8 @@ function* snapshot(state: StateView, keys: FrozenKeys): Steps<FilePart> {
   yield { bytes: sha256.digest(), remaining: 0 };
 }
 
-/** It reads `state` only before its first step ends, because the state changes afterwards. */
+/** Builds the buckets of a snapshot file. `state` is read only before the first `yield`, because
+ * the server changes it afterwards. */
 function* bucketsOf(state: StateView, keys: FrozenKeys): Generator<null, Buckets> {
   const value = positionOf(keys.historyFrom, 0, false);
   const compactions = keys.historyFrom === 0 ? [] : compactionNames;
@@ -80,7 +82,8 @@ function* bucketsOf(state: StateView, keys: FrozenKeys): Generator<null, Buckets
   return { ...small, lease, key: { [Symbol.iterator]: () => keyEntries(keys) } };
 }
 
-/** All versions that may still be read or watched, by their positions. Null: none yet. */
+/** Yields the entries of etcd's bucket `key`: all versions of keys that may still be read or
+ * watched, oldest first. A null item lets the caller pause. */
 function* keyEntries(keys: FrozenKeys): Generator<BoltEntry | null> {
   const { revision, historyFrom } = keys;
   for (const version of keys.byAge(historyFrom, historyFrom)) {
@@ -91,7 +94,8 @@ function* keyEntries(keys: FrozenKeys): Generator<BoltEntry | null> {
     last = now.modRevision;
     yield entryOf(keys, now);
   }
-  // etcd continues after its last change or compaction. The deletion of no key moves it further.
+  // A restored etcd continues at the revision of its last change or compaction, which may be too
+  // low. A deletion without a key raises that revision to the current value.
   if (revision > last) yield { key: positionOf(revision, 0, true), value: new Uint8Array(0) };
 }
 
@@ -105,7 +109,8 @@ function entryOf({ reader }: FrozenKeys, stored: KeyVersion): BoltEntry {
   };
 }
 
-/** @param rows by ascending id. In the file, negative ids come last. */
+/** Collects the leases in steps, and returns the entries of etcd's bucket `lease`.
+ * @param rows sorted by ascending id. In the file, negative ids come last. */
 function* leaseEntries(rows: Iterable<StateRow>): Generator<null, Iterable<BoltEntry>> {
   type Lease = { readonly id: LeaseId; readonly ttlMillis: number };
   const [positive, negative]: [Lease[], Lease[]] = [[], []];
@@ -126,9 +131,10 @@ function* leaseEntries(rows: Iterable<StateRow>): Generator<null, Iterable<BoltE
 }
 
 /**
- * etcd hashes the name of its bucket, and the entries up to the revision. Of those up to the last
- * compaction it takes only the ones that are still live at the revision. If no key is live then, it
- * takes those that were live at the compaction. Source: etcd's file `mvcc/hash.go`.
+ * Computes etcd's hash of the keys. etcd hashes the name of the bucket `key`, and the entries up to
+ * `revision`. Of the entries up to the last compaction, it takes only the versions that are still
+ * live at `revision`. If no key is live at `revision`, it takes the versions that were live at the
+ * compaction. Source: etcd's file `mvcc/hash.go`.
  */
 function* hash(keys: FrozenKeys, revision: number): Steps<number> {
   const { compactedRevision } = keys;

@@ -6,7 +6,7 @@
  *     authRoles  name → `StoredRole`
  *     authUsers  name → `StoredUser`
  *
- * Invariant: after a move in either direction, no user may do more than before.
+ * Invariant: after an import from etcd or an export to etcd, no user may do more than before.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -27,7 +27,7 @@ import { etcdPermission, storedPermission } from '../permissions.js';
 import type { BoltEntry } from './bolt-format.js';
 import type { BoltReader } from './bolt-reader.js';
 
-/** The names of the buckets. */
+/** The names of the buckets in which etcd stores users, roles and whether authentication is on. */
 export const authBucketNames = ['auth', 'authRoles', 'authUsers'] as const;
 
 /** Reads the users and roles of a file. @throws QuorateError if a name or a key is too long */
@@ -53,7 +53,7 @@ export function* authRowsOf(reader: BoltReader): Generator<RowsOf<'auth'>> {
 function* roleRows({ name, keyPermission }: StoredRole): Generator<RowsOf<'auth'>> {
   yield { kind: 'role', name: checkedName(name) };
   for (const permission of keyPermission.map(storedPermission)) {
-    // Old versions of etcd stored permissions that allow nothing.
+    // Old versions of etcd stored permissions that allow nothing. Such permissions are skipped.
     if (permission === null || !isValidRange(permission)) continue;
     const length = Math.max(permission.key.length, permission.end?.length ?? 0);
     if (length > permissionKeyBytesMax) throw tooLong('a permission', permissionKeyBytesMax);
@@ -71,12 +71,13 @@ function* userRows(user: StoredUser): Generator<RowsOf<'auth'>> {
   }
 }
 
-/** Sorts entries like the machine, and leaves out those without a name. */
+/** Decodes the users or roles of a bucket, and sorts them by name as the state machine does. Leaves
+ * out entries without a name. */
 function byName<T extends { readonly name: string }>(
   entries: Iterable<BoltEntry>,
   read: (value: Uint8Array) => T,
 ): readonly T[] {
-  // The reader reuses its memory.
+  // Each value is copied, so that the decoded entry does not refer to the reader's buffer.
   const all = Array.from(entries, ({ value }) => read(new Uint8Array(value)));
   return all.filter(({ name }) => name !== '').sort((a, b) => (a.name < b.name ? -1 : 1));
 }
@@ -91,7 +92,7 @@ function tooLong(what: string, bytesMax: number): QuorateError {
   return new QuorateError('BAD_REQUEST', `${what} has more than ${bytesMax} bytes: ${todo}`);
 }
 
-/** The buckets for users and roles. */
+/** Encodes the users and roles as the buckets of an etcd snapshot file. */
 export function authBuckets({
   tokenKey,
   revision,
