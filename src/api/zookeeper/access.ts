@@ -1,8 +1,8 @@
 /**
- * The user of one connection, while authentication is on. It is the name in the client's
- * certificate, or the last name that the client has proved by `digest` or SASL. A request needs the
- * permission of that user, and that of the ACL. A write is checked before it is proposed, and
- * again by the machine. Source: docs/adr/0028.
+ * The user of one ZooKeeper connection, while authentication is on. The user is the name in the
+ * client's certificate, or the last name that the client has proved by `digest` or SASL. A request
+ * must be allowed by both the user's permissions and the node's ACL. A write is checked before it
+ * is proposed, and again by the state machine. Source: docs/adr/0028.
  *
  * Invariant: a digest is accepted for ACLs with any password, but proves a user only with the
  * password of that user.
@@ -26,7 +26,8 @@ import { type Authorizer, Principal } from '../auth/authorizer.js';
 import type { OpenWatches } from '../auth/user-limits.js';
 import type { Proof } from './requests.js';
 
-/** What a client that needs a login may do before it. Clients ignore errors of `setWatches`. */
+/** The operations that a client may send before a required login. `setWatches` is among them,
+ * because clients ignore its errors. */
 const beforeLogin = new Set(['auth', 'sasl', 'setWatches', 'setWatches2', 'closeSession']);
 
 /** Knows the user of one connection, and checks that user's permissions. */
@@ -41,26 +42,30 @@ export class ZooKeeperAccess {
     this.principal = new Principal(authorizer, 'zookeeper', { client, token: undefined });
   }
 
-  /** For the session in the log; undefined: the client has proved no name. */
+  /** The user that is stored with the session in the log; undefined if the client has proved no
+   * name. */
   get caller(): Caller | undefined {
     const { caller } = this.principal;
     return caller === anonymous ? undefined : caller;
   }
 
-  /** Whether the user may read a node, or get its events. Any user may see the members. */
+  /** Whether the user may read a node, or get its events. Any user may read `/zookeeper/config`,
+   * which lists the members. */
   mayRead(path: string): boolean {
-    // Without a login the path does not matter, and each event asks for each watcher.
+    // The permission is not built for an anonymous client, for whom the path does not matter. That
+    // saves time, because this check runs for every watcher of every event.
     const need = (caller: Caller) =>
       caller === anonymous || path === configPath ? [] : [toRead(named('znodes', path))];
     return this.principal.denial(need) === null;
   }
 
-  /** Whether the client has proved a name, or needs none. */
+  /** Whether the client has proved a user name, or needs no login. */
   get isLoggedIn(): boolean {
     return this.principal.isLoggedIn;
   }
 
-  /** The first operation of a write that the user may not do; −1: the write may be proposed. */
+  /** The index of the first operation of a write that the user may not do; −1 if the write may be
+   * proposed. */
   firstDenied(request: ZnodeRequest): number {
     const { op } = request;
     if (!this.#authorizer.hasUsers || op === 'auth' || op === 'close') return -1;
@@ -69,42 +74,46 @@ export class ZooKeeperAccess {
     return ops.findIndex((one) => this.principal.denial(() => needOf(one)) !== null);
   }
 
-  /** See `UserLimits.sessionDelay`. */
+  /** Applies the rate limit for session writes of clients without a login
+   * (`UserLimits.sessionDelay`).
+   * @returns how long the write must wait, milliseconds; null if the wait would be too long */
   sessionDelay(bytes: number): number | null {
     const isLimited = this.#authorizer.hasUsers && !this.isLoggedIn;
     return isLimited ? this.#authorizer.limits.sessionDelay(this.principal.host ?? '', bytes) : 0;
   }
 
-  /** See `Authorizer.decide`. The permission for a node is checked when the request has its
-   * turn. */
+  /** Returns an error if the operation needs a login that the client lacks, else null. See
+   * `Authorizer.decide`. The permission for a node is checked later, when the request is served. */
   decide(operation: string): ErrorInfo | null {
-    // The machine would apply an unauthenticated client's write if authentication is turned off
-    // before.
+    // The write of a client without a login must be rejected here: the state machine would apply it
+    // if authentication were turned off in the meantime.
     const isChecked = this.#needsLogin && !beforeLogin.has(operation);
     return isChecked ? this.principal.decide(operation, []) : null;
   }
 
-  /** Whether the user may add one more to these watches. */
+  /** Whether the user's limit of watches allows one more watch, besides this connection's watches
+   * `own`. */
   mayWatch(own: OpenWatches): boolean {
     return this.#authorizer.limits.validateWatch(this.principal, own) === null;
   }
 
-  /** Returns the function that puts the result of a request into the audit log; undefined: it is
-   * no change, or there is no such log. */
+  /** Returns a function that writes the result of a request to the audit log; undefined if the
+   * request changes no node, or there is no audit log. */
   audited(operation: string, request: ZnodeRequest): ((result: string) => void) | undefined {
     const { audit } = this.#authorizer;
     if (audit === undefined) return undefined;
     const ops = request.op === 'multi' ? request.ops : [request];
     const paths = ops.flatMap((op) => ('path' in op && op.op !== 'check' ? [op.path] : []));
     if (paths.length === 0) return undefined;
-    // The client may log in as another user before the result comes.
+    // The user is copied now, because the client may log in as another user before the result
+    // comes.
     const { protocol, host, caller, isRoot } = this.principal;
     const actor = { protocol, host, caller, isRoot };
     const { isLoggedIn } = this;
     return (result) => {
       const need = () => paths.map((path) => toWrite(named('znodes', path)));
-      // Otherwise an unauthenticated client who does not wait for its rejections could crowd out
-      // the changes.
+      // A write with an unknown outcome counts as rejected if its client had no login. Otherwise
+      // such a client could disconnect early, and crowd the real changes out of the audit log.
       const isRejected = result === 'noAuth' || (result === 'unknown' && !isLoggedIn);
       if (isRejected) audit.rejected(actor, operation, need(), result);
       else audit.record(actor, operation, paths.map(znodeTarget), result);
@@ -112,9 +121,9 @@ export class ZooKeeperAccess {
   }
 
   /**
-   * Checks whether a digest has the password of a user.
+   * Logs the client in if its `digest` credentials are the name and password of a Quorate user.
    * @param done gets an error if the password could not be checked now; else null
-   * @returns false: there is nothing to check, and `done` is not called
+   * @returns false if there is nothing to check; `done` is then not called
    */
   logIn(proof: Proof, done: (error: ErrorInfo | null) => void): boolean {
     const authorizer = this.#authorizer;
@@ -123,7 +132,8 @@ export class ZooKeeperAccess {
       /^([^:]*):(.*)$/s.exec(decodeUtf8(proof.bytes ?? new Uint8Array(0)) ?? '') ?? [];
     if (name === undefined) return false;
     authorizer.local.catchUpIfLed(() => {
-      // Other names are only for ACLs, and must not count as failed logins.
+      // A name that belongs to no user with a password is only an identity for ACLs, and must not
+      // count as a failed login.
       if (!authorizer.replica.auth?.state.users.get(name)?.hash) return done(null);
       this.principal.logIn(name, password, (error) => {
         done(error?.code === 'UNAUTHENTICATED' ? null : error);

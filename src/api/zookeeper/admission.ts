@@ -1,6 +1,6 @@
 /**
- * Decides when one connection may read and answer its requests, by its account in the memory for
- * clients. Source: docs/adr/0030.
+ * Decides when one ZooKeeper connection may read and answer its requests, according to its share
+ * (`Account`) of the server's memory for clients. Source: docs/adr/0030.
  *
  * Invariant: a large request is read only after a login, and when its memory is reserved.
  */
@@ -11,21 +11,25 @@ import type { ZooKeeperAccess } from './access.js';
 import type { JuteReader } from './jute.js';
 import { opCode } from './requests.js';
 
-/** Java's client restores its watches in frames of 128 KiB and one more path. */
+/** The largest `setWatches` request that is accepted before a login, bytes. Java's client restores
+ * its watches in frames of 128 KiB and one more path. */
 const setWatchesBytesMax = 256 * 1024;
 
-/** Pings are noticed behind this many bytes of requests that wait for a slow reader. */
+/** While a client reads its replies too slowly, its socket is still read up to this many bytes of
+ * waiting requests, so that its pings are noticed. */
 const readAheadBytesMax = 1024 * 1024;
 
-/** A ping with its length, bytes. */
+/** The size of a ping request with its length prefix, bytes. */
 const pingBytes = 12;
 
-/** The memory of one connection. After a false `hasRoom` or `mayRead`, `wake` reports room. */
+/** Accounts for the memory of one connection. After `hasRoom` or `mayRead` has returned false,
+ * `wake` is called when memory is free again. */
 export class Admission {
   readonly account: Account;
   readonly #access: ZooKeeperAccess;
   readonly #wake: () => void;
-  /** The length of the incomplete request that has its memory. */
+  /** The length of the partly received request for which memory is reserved, bytes; 0 if there is
+   * no such request. */
   #reservedBytes = 0;
   readonly #held: Reservation;
   #awaitsTurn = false;
@@ -38,8 +42,9 @@ export class Admission {
     this.#wake = wake;
   }
 
-  /** Calls `work` now. If it may not read requests yet, because other clients came first, it is
-   * called again in its turn. A ping needs no turn. Source: docs/adr/0039. */
+  /** Calls `work` now, with whether the connection may read requests. If other clients come first,
+   * `work` is called again with true when it is this connection's turn. A ping never waits.
+   * Source: docs/adr/0039. */
   inTurn(input: JuteReader, work: (hasTurn: boolean) => void): void {
     if (input.waiting <= pingBytes) return work(true);
     if (!this.#awaitsTurn) {
@@ -62,15 +67,16 @@ export class Admission {
     return false;
   }
 
-  /** The same for an answer that cannot wait. Its node may have grown since memory was reserved.
+  /** Like `hasRoom`, for an answer that cannot wait. The node may have grown since memory was
+   * reserved for the answer.
    * @throws WireError if the memory for all clients is used up */
   requireRoom(bytes: number): true {
     if (bytes <= smallMessageBytes || this.account.hasUrgentRoom(bytes)) return true;
     throw new WireError('there is no memory for its replies');
   }
 
-  /** Whether the next request may be read.
-   * @throws WireError if it has more than `bytesMax`, or is too large before a login */
+  /** Whether the next request may be read, or must wait for memory.
+   * @throws WireError if the request is longer than `bytesMax`, or too large before a login */
   mayRead(input: JuteReader, bytesMax: number): boolean {
     const length = input.nextLength ?? 0;
     if (length > bytesMax) throw new WireError(`a request of ${length} bytes`);
@@ -101,7 +107,8 @@ export class Admission {
     return isWanted && account.isAuthenticated && account.hasRoom(readAheadBytesMax);
   }
 
-  /** Reports what the connection holds: its unread input, and all else. Frees the read input. */
+  /** Updates the memory that is counted for the connection: its unread input, and `otherBytes`.
+   * Also frees the input that has been read. */
   holds(input: JuteReader, otherBytes: number): void {
     input.trim();
     this.#held.resize(Math.max(input.waiting, this.#reservedBytes) + otherBytes);

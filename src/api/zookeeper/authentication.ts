@@ -14,15 +14,17 @@ import { opCode, type Proof, type Read, type Write } from './requests.js';
 /** The realm that ZooKeeper's clients expect. */
 const realm = 'zk-sasl-md5';
 
-/** RFC 2831 limits a response to this. It also limits `user:password`. */
+/** The maximum size of a SASL response, bytes. Source: RFC 2831. The limit also applies to
+ * `user:password` of the scheme `digest`. */
 const proofBytesMax = 4096;
 
 /** What authentication needs of the server. */
 export interface AuthenticationDeps {
   readonly hash: (algorithm: 'md5' | 'sha1', bytes: Uint8Array) => Uint8Array;
-  /** Bytes that nobody can predict. */
+  /** Returns cryptographically secure random bytes. */
   readonly randomBytes: (count: number) => Uint8Array;
-  /** The `user:hash` that no ACL restricts; null: there is none. */
+  /** The `user:hash` of ZooKeeper's super user, whom no ACL restricts; null if there is no super
+   * user. */
   readonly superDigest: string | null;
   /** The passwords of SASL's users, by name; null: SASL is not set up. */
   readonly saslUsers: ReadonlyMap<string, string> | null;
@@ -34,7 +36,8 @@ const failed: Read = { kind: 'known', error: zkError.authFailed };
 export class Authentication {
   readonly #deps: AuthenticationDeps;
   readonly #access: Pick<Principal, 'claim'>;
-  /** That of the challenge which the client has not answered yet. */
+  /** The nonce of the SASL challenge that the client has not answered yet; null if no challenge is
+   * open. */
   #nonce: string | null = null;
 
   constructor(deps: AuthenticationDeps, access: Pick<Principal, 'claim'>) {
@@ -42,8 +45,12 @@ export class Authentication {
     this.#deps = deps;
   }
 
-  /** Checks a proof. @param own what the connection itself proves
-   * @returns the write that adds the identities, or the answer if there is nothing to add */
+  /**
+   * Checks an `auth` or `sasl` request.
+   * @param own the identities that the connection has by itself: its IP address and certificate
+   * @returns the write that adds the new identities to the session, or the answer if there is
+   * nothing to add
+   */
   check(proof: Proof, own: readonly Identity[]): Read | Write {
     const bytes = proof.bytes ?? new Uint8Array(0);
     if (bytes.length > proofBytesMax) return failed;
@@ -54,7 +61,8 @@ export class Authentication {
     return has ? { kind: 'known', error: zkError.none } : failed;
   }
 
-  /** Any password is accepted. A wrong one gives an identity that is in no ACL. */
+  /** Turns `user:password` into identities of the scheme `digest`. Any password is accepted: a
+   * wrong password gives an identity that is in no ACL. */
   #digest(bytes: Uint8Array): readonly Identity[] {
     const [user] = (decodeUtf8(bytes) ?? byteText(bytes)).split(':', 1);
     const id = `${user}:${btoa(byteText(this.#deps.hash('sha1', bytes)))}`;
@@ -64,7 +72,8 @@ export class Authentication {
 
   #sasl(token: Uint8Array): Read | Write {
     const { saslUsers, randomBytes } = this.#deps;
-    // ZooKeeper without SASL answers so, and Java's client then goes on without it.
+    // A ZooKeeper server without SASL answers with a null token too, and Java's client then
+    // continues without SASL.
     if (saslUsers === null) return { kind: 'known', error: zkError.none, token: null };
     const nonce = this.#nonce;
     if (nonce === null) {
@@ -84,14 +93,15 @@ export class Authentication {
     const responseTo = (method: string): string => {
       return this.#response(fields, { nonce, password, method });
     };
-    // Each nonce allows one attempt, so the time of this comparison is of no use to an attacker.
+    // The comparison need not take constant time: each nonce allows only one attempt, so timing
+    // tells an attacker nothing.
     const isRight = fields.get('response') === responseTo('AUTHENTICATE');
     if (!this.#access.claim(user, isRight)) return failed;
     const write = adding(opCode.sasl, [{ scheme: 'sasl', id: user }]);
     return { ...write, token: utf8Bytes(`rspauth=${responseTo('')}`) };
   }
 
-  /** RFC 2831, section 2.1.2.1. */
+  /** Computes the response value of DIGEST-MD5. Source: RFC 2831, section 2.1.2.1. */
   #response(
     fields: ReadonlyMap<string, string>,
     { nonce, password, method }: Readonly<Record<'nonce' | 'password' | 'method', string>>,
@@ -113,7 +123,7 @@ function adding(code: number, identities: readonly Identity[]): Write {
   return { kind: 'write', code, request: { op: 'auth', identities } };
 }
 
-/** Reads `name=value,name="value"`. */
+/** Parses the fields of a SASL message, such as `name=value,name="value"`. */
 function fieldsOf(text: string): ReadonlyMap<string, string> {
   const fields = new Map<string, string>();
   const pair = /[\s,]*([\w-]+)=(?:"((?:[^"\\]|\\.)*)"|([^,]*))/gy;

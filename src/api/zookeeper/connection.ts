@@ -1,7 +1,8 @@
 /**
- * The connection of one ZooKeeper client. Its writes go to the log without waiting for each other,
- * and the machine reports each result while it applies the entry. Reads are answered from this
- * server's tree, at once unless an earlier request is still open. Source: docs/adr/0026.
+ * The connection of one ZooKeeper client. The client's writes go to the log without waiting for
+ * each other, and the state machine reports each result while it applies the entry. Reads are
+ * answered from this server's tree, at once unless an earlier request is unanswered. Source:
+ * docs/adr/0026.
  *
  * Invariants:
  *  - Replies have the order of the requests. Only pings overtake.
@@ -68,16 +69,17 @@ import {
   type ZooKeeperSettings,
 } from './zookeeper-ports.js';
 
-/** Why connections are closed when a snapshot replaces their tree. */
+/** The reason for closing connections when a snapshot replaces the znode tree that they use. */
 export const outdatedReason = 'this server installs a snapshot';
 
 /** How long a connection may take to get its session, milliseconds. */
 const connectMillisMax = 10_000;
 
-/** One connection, or all that have events, may block the event loop this long, milliseconds. */
+/** How long one connection, or all scheduled connections together, may block the event loop,
+ * milliseconds. */
 export const sliceMillis = 4;
 
-/** Reads of one node between two checks of the clock. */
+/** How many cheap requests a connection handles before it checks whether its time slice is over. */
 const readsPerClockCheck = 64;
 
 /** The size of the shortest `delete` in a `multi`, bytes. When a session closes, each of its
@@ -86,13 +88,13 @@ const deleteBytes = 19;
 
 const rejected: Read = { kind: 'known', error: zkError.noAuth };
 
-/** What the connections of one tree share. */
+/** What all connections that use one znode tree share. */
 export interface ConnectionHost {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
   readonly authorizer: Authorizer;
   readonly znodes: ZnodeView;
-  /** Whether a snapshot replaces `znodes`, whose rows cannot be read any more. */
+  /** True once a snapshot has replaced `znodes`, which can then no longer be read. */
   readonly isOutdated: boolean;
   readonly watches: Watches;
   readonly lists: LongLists;
@@ -103,16 +105,18 @@ export interface ConnectionHost {
   readonly traffic: Traffic;
   /** Whether there has been no leader for longer than a failover takes. */
   readonly isCutOff: boolean;
-  /** The meter of an operation, by its name. */
+  /** Returns the meter that counts the requests of an operation, such as `getData`. */
   meterOf(operation: string): RequestMeter;
-  /** Calls `work` after this turn of the event loop. */
+  /** Calls the connection's `work` after this turn of the event loop. */
   schedule(connection: Connection): void;
-  /** A client was rejected because it has seen this zxid, which the cluster has not reached. */
+  /** Reports that a client was rejected because it has seen a zxid that this cluster has not
+   * reached. */
   rejectedFutureZxid(remoteAddress: string, zxid: number): void;
   closed(connection: Connection): void;
 }
 
-/** `ending`: no more requests are read, and it closes after the last reply. */
+/** The state of a connection. In `ending`, no more requests are read, and the connection closes
+ * after its last reply. */
 type Phase = 'new' | 'connecting' | 'serving' | 'readOnly' | 'ending' | 'closed';
 
 /** Serves one ZooKeeper client, and replies in the order of its requests. */
@@ -120,13 +124,14 @@ export class Connection implements Reader, Renewed {
   readonly host: ConnectionHost;
   readonly client: ZooKeeperPath;
   readonly access: ZooKeeperAccess;
-  /** See `ZnodeWrite`. */
+  /** The number that identifies this connection in the log. The state machine rejects writes from a
+   * session's earlier connections (see `ZnodeWrite`). */
   readonly attachment: number;
   readonly output: Output;
   readonly out: JuteWriter;
   readonly watched = new Set<string>();
   readonly traffic = new Traffic();
-  /** When it was accepted, milliseconds since 1970. */
+  /** When the connection was accepted, milliseconds since 1970. */
   readonly establishedAt: number;
   session: LeaseId = 0;
   timeoutMillis = 0;
@@ -142,16 +147,21 @@ export class Connection implements Reader, Renewed {
   #phase: Phase = 'new';
   #connect: (Connect & { readonly sentAt: number }) | null = null;
   #sequence = 0;
-  /** The last open request is a read that can take long, or has no memory for its answer. */
+  /** True if the newest unanswered request is a read that can take long, or that has no memory for
+   * its answer. No further request is read until that read is answered. */
   #isLastHeavy = false;
   #isPaused = false;
-  /** A password or a permission is being checked, or a `sync` waits. Later requests must wait. */
+  /** True while a password or a permission is being checked, or a `sync` or a session write waits.
+   * Later requests are not read meanwhile. */
   #isChecking = false;
-  /** How often bytes have arrived, and how often they had when this server last began to catch up.
-   * So all calls of `sync` that arrive together share one read index. */
+  /**
+   * How many times bytes have arrived from the socket, and that count when this server last began
+   * to catch up. With these counts, all `sync` requests that arrive together share one ReadIndex.
+   */
   #receptions = 0;
   #syncedReceptions = 0;
-  /** The user is over its rate limit. A delay and a check can overlap, so neither is a phase. */
+  /** True while the user is over its rate limit, and no request is read. A delay and a check
+   * (`#isChecking`) can overlap, so neither is a `Phase`. */
   #isDelayed = false;
 
   constructor(socket: ByteSocket, client: ZooKeeperPath, attachment: number, host: ConnectionHost) {
@@ -182,7 +192,7 @@ export class Connection implements Reader, Renewed {
     });
   }
 
-  /** Requests without a reply. */
+  /** The number of requests that have no reply yet. */
   get outstanding(): number {
     return this.#open.length;
   }
@@ -195,24 +205,27 @@ export class Connection implements Reader, Renewed {
     if (this.#phase === 'closed' || this.#phase === 'ending') return;
     this.#in.push(bytes);
     this.#receptions += 1;
-    // A ping counts also while it waits behind events. But it must not keep a list open for ever.
+    // Any bytes keep the session alive, even a ping that waits behind events. The exception is
+    // while a long list of children is being sent: a client that only pings would keep that list
+    // open for ever.
     if (!this.output.hasList) this.#received(this.host.deps.clock.monotonicMillis());
     if (!this.output.isBlocked) this.account.progress(bytes.length);
     this.work();
   }
 
-  /** Ends the connection at once. Its session stays. */
+  /** Closes the connection at once. The client's session stays alive. */
   close(reason: string): void {
     if (this.#end(reason)) this.#socket.destroy();
   }
 
-  /** Ends the connection after the replies to the requests that it has read. Its session stays. */
+  /** Closes the connection after the requests that it has read are answered. The client's session
+   * stays alive. */
   finish(): void {
     if (this.#phase === 'serving') this.#phase = 'ending';
     this.#later();
   }
 
-  /** Reads and answers what it can, and sends the result. */
+  /** Reads and answers as many requests as possible now, and sends the replies. */
   work(): void {
     this.#admission.inTurn(this.#in, this.#work);
   }
@@ -236,7 +249,9 @@ export class Connection implements Reader, Renewed {
     this.#reportMemory();
   };
 
-  /** As in ZooKeeper, the writes of a client that has left are done, such as `closeSession`. */
+  /** Closes the connection of a client that has left, unless received requests are still to be
+   * handled: as in ZooKeeper, its writes are executed, such as `closeSession`.
+   * @returns whether the connection is closed */
   #closeIfDone(): boolean {
     const isDone = this.#phase !== 'serving' || !(this.#isChecking || this.#in.hasFrame);
     if (isDone) this.close('the client has left');
@@ -244,7 +259,8 @@ export class Connection implements Reader, Renewed {
   }
 
   notify(frame: Uint8Array): void {
-    // An event cannot wait. One entry may cause thousands, before even a fast client reads any.
+    // An event cannot wait for memory, so the connection closes if there is none. One log entry may
+    // cause thousands of events before even a fast client reads any.
     if (!this.account.hasUrgentRoom(frame.length)) return this.close('its events have no memory');
     try {
       this.out.raw(frame);
@@ -255,7 +271,8 @@ export class Connection implements Reader, Renewed {
     this.#later();
   }
 
-  /** The machine has given this connection its session. */
+  /** Called when the state machine has given this connection its session. Answers the connect
+   * request. */
   connected({ id, password }: Readonly<ZnodeSession>, timeoutMillis: number): void {
     this.session = id;
     this.timeoutMillis = timeoutMillis;
@@ -265,14 +282,16 @@ export class Connection implements Reader, Renewed {
     this.#later();
   }
 
-  /** Its session has ended. */
+  /** Called when the session has ended. Closes the connection, unless the client itself has asked
+   * for the end and awaits the reply. */
   ended(): void {
     const last = this.#open.last()?.request;
     const isExpected = last?.kind === 'write' && last.code === opCode.closeSession;
     if (!isExpected) this.close('its session has ended');
   }
 
-  /** The machine has applied or rejected the first open write. */
+  /** Called when the state machine has applied or rejected this connection's oldest unanswered
+   * write. Sends the reply. */
   written(error: ZkError, nodes: readonly Znode[]): void {
     if (this.#phase === 'connecting') return this.#rejected(error);
     if (error === zkError.sessionExpired || error === zkError.sessionMoved) {
@@ -300,7 +319,8 @@ export class Connection implements Reader, Renewed {
     this.#later();
   }
 
-  /** @returns whether it waits for more bytes. */
+  /** Handles the requests that have arrived, for at most one time slice.
+   * @returns true if the connection now waits for more bytes from the socket */
   #readRequests(now: number): boolean {
     for (let count = 1; this.#mayRead(); count++) {
       const bytesMax = this.#phase === 'new' ? connectBytesMax : this.host.settings.requestBytesMax;
@@ -321,12 +341,13 @@ export class Connection implements Reader, Renewed {
     return false;
   }
 
-  /** While requests wait, only a socket that is read shows pings, or that the client has left. */
+  /** Whether to keep reading the socket although requests must wait. A paused socket would show
+   * neither pings nor that the client has left. */
   #readsAhead(): boolean {
     return this.#phase !== 'ending' && this.#admission.mayReadAhead(this.#in, this.output.isBusy);
   }
 
-  /** Moves to the next request. @returns false if it is not complete. */
+  /** Moves to the next request. @returns false if that request has not arrived completely. */
   #nextFrame(): boolean {
     if (!this.#in.nextFrame()) return false;
     this.traffic.received += 1;
@@ -343,7 +364,8 @@ export class Connection implements Reader, Renewed {
     const phase = this.#phase;
     if (phase === 'connecting' || phase === 'ending' || phase === 'closed') return false;
     if (this.#isChecking || this.#isDelayed || this.#open.isFull) return false;
-    // Many such reads between two writes would block the machine.
+    // No request may follow an unanswered expensive read. Reads between two writes are answered
+    // while the state machine applies entries, so many expensive reads would block it.
     if (this.#isLastHeavy && this.#open.length > 0) return false;
     return !this.output.isBusy;
   }
@@ -351,7 +373,7 @@ export class Connection implements Reader, Renewed {
   #begin(connect: Connect, now: number): void {
     const { settings, deps, isCutOff } = this.host;
     const { lastZxid, session } = connect;
-    // The copy lets go of the buffer that the request came in.
+    // The password is copied, so that the connection does not keep the request's buffer in memory.
     const given = Uint8Array.from(connect.password);
     const password = session === 0 ? deps.randomBytes(passwordBytes) : given;
     const asked = Math.max(connect.timeoutMillis, settings.timeoutMillisMin);
@@ -364,7 +386,8 @@ export class Connection implements Reader, Renewed {
     this.#submit({ op: 'connect', password, timeoutMillis, lastZxid, identities }, connectBytesMax);
   }
 
-  /** A session that begins here exists only in this server. */
+  /** Accepts a client in read-only mode, or closes the connection. A session that begins in this
+   * mode exists only on this server. */
   #beginReadOnly({ mayBeReadOnly, lastZxid, password, timeoutMillis }: Connect, now: number): void {
     const { znodes, authorizer } = this.host;
     const known = znodes.sessions.get(this.session);
@@ -397,7 +420,8 @@ export class Connection implements Reader, Renewed {
     this.#sent();
   }
 
-  /** Handles the current frame. @returns false if that may have taken long. */
+  /** Handles the request in the current frame.
+   * @returns false if the request may have taken long, so that the caller checks the clock */
   #request(arrivedAt: number): boolean {
     const bytes = requestCost + this.#in.remaining;
     const [xid, code] = [this.#in.int(), this.#in.int()];
@@ -411,7 +435,8 @@ export class Connection implements Reader, Renewed {
     const operation = opNames.get(code) ?? 'unknown';
     const request = this.access.decide(operation) === null ? this.#prepare(read) : rejected;
     const arrived = { xid, code, bytes, arrivedAt, operation, read };
-    // A permission may be newer than the state of this server.
+    // Before a write is denied, this server catches up and checks again: the permission may have
+    // been granted in an entry that is not applied here yet.
     const isDenied = request.kind === 'write' && this.access.firstDenied(request.request) >= 0;
     const mustSync = request.kind === 'sync' && this.#syncedReceptions < this.#receptions;
     if (!isDenied && !mustSync) return this.#serve(arrived, request);
@@ -428,7 +453,8 @@ export class Connection implements Reader, Renewed {
     return true;
   }
 
-  /** Answers a request, or adds it to the open ones. @returns see `#request` */
+  /** Answers a request, or queues it behind the unanswered requests.
+   * @returns false if the request may have taken long */
   #serve(arrived: Arrived, request: Read | Write): boolean {
     const { xid, code, bytes, arrivedAt, operation, read } = arrived;
     const { tree } = this.host.znodes;
@@ -444,12 +470,14 @@ export class Connection implements Reader, Renewed {
     this.#isLastHeavy = request.kind !== 'write' && isHeavy(tree, request);
     if (request.kind !== 'write' && this.#open.length === 0 && this.#mayAnswer(request, 0)) {
       this.#answer(open, request);
-      // In read-only mode, a proof is no write.
+      // In read-only mode, an `auth` request is answered here instead of going through the log, but
+      // it must still log the user in.
       if (read.kind === 'auth' && !isLast) this.#logIn(read, () => undefined);
       return request.kind === 'node' && !this.#isLastHeavy;
     }
     if (request.kind !== 'write' && !this.#isLastHeavy) {
-      // If a write follows, its answer cannot wait for memory.
+      // Memory for the answer is reserved now. If a write follows, the read must be answered before
+      // that write is applied, and cannot wait for memory.
       const wanted = answerBytes(tree, request, this.#open.writtenBytes);
       if (this.account.hasRoom(wanted)) open.reservedBytes = wanted;
       else this.#isLastHeavy = true;
@@ -473,16 +501,19 @@ export class Connection implements Reader, Renewed {
     });
   }
 
-  /** Calls `then` when the password is checked. @returns false: the proof has none to check */
+  /** Checks the password of an `auth` request, and then calls `then`.
+   * @returns false if the request has no password to check; `then` is not called */
   #logIn(proof: Proof, then: () => void): boolean {
     this.#isChecking = this.access.logIn(proof, this.#checked(then));
     return this.#isChecking;
   }
 
-  /** Makes the function that ends a check. After an error, the client should try another server. */
+  /** Creates the callback that ends an asynchronous check: it runs `then` and resumes reading.
+   * After an error it closes the connection, so that the client tries another server. */
   #checked(then: () => void): (error: ErrorInfo | null) => void {
     return (error) => {
-      // The machine may be applying an entry now.
+      // Continue after this turn of the event loop: the state machine may be applying an entry now,
+      // and no write may be proposed meanwhile.
       this.host.deps.clock.afterTurn(() => {
         this.#isChecking = false;
         if (error !== null) return this.close(error.message);
@@ -497,14 +528,17 @@ export class Connection implements Reader, Renewed {
     };
   }
 
-  /** Verifies proofs. In read-only mode it also replaces writes by their answers. */
+  /**
+   * Verifies `auth` and `sasl` requests. In read-only mode, also replaces writes by their answers.
+   */
   #prepare(read: ReturnType<typeof readRequest>): Read | Write {
     const isProof = read.kind === 'auth' || read.kind === 'sasl';
     const checked = isProof ? this.#authentication.check(read, this.client.identities) : read;
     return this.isReadOnly ? inReadOnlyMode(checked, this) : checked;
   }
 
-  /** Sends a write to the log. Without a login that is only one for a session, and it may wait. */
+  /** Sends a write to the log. A client without a login gets here only with writes for its session,
+   * which a rate limit may delay. */
   #submit(request: ZnodeRequest, bytes: number): void {
     const millis = request.op === 'close' ? 0 : this.access.sessionDelay(bytes);
     if (millis === null) return this.close('too many sessions begin without a login');
@@ -519,14 +553,15 @@ export class Connection implements Reader, Renewed {
     const { batches, znodes } = this.host;
     const caller = asked.op === 'connect' || asked.op === 'auth' ? this.access.caller : undefined;
     const request = caller === undefined ? asked : { ...asked, caller };
-    // Sessions with many ephemeral nodes must not end in one command.
+    // The ephemeral nodes of a closing session count towards the size of the batch. Otherwise many
+    // sessions with many such nodes could end in one command.
     const deleted = request.op === 'close' ? znodes.tree.ephemerals.loadOf(session) : 0;
     const write = { session, attachment, sequence: this.#sequence, request };
     batches.add(write, bytes + deleted * deleteBytes);
   }
 
-  /** Answers the reads before the first open write. If there is one, they cannot wait for a slow
-   * client: they must not see that write. */
+  /** Answers the queued reads that come before the first unanswered write. If such a write exists,
+   * the reads cannot wait for a slow client, because they must not see that write. */
   #answerOpenReads(): void {
     while (this.#open.writes > 0 || !this.output.isBusy) {
       const { request, reservedBytes = 0 } = this.#open.at(0) ?? {};
@@ -537,7 +572,8 @@ export class Connection implements Reader, Renewed {
     }
   }
 
-  /** False: the read must wait for memory, or until another long list has ended. */
+  /** Whether a read can be answered now. False if it must wait for memory, or until another long
+   * list of children has been sent. */
   #mayAnswer(read: Read, reservedBytes: number): boolean {
     const { znodes, lists } = this.host;
     const missing = missingBytes(this, read, reservedBytes);
@@ -579,7 +615,8 @@ export class Connection implements Reader, Renewed {
     this.#admission.holds(this.#in, this.output.heldBytes + this.#open.heldBytes);
   }
 
-  /** An error in our code ends only the connection, not the server. */
+  /** Closes the connection after an exception. So an error in our code ends only this connection,
+   * not the server. */
   #failed(error: unknown): void {
     if (error instanceof WriterFull) return this.close(`${error.message} wait for the client`);
     if (error instanceof WireError || error instanceof ViewEndedError)
@@ -588,13 +625,15 @@ export class Connection implements Reader, Renewed {
     this.close('an internal error');
   }
 
-  /** @returns false if it had ended before. */
+  /** Marks the connection as closed, and releases its watches and memory.
+   * @returns false if the connection was closed already. */
   #end(reason: string): boolean {
     if (this.#phase === 'closed') return false;
     this.#phase = 'closed';
     const { deps, watches } = this.host;
     deps.log.debug({ client: this.client.remoteAddress, reason }, 'ZooKeeper client gone');
-    // These writes may still be applied.
+    // The unanswered writes may still be applied, so the audit log records their outcome as
+    // unknown.
     for (let at = 0; at < this.#open.length; at++) this.#open.at(at)?.audited?.('unknown');
     watches.removeAll(this);
     this.output.close();

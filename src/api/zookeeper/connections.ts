@@ -1,6 +1,6 @@
 /**
- * All connections that use one tree. It passes on what the machine reports, sends the output of the
- * connections in slices, and closes those that this server can no longer serve.
+ * Manages all ZooKeeper connections that use one znode tree: passes the state machine's reports on
+ * to them, runs them in time slices, and closes connections that this server can no longer serve.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -35,19 +35,20 @@ const batchBytesMax = 128 * 1024;
 /** How often connections are checked, milliseconds. */
 const tickMillis = 250;
 
-/** After this time without a leader, clients should try another server, milliseconds. It is longer
- * than an election. */
+/** After this time without a leader, connections are closed so that clients try another server,
+ * milliseconds. The time is longer than an election takes. */
 const leaderlessMillisMax = 900;
 
-/** A drained server keeps a connection at least this long, milliseconds. Tools that make a few
- * requests do not connect again. */
+/** A server that is drained for maintenance keeps a connection at least this long, milliseconds.
+ * Tools that make only a few requests would not reconnect. */
 const drainedMillisMin = 2000;
 
-/** The rate of attempts to write `/zookeeper/config`, and that of each warning. */
+/** The rate limits for attempts to write `/zookeeper/config`, and for each kind of warning in the
+ * log. */
 const configRate = { burst: 1, perSecond: 1 };
 const warningRate = { burst: 1, perSecond: 1 / 60 };
 
-/** What lasts longer than a tree. */
+/** The parts of the server that stay the same when a snapshot replaces the znode tree. */
 export interface ServerContext {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
@@ -56,7 +57,7 @@ export interface ServerContext {
   readonly traffic: Traffic;
 }
 
-/** Holds the connections of one tree. */
+/** Holds the ZooKeeper connections that use one znode tree. */
 export class Connections implements ConnectionHost, ZnodeListener {
   readonly settings: ZooKeeperSettings;
   readonly deps: ZooKeeperDeps;
@@ -68,13 +69,16 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly lists = new LongLists();
   readonly batches: TurnBatcher<ZnodeWrite>;
   readonly renewals: Renewals;
-  /** By attachment. */
+  /**
+   * All open connections, by the number that identifies each in the log (`Connection.attachment`).
+   */
   readonly all = new Map<number, Connection>();
   readonly #context: ServerContext;
   readonly #stopChecks: () => void;
   readonly #bySession = new Map<LeaseId, Connection>();
   readonly #scheduled = new Set<Connection>();
-  /** The sessions that were sent away during this drain. */
+  /** The sessions that were disconnected since this server was drained for maintenance. Each
+   * session is disconnected only once. */
   readonly #drainedSessions = new Set<LeaseId>();
   #willWork = false;
   #lastAttachment: number;
@@ -91,7 +95,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
     this.#context = context;
     this.authorizer = authorizer;
     this.meterOf = deps.meters.protocol('zookeeper');
-    // 52 random bits: two servers, or two runs of one, do not use the same numbers.
+    // Connection numbers begin at 52 random bits, so that two servers, or two starts of one server,
+    // do not use the same numbers.
     const [high = 0, ...low] = deps.randomBytes(7);
     this.#lastAttachment = low.reduce((number, byte) => number * 256 + byte, high % 16);
     this.renewals = new Renewals({ clock, session, replica });
@@ -101,7 +106,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
     this.#stopChecks = replica.onAuthChanged(() => {
       if (this.isOutdated) return this.stop(outdatedReason);
       for (const one of this.all.values()) {
-        // No password was checked so far. Clients send theirs again on a new connection.
+        // When authentication is turned on, no connection has had its password checked. Closing
+        // makes clients send their passwords again on a new connection.
         if (authorizer.hasUsers && !hadUsers) one.close('it must log in');
         else if (!authorizer.hasUsers && one.client.needsLogin)
           one.close('it cannot log in any more');
@@ -127,7 +133,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     return connection;
   }
 
-  /** Closes all connections. Their clients continue their sessions on new ones. */
+  /** Closes all connections. Their clients continue their sessions on new connections. */
   stop(reason: string): void {
     this.znodes.listener = null;
     this.#stopChecks();
@@ -136,7 +142,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     for (const connection of this.all.values()) connection.close(reason);
   }
 
-  // ---- for the machine ----
+  // ---- called by the state machine (ZnodeListener) ----
 
   get hasClients(): boolean {
     return this.all.size > 0;
@@ -166,7 +172,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     this.#bySession.get(session)?.ended();
   }
 
-  // ---- for the connections ----
+  // ---- called by the connections (ConnectionHost) ----
 
   schedule(connection: Connection): void {
     this.#scheduled.add(connection);
@@ -196,11 +202,13 @@ export class Connections implements ConnectionHost, ZnodeListener {
     });
   }
 
-  /** An event for thousands of connections must not delay heartbeats. */
+  /** Runs the scheduled connections for one time slice, and leaves the rest for the next turn of
+   * the event loop. Otherwise an event for thousands of connections would delay heartbeats. */
   readonly #work = (): void => {
     const { clock } = this.deps;
     const until = clock.monotonicMillis() + sliceMillis;
-    // One that schedules itself again waits for the next turn.
+    // A connection may schedule itself again while it works. This count makes it wait for the next
+    // turn of the event loop.
     let left = this.#scheduled.size;
     for (const connection of this.#scheduled) {
       this.#scheduled.delete(connection);
@@ -215,7 +223,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
   #tick(): void {
     const { clock } = this.deps;
     const { replica } = this.#context;
-    // Changes in a snapshot have no events. Clients find them when they set their watches again.
+    // The changes in an installed snapshot cause no watch events. So all connections are closed:
+    // clients find the changes when they reconnect and set their watches again.
     if (this.isOutdated) return this.stop(outdatedReason);
     const now = clock.monotonicMillis();
     const [hasLeader, { isCutOff }] = [replica.leaderless() === null, this];
@@ -230,8 +239,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
     this.#timer = this.all.size === 0 ? null : clock.after(tickMillis, () => this.#tick());
   }
 
-  /** Clients continue their sessions at the next server of their list. One that comes back may know
-   * no other, so it stays. */
+  /** Disconnects clients from a drained server, so that they continue their sessions at the next
+   * server of their list. A client that comes back may know no other server, so it may stay. */
   #disconnectForDrain(): void {
     const latest = this.deps.clock.wallMillis() - drainedMillisMin;
     for (const [session, connection] of this.#bySession) {
@@ -241,7 +250,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
     }
   }
 
-  /** Each server that has clients may write it. The first write for a configuration counts. */
+  /** Proposes the current members as the content of `/zookeeper/config`. Every server with clients
+   * may do so; only the first write for a configuration takes effect. */
   #writeConfig(): void {
     if (this.#rates.take(configPath, configRate) > 0) return;
     const status = this.#context.replica.status();

@@ -14,7 +14,8 @@ const two32 = 0x1_0000_0000;
 const noBytes = new Uint8Array(0);
 const noView = new DataView(noBytes.buffer);
 
-/** To free fewer bytes is not worth a copy. */
+/** The reader shrinks its buffer only if more than about this many bytes are spare. Freeing less is
+ * not worth a copy. */
 const spareBytesMax = 4096;
 
 /** Collects the bytes of a connection, and reads them frame by frame. Bytes that were read are
@@ -22,7 +23,8 @@ const spareBytesMax = 4096;
 export class JuteReader {
   #bytes: Uint8Array = noBytes;
   #view: DataView = noView;
-  /** The next byte to read, the end of its frame, and the end of all that has arrived. */
+  /** Offsets in the buffer: the next byte to read, the end of the current frame, and the end of all
+   * bytes that have arrived. */
   #at = 0;
   #end = 0;
   #filled = 0;
@@ -32,12 +34,13 @@ export class JuteReader {
     return this.#end - this.#at;
   }
 
-  /** Bytes after the current frame. */
+  /** The number of bytes that have arrived after the current frame. */
   get waiting(): number {
     return this.#filled - this.#end;
   }
 
-  /** Adds bytes, which must not change afterwards. It ends the current frame. */
+  /** Adds received bytes, which the caller must not change afterwards. The current frame can no
+   * longer be read after this call. */
   push(bytes: Uint8Array): void {
     const { waiting } = this;
     if (waiting === 0) return this.#use(bytes, bytes.length);
@@ -50,7 +53,7 @@ export class JuteReader {
     this.#filled += bytes.length;
   }
 
-  /** The length of the next frame; null: it has not arrived. */
+  /** The length of the next frame, bytes; null if its length prefix has not arrived. */
   get nextLength(): number | null {
     return this.waiting < 4 ? null : this.#view.getUint32(this.#end);
   }
@@ -60,12 +63,12 @@ export class JuteReader {
     return this.waiting >= 4 + (this.nextLength ?? 0);
   }
 
-  /** The code of the request in the next frame; null: it has not arrived. */
+  /** The operation code of the request in the next frame; null if the code has not arrived. */
   get nextCode(): number | null {
     return this.waiting < 12 ? null : this.#view.getInt32(this.#end + 8);
   }
 
-  /** Moves to the next frame. @returns false if it is not complete. */
+  /** Moves to the next frame. @returns false if that frame has not arrived completely. */
   nextFrame(): boolean {
     if (!this.hasFrame) return false;
     this.#at = this.#end + 4;
@@ -73,7 +76,8 @@ export class JuteReader {
     return true;
   }
 
-  /** Frees the buffer if most of it has been read. It ends the current frame. */
+  /** Frees or shrinks the buffer if most of it has been read. The current frame can no longer be
+   * read after this call. */
   trim(): void {
     const { waiting } = this;
     if (waiting === 0) this.#use(noBytes, 0);
@@ -90,14 +94,14 @@ export class JuteReader {
     return this.#view.getInt32(this.#step(4));
   }
 
-  /** A bigint only outside ±(2⁵³−1). */
+  /** Reads a 64-bit integer: as a number within ±(2⁵³−1), else as a bigint. */
   long(): LeaseId {
     const at = this.#step(8);
     const value = this.#view.getInt32(at) * two32 + this.#view.getUint32(at + 4);
     return Number.isSafeInteger(value) ? value : this.#view.getBigInt64(at);
   }
 
-  /** A view. */
+  /** Reads a byte array, or null. The result is a view of the reader's buffer, not a copy. */
   buffer(): Uint8Array | null {
     const length = this.int();
     if (length === -1) return null;
@@ -105,8 +109,9 @@ export class JuteReader {
     return this.#bytes.subarray(at, at + length);
   }
 
-  /** Null is read as an empty string. In ill-formed UTF-8, all but ASCII becomes U+007F. No path
-   * can have that character, just as none can have the U+FFFD that Java would read. */
+  /** Reads a string. Null is read as an empty string. In ill-formed UTF-8, all bytes but ASCII
+   * become U+007F. No path may have that character, just as no path may have the U+FFFD that Java
+   * would read. */
   string(): string {
     const length = this.int();
     if (length === -1) return '';
@@ -115,7 +120,8 @@ export class JuteReader {
     return text ?? byteText(this.#bytes.subarray(at, at + length)).replace(/[^\0-~]/g, '\x7f');
   }
 
-  /** Null is read as an empty vector. @param item reads at least one byte */
+  /** Reads a vector. Null is read as an empty vector.
+   * @param item reads one element, and must consume at least one byte */
   vector<T>(item: () => T): readonly T[] {
     const items: T[] = [];
     for (let left = this.int(); left > 0; left--) items.push(item());
@@ -139,11 +145,12 @@ export class JuteReader {
   }
 }
 
-/** The first buffer of a writer, and the largest that it keeps while it is empty, bytes. */
+/** The initial spare capacity of a writer's buffer, and the largest buffer that a writer keeps
+ * while it is empty, bytes. */
 const firstBytes = 256;
 const keptBytesMax = 32 * 1024;
 
-/** A writer cannot take more bytes. */
+/** Thrown when the output for a client exceeds a limit, such as the capacity of a `JuteWriter`. */
 export class WriterFull extends Error {
   override readonly name = 'WriterFull';
 }
@@ -156,7 +163,7 @@ export class JuteWriter {
   #at = 0;
   #frameAt = 0;
 
-  /** @param bytesMax more than this between two calls of `take` throws WriterFull */
+  /** @param bytesMax writing more bytes than this between two calls of `take` throws WriterFull */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
@@ -166,7 +173,8 @@ export class JuteWriter {
     return this.#at;
   }
 
-  /** Removes and returns what was written. These bytes never change. */
+  /** Removes and returns the bytes that were written. Later writes do not change the returned
+   * bytes. */
   take(): Uint8Array {
     const [bytes, length] = [this.#bytes, this.#at];
     this.#at = 0;
@@ -201,7 +209,7 @@ export class JuteWriter {
     this.#view.setInt32(at + 4, value | 0);
   }
 
-  /** Bytes without a length. */
+  /** Writes bytes without a length prefix. */
   raw(bytes: Uint8Array): void {
     const at = this.#step(bytes.length);
     this.#bytes.set(bytes, at);
@@ -224,7 +232,8 @@ export class JuteWriter {
     for (const text of texts) this.string(text);
   }
 
-  /** Reserves bytes, perhaps in a new buffer. @returns where they begin. */
+  /** Reserves `count` bytes, and grows the buffer if necessary.
+   * @returns the offset of the reserved bytes. */
   #step(count: number): number {
     const at = this.#at;
     const end = at + count;

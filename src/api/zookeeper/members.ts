@@ -8,7 +8,7 @@ import type { ClusterStatus } from '../../proto/client/client-messages.js';
 /** The role of a server, as ZooKeeper names it. */
 export type Mode = 'standalone' | 'leader' | 'follower' | 'observer';
 
-/** The role of this server. */
+/** The role of this server, as ZooKeeper names it. */
 export function modeOf({ members, self }: ClusterStatus): Mode {
   if (members.length === 1) return 'standalone';
   if (self.role === 'leader') return 'leader';
@@ -17,16 +17,17 @@ export function modeOf({ members, self }: ClusterStatus): Mode {
 }
 
 /**
- * The content of `/zookeeper/config`; null while the members change. It is empty for a single
- * server, as in ZooKeeper. It has no addresses for clients: Curator would move to them, and the
- * addresses that members use may be out of its reach.
+ * The content of `/zookeeper/config`; null while the members change. The text is empty for a single
+ * server, as in ZooKeeper. It has no client addresses: Curator would move to them, and the
+ * addresses that members use may be out of Curator's reach.
  */
 export function configText(status: ClusterStatus): string | null {
   const { members, joint, configurationIndex, appliedIndex } = status;
   if (joint || configurationIndex > appliedIndex) return null;
   if (members.length === 1) return '';
   const lines = members.map(({ memberId, name, role, addresses }) => {
-    // There is no port for elections, but clients reject a line with the same port twice.
+    // Quorate has no election port, but clients reject a line with the same port twice. So the
+    // second port is 0.
     const ports = `${addresses[0] ?? `${name}:5555`}:0`;
     return `server.${memberId}=${ports}:${role === 'voter' ? 'participant' : 'observer'}\n`;
   });

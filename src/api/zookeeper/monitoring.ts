@@ -14,7 +14,8 @@ import { configText, modeOf } from './members.js';
 import { opCode } from './requests.js';
 import type { Traffic } from './traffic.js';
 
-/** The version of ZooKeeper whose behaviour we follow. Clients choose features by it. */
+/** The ZooKeeper version that Quorate reports, and whose behaviour it follows. Clients choose
+ * features by this version. */
 const zooKeeperVersion = '3.8.4';
 
 /** `dump` lists no further ephemeral node after this many characters: about 20,000 nodes. */
@@ -22,7 +23,8 @@ const dumpCharsMax = 1024 * 1024;
 
 const notServing = 'This ZooKeeper instance is not currently serving requests';
 
-/** The names that ZooKeeper gives to requests in `cons`. It has none for the others. */
+/** The abbreviations that ZooKeeper shows for operations in the four-letter word `cons`, by
+ * operation code. Other operations have no abbreviation. */
 const shortNames: Readonly<Record<number, string>> = {
   [opCode.create]: 'CREA',
   [opCode.create2]: 'CREA',
@@ -52,22 +54,24 @@ const shortNames: Readonly<Record<number, string>> = {
 
 type Figures = Readonly<Record<string, string | number>>;
 
-/** A server that serves clients. */
+/** The data from which monitoring reports are made, for a server that is serving clients. */
 export interface Monitored {
   readonly connections: Connections;
   readonly status: ClusterStatus;
-  /** The address that has sent a four-letter word. ZooKeeper counts it as a connection. */
+  /** The address of the client that has sent the four-letter word. ZooKeeper counts that client as
+   * a connection. */
   readonly requester?: string;
 }
 
-/** What monitoring asks of the front end. */
+/** What the monitoring commands need from the server's ZooKeeper front end. */
 export interface MonitoringDeps {
-  /** Null: this server is in no cluster, or has no leader. */
+  /** Returns the data for reports; null if this server is in no cluster, or has no leader. */
   readonly serving: () => Monitored | null;
   readonly environment: () => Figures;
 }
 
-/** The words that need a leader. */
+/** The four-letter words that are answered only while the server has a leader, with the function
+ * that makes each answer. */
 const reports: Readonly<Record<string, (server: Monitored) => string>> = {
   srvr: (server) => `Zookeeper version: ${versionOf(server)}\n${summary(server)}`,
   stat: (server) => {
@@ -92,8 +96,8 @@ const reports: Readonly<Record<string, (server: Monitored) => string>> = {
   },
 };
 
-/** These reset counts, or show paths and take long. Only clients on the server's machine may use
- * them. */
+/** The four-letter words that reset counts, or that show paths and take long. Only clients on the
+ * server's own machine may use them. */
 const localReports: typeof reports = {
   srst: ({ connections }) => {
     connections.traffic.reset();
@@ -123,10 +127,12 @@ const localReports: typeof reports = {
   },
 };
 
-/** Checks of health use these words, and the pages of the same names. */
+/** The four-letter words and AdminServer pages that need no permission, because health checks use
+ * them. */
 const forAnyone = ['ruok', 'isro', 'is_read_only', 'srvr', 'server_stats'];
 
-/** What a word or a page of the AdminServer needs while authentication is on; null: nothing. */
+/** The permission that a four-letter word or an AdminServer page needs while authentication is on;
+ * null if anyone may use it. */
 export function needOfWord(word: string): Need | null {
   if (forAnyone.includes(word)) return null;
   return word in localReports ? 'root' : [toRead(action('metrics'))];
@@ -182,7 +188,7 @@ function environment(deps: MonitoringDeps): Figures {
   return { 'zookeeper.version': `${zooKeeperVersion}-quorate`, ...deps.environment() };
 }
 
-/** Reads count as 0 ms. */
+/** The latency figures for monitoring, milliseconds. Reads are not timed, and count as 0 ms. */
 function latencyOf({ received, timed, totalMillis, longestMillis }: Traffic) {
   return {
     min_latency: 0,

@@ -1,45 +1,48 @@
 /**
- * The requests of one connection that wait for the log, or for an earlier one that does.
+ * The unanswered ("open") requests of one ZooKeeper connection: writes that wait for the log, and
+ * the requests behind them.
  */
 
 import { Queue } from '../../base/collections/queue.js';
 import type { Begun, RequestMeter } from '../../base/metrics/meters.js';
 import type { Read, readRequest, Write } from './requests.js';
 
-/** No more requests are read while this many are open, or this many bytes of them, or of the
- * answers to the reads among them. */
+/** A connection reads no more requests while it has this many unanswered requests, this many bytes
+ * of such requests, or this many bytes reserved for the answers to reads. */
 const openMax = 2048;
 const openBytesMax = 2 * 1024 * 1024;
 const reservedBytesMax = 1024 * 1024;
 
-/** Estimated bytes of an open request in V8, without its frame. */
+/** The estimated memory of an unanswered request in V8, without its frame, bytes. */
 export const requestCost = 300;
 
-/** One request. */
+/** A request that has no reply yet. */
 export interface Open {
   readonly xid: number;
   readonly code: number;
   readonly request: Read | Write;
-  /** Its memory, and that which is reserved for its answer. */
+  /** The estimated memory of the request, and the memory that is reserved for its answer, bytes. */
   readonly bytes: number;
   readonly reservedBytes: number;
   readonly arrivedAt: number;
   readonly meter: RequestMeter;
   readonly begun: Begun;
-  /** See `ZooKeeperAccess.audited`. */
+  /** Writes the result to the audit log; undefined if the request is not audited. See
+   * `ZooKeeperAccess.audited`. */
   readonly audited: ((result: string) => void) | undefined;
 }
 
-/** A request as it was read. */
+/** A request as it was decoded, before authentication and permissions are checked. */
 export interface Arrived extends Pick<Open, 'xid' | 'code' | 'bytes' | 'arrivedAt'> {
   readonly operation: string;
   readonly read: ReturnType<typeof readRequest>;
 }
 
-/** The oldest is first. */
+/** The queue of a connection's unanswered requests, oldest first, with totals of their memory. */
 export class OpenRequests extends Queue<Open> {
   writes = 0;
-  /** The longest write since none was open, bytes. */
+  /** The size of the largest write since the queue last had no write, bytes. A queued read may
+   * return that much data. */
   writtenBytes = 0;
   #bytes = 0;
   #reservedBytes = 0;

@@ -1,6 +1,6 @@
 /**
- * The bytes that wait for one client. A long list of children is read in slices, from the state at
- * the time of its request, while it is being sent.
+ * The output buffer of one ZooKeeper connection. A long list of children is read in slices while it
+ * is being sent, from the state at the time of its request.
  *
  * Invariants: bytes leave in the order in which they were added, so events never overtake a list.
  * The memory for a list does not depend on its length.
@@ -13,31 +13,35 @@ import type { ByteSocket } from './zookeeper-ports.js';
 /** No more requests are read while this many bytes wait for the client. */
 const unsentBytesPause = 256 * 1024;
 
-/** Events cannot wait, and neither can reads between two writes. If this many bytes of them wait
- * for the client, the connection ends. */
+/** The connection is closed if this many bytes wait for the client. Pausing is not enough, because
+ * watch events and reads between two writes cannot wait. */
 const unsentBytesMax = 64 * 1024 * 1024;
 
-/** A slice of a list, bytes. That is at most 3,000 names. */
+/**
+ * The size of one slice of a long list of children, bytes. A slice has at most about 3,000 names.
+ */
 const sliceBytes = 16 * 1024;
 
-/** A list is read this far ahead of a slow client, bytes. So most lists end at once. */
+/** A long list of children is read this far ahead of a slow client, bytes. So most lists are read
+ * to their end without waiting for the client. */
 const aheadBytesMax = 4 * 1024 * 1024;
 
-/** Most long lists of one server at a time. Each keeps an old state in memory. */
+/** The maximum number of long lists of children that one server sends at a time. Each list keeps an
+ * old state in memory. */
 const listsMax = 4;
 
-/** The long lists of all connections. */
+/** Limits the number of long lists of children that all connections send at one time. */
 export class LongLists {
   #open = 0;
   readonly #waiting = new Set<() => void>();
 
-  /** Whether a list can begin now. If not, `wake` is called when one has ended. */
+  /** Whether another long list can begin now. If not, `wake` is called when a list has ended. */
   mayBegin(wake: () => void): boolean {
     if (this.#open === listsMax) this.#waiting.add(wake);
     return this.#open < listsMax;
   }
 
-  /** @throws WriterFull if there are too many */
+  /** Counts a long list that begins. @throws WriterFull if too many lists are being sent */
   begin(): void {
     if (this.#open === listsMax) throw new WriterFull(`more than ${listsMax} long lists`);
     this.#open += 1;
@@ -50,18 +54,19 @@ export class LongLists {
   }
 }
 
-/** The output of one connection. */
+/** Buffers the replies and events of one connection, and writes them to its socket. */
 export class Output {
-  /** Takes the frames. */
+  /** The writer into which the connection encodes its replies and events. */
   readonly writer = new JuteWriter(unsentBytesMax);
-  /** The client has left, and what is written is dropped. */
+  /** True once the client has left. All further output is dropped. */
   isDiscarded = false;
   readonly #socket: ByteSocket;
   readonly #all: LongLists;
-  /** What comes before the bytes of `writer`. */
+  /** The output that must be sent before the bytes in `writer`: long lists of children, and the
+   * bytes before each list. */
   readonly #parts: (Uint8Array | ChildListing)[] = [];
   #partBytes = 0;
-  /** What the socket has got since it is full; 0: it is not. */
+  /** The bytes written to the socket since its buffer became full; 0 if the buffer is not full. */
   #drainingBytes = 0;
 
   constructor(socket: ByteSocket, all: LongLists) {
@@ -69,47 +74,49 @@ export class Output {
     this.#all = all;
   }
 
-  /** Whether further replies should wait. */
+  /** Whether further replies should wait, because a long list of children is being sent or many
+   * bytes are unsent. */
   get isBusy(): boolean {
     return this.hasList || this.writer.length >= unsentBytesPause;
   }
 
-  /** Whether a long list is being sent. */
+  /** Whether a long list of children is being sent. */
   get hasList(): boolean {
     return this.#parts.length > 0;
   }
 
-  /** Whether the socket has got everything. */
+  /** Whether all output has been written to the socket. */
   get isEmpty(): boolean {
     return this.#parts.length === 0 && this.writer.length === 0;
   }
 
-  /** Whether the client has not taken what the socket has got. */
+  /** Whether the socket's buffer is full, because the client has not read it yet. */
   get isBlocked(): boolean {
     return this.#drainingBytes > 0;
   }
 
-  /** What waits for the client, bytes. */
+  /** The bytes that wait for the client, here and in the socket's full buffer. */
   get heldBytes(): number {
     return this.writer.length + this.#partBytes + this.#drainingBytes;
   }
 
-  /** Adds the names of a list, after what `writer` has.
-   * @throws WriterFull if the server has too many */
+  /** Queues the names of a long list of children, after the bytes in `writer`.
+   * @throws WriterFull if the server is sending too many such lists */
   addList(open: () => ChildListing): void {
     this.#all.begin();
     this.#partBytes += this.writer.length;
     this.#parts.push(this.writer.take(), open());
   }
 
-  /** The socket can take more. @returns how many bytes have left */
+  /** Called when the socket's buffer has drained. @returns how many bytes have left the buffer */
   drained(): number {
     const bytes = this.#drainingBytes;
     this.#drainingBytes = 0;
     return bytes;
   }
 
-  /** Sends what it can in a short time. @returns whether the connection has more to do at once */
+  /** Writes the buffered bytes, or one slice of a long list, to the socket.
+   * @returns whether the connection has more to do at once */
   flush(): boolean {
     const [part] = this.#parts;
     if (part === undefined) {
@@ -127,7 +134,7 @@ export class Output {
     return true;
   }
 
-  /** Gives up all that waits, and all that follows. */
+  /** Drops the waiting output and all later output, because the client has left. */
   discard(): void {
     this.close();
     this.isDiscarded = true;
@@ -135,7 +142,7 @@ export class Output {
     this.#drainingBytes = 0;
   }
 
-  /** Gives up all that waits. */
+  /** Drops the waiting output, and releases its long lists of children. */
   close(): void {
     this.writer.take();
     for (const part of this.#parts.splice(0)) if (!(part instanceof Uint8Array)) this.#end(part);

@@ -8,7 +8,8 @@ import type { Read, Write } from './requests.js';
 
 const notReadOnly: Read = { kind: 'known', error: zkError.notReadOnly };
 
-/** Replaces a write or a `sync` by its answer. A proof adds to the identities of the connection. */
+/** Replaces a write or a `sync` by an immediate answer, for a connection in read-only mode. An
+ * `auth` request adds its identities only to the connection. */
 export function inReadOnlyMode(
   checked: Read | Write,
   connection: { identities: readonly Identity[] },

@@ -2,8 +2,9 @@
  * Answers the requests that do not go through the log, from this server's own tree. Source:
  * FinalRequestProcessor.java and DataTree.java of Apache ZooKeeper 3.8.4.
  *
- * Invariants: nothing about a node is sent to a user who may not read it, and only its existence to
- * a client whom its ACL excludes. A watch begins at exactly the state that the reply shows.
+ * Invariants: nothing about a node is sent to a user who may not read the node. A client whom the
+ * node's ACL excludes learns only that the node exists. A watch begins at exactly the state that
+ * the reply shows.
  */
 
 import { unreachable } from '../../base/assert.js';
@@ -37,20 +38,22 @@ import { eventFrame, type Watcher, type Watches, watchBytes, watchKind } from '.
  * replies of 1 MB by default. */
 const multiReadBytesMax = 4 * 1024 * 1024;
 
-/** Nor does it once it has listed this many children, or met this many lists that are too long. */
+/** A `multiRead` reads no further node once it has listed this many children, or has met this many
+ * lists of children that are too long for it. */
 const multiReadChildrenMax = 50_000;
 const longListsMax = 5;
 
-/** One request loads no further node after ACLs of this many bytes. */
+/** One request loads no further node once the ACLs of its nodes total this many bytes. */
 const aclBytesMax = 32 * 1024 * 1024;
 
-/** A list of more children is heavy (`isHeavy`). */
+/** Listing more children than this counts as an expensive read (`isHeavy`). */
 const lightChildrenMax = 100;
 
-/** The length of a frame is a signed number of 32 bits. This leaves space for the header. */
+/** The maximum size of a list of children, bytes. The length of a frame is a signed 32-bit number,
+ * and some space is left for the header. */
 const listBytesMax = 2 ** 31 - 1024;
 
-/** The connection that reads. */
+/** The parts of a connection that are needed to answer its reads. */
 export interface Reader extends Watcher {
   readonly session: LeaseId;
   readonly account: Account;
@@ -59,7 +62,7 @@ export interface Reader extends Watcher {
   readonly host: { readonly znodes: ZnodeView; readonly watches: Watches };
 }
 
-/** Whether a read may take much longer than that of one node. */
+/** Whether a read may take much longer than the read of a single node. */
 export function isHeavy(tree: ReadableTree, read: Read): boolean {
   if (read.kind !== 'node') return read.kind === 'ephemerals' || read.kind === 'multiRead';
   if (read.code === opCode.getAllChildrenNumber) return true;
@@ -67,8 +70,8 @@ export function isHeavy(tree: ReadableTree, read: Read): boolean {
   return node ? node.children > lightChildrenMax || tree.childrenOf(node) === null : false;
 }
 
-/** About the most memory that the answer to a read takes, beyond that of a small one.
- * @param writtenBytes the longest data that may be written before the read */
+/** Estimates the most memory that the answer to a read can take beyond a small answer, bytes.
+ * @param writtenBytes the size of the largest data that may be written before the read */
 export function answerBytes(tree: ReadableTree, read: Read, writtenBytes = 0): number {
   if (isHeavy(tree, read)) return multiReadBytesMax;
   if (read.kind !== 'node' || read.code === opCode.exists) return 0;
@@ -80,14 +83,16 @@ export function answerBytes(tree: ReadableTree, read: Read, writtenBytes = 0): n
   return Math.max(read.code === opCode.getData ? node.dataBytes : node.acl.length, writtenBytes);
 }
 
-/** What the answer to a read needs beyond its reserved memory; 0 if its client has plenty. */
+/** The bytes that the answer to a read needs beyond its reserved memory; 0 if the client has plenty
+ * of memory. */
 export function missingBytes(reader: Reader, read: Read, reservedBytes: number): number {
-  // This saves a look at the tree.
+  // With room for the largest answer, the estimate is skipped, which saves a lookup in the tree.
   if (reader.account.hasRoom(multiReadBytesMax)) return 0;
   return answerBytes(reader.host.znodes.tree, read) - reservedBytes;
 }
 
-/** Whether the answer to a read would now be sent in slices (output.ts). */
+/** Whether a read asks for a list of children that is so long that it would be sent in slices
+ * (output.ts). */
 export function isLongList(tree: ReadableTree, read: Read): boolean {
   const node = read.kind === 'node' && listsChildren(read) && tree.find(read.path || '/');
   return node ? tree.childrenOf(node) === null : false;
@@ -98,7 +103,7 @@ function listsChildren({ code }: NodeRead): boolean {
 }
 
 /** Writes the frame that answers a request, after the events that the request causes.
- * @returns the error in it. */
+ * @returns the error code in the reply. */
 export function answerRead(reader: Reader, { xid, code }: Open, read: Read): ZkError {
   const { out, host } = reader;
   const { zxid, tree } = host.znodes;
@@ -114,7 +119,8 @@ export function answerRead(reader: Reader, { xid, code }: Open, read: Read): ZkE
     }
     case 'denied':
       error = zkError.noAuth;
-      // Of the nodes before an error, only their number matters.
+      // An array of empty slots is enough: a failed write's reply needs only the number of
+      // operations before the error.
       writeWritten(out, read.write, { xid, zxid, error, nodes: new Array(read.at) });
       return error;
     case 'multiRead':
@@ -128,13 +134,15 @@ export function answerRead(reader: Reader, { xid, code }: Open, read: Read): ZkE
     case 'watch':
       error = changeWatch(reader, read);
       beginReply(out, xid, zxid, error);
-      // Without this record, Java's client closes the connection.
+      // Java's client expects an error record in the reply to `addWatch`, and closes the connection
+      // without it.
       if (read.code === opCode.addWatch && error === zkError.none) out.int(0);
       break;
     case 'ephemerals': {
       const prefix = ['', '/'].includes(read.prefix.trim()) ? '' : read.prefix;
       const isWanted = (path: string) => path.startsWith(prefix) && reader.access.mayRead(path);
-      // Only an imported session can have more.
+      // Listing too many ephemeral nodes is refused. Only a session that was imported from
+      // ZooKeeper can exceed this limit.
       if (tree.ephemerals.loadOf(reader.session) > ephemeralLoadMax) error = zkError.quotaExceeded;
       beginReply(out, xid, zxid, error);
       if (error !== zkError.none) break;
@@ -162,14 +170,15 @@ export function answerRead(reader: Reader, { xid, code }: Open, read: Read): ZkE
   return error;
 }
 
-/** Finds the node of a read, and sets the watch that it asks for. */
+/** Finds the node of a read, checks the permissions, and sets the watch that the read asks for.
+ * Returns an error code if the read fails. */
 function find(reader: Reader, { code, path, watches }: NodeRead): Znode | ZkError {
   const { znodes, watches: all } = reader.host;
-  // Recipes that create a path ask whether the root exists.
+  // Every user may ask whether the root exists, because client recipes that create a path do so.
   const isForAll = code === opCode.exists && path === '/' && reader.access.isLoggedIn;
   if (!isForAll && !reader.access.mayRead(path || '/')) return zkError.noAuth;
   if (watches && !mayWatch(reader, path)) return zkError.quotaExceeded;
-  // ZooKeeper has its root under both names.
+  // As in ZooKeeper, the empty path also names the root.
   const node = znodes.tree.find(path || '/');
   if (node === undefined) {
     if (code !== opCode.exists) return zkError.noNode;
@@ -188,7 +197,8 @@ function mayWatch({ watched, access, account }: Reader, path: string): boolean {
   return watched.has(path) || (account.hasKeptRoom(watchBytes(path)) && access.mayWatch(watched));
 }
 
-/** The node must have no long list of children, if they are asked for. */
+/** Writes the result of a read of one node. If the read lists children, the list must not be long
+ * (`isLongList`). */
 function writeNode(reader: Reader, code: number, node: Znode): void {
   const { out } = reader;
   const { tree } = reader.host.znodes;
@@ -199,12 +209,13 @@ function writeNode(reader: Reader, code: number, node: Znode): void {
   if (code !== opCode.getChildren) writeStat(out, node);
 }
 
-/** Writes a whole reply. @returns the error in it */
+/** Writes the whole reply to `getChildren` for a list that is sent in slices.
+ * @returns the error code in the reply */
 function writeLongList(reader: Reader, xid: number, code: number, node: Znode): ZkError {
   const { out, output } = reader;
   const { zxid, tree } = reader.host.znodes;
   const hasStat = code === opCode.getChildren2;
-  // The list and each name begin with their lengths.
+  // The list begins with a count of 4 bytes, and each name with a length of 4 bytes.
   const bytes = 4 * (1 + node.children) + tree.nameBytesBelow(node) + (hasStat ? statBytes : 0);
   if (bytes > listBytesMax) {
     beginReply(out, xid, zxid, zkError.quotaExceeded);
@@ -232,7 +243,8 @@ function writeParts(reader: Reader, parts: readonly NodeRead[]): void {
     if (typeof found === 'number') writeFailedPart(out, found);
     else if (isLongList(tree, part)) {
       writeFailedPart(out, zkError.quotaExceeded);
-      // It was read up to the limit of a list, even if it has only a few long names.
+      // A list that is too long was still read up to the size limit of a list, even if it has only
+      // a few long names. So it is charged a fixed share of the budget.
       children += multiReadChildrenMax / longListsMax;
     } else {
       beginPart(out, part.code);
@@ -243,7 +255,8 @@ function writeParts(reader: Reader, parts: readonly NodeRead[]): void {
 }
 
 function visibleAcl({ identities }: Reader, { acl: { entries } }: Znode): readonly AclEntry[] {
-  // With the hash of a password, a client could guess the password.
+  // Only clients with the permission `admin` see password hashes, because a hash allows guessing
+  // the password.
   const showsHashes = allows(entries, permission.admin, identities);
   return entries.map((entry) =>
     entry.scheme === 'digest' && !showsHashes ? { ...entry, id: `${userOf(entry.id)}:x` } : entry,
@@ -262,7 +275,8 @@ function userOf(digest: string): string {
   return digest.slice(0, digest.indexOf(':'));
 }
 
-/** Sends the events that the client has missed, and sets its other watches again. */
+/** Handles `setWatches` after a reconnect: sends the events that the client has missed, and sets
+ * its other watches again. */
 function setWatches(reader: Reader, request: SetWatches): void {
   const { znodes, watches } = reader.host;
   const { created, deleted, dataChanged, childrenChanged } = eventType;
@@ -285,7 +299,8 @@ function setWatches(reader: Reader, request: SetWatches): void {
       return node[field] > request.zxid ? type : null;
     };
   };
-  // From now on they count. They cannot be rejected, because clients ignore this answer.
+  // This call makes the restored watches count towards the user's limit. Its result is ignored: the
+  // watches cannot be rejected, because clients ignore the reply to `setWatches`.
   reader.access.mayWatch(reader.watched);
   restore(request.data, watchKind.data, since('mzxid', dataChanged));
   restore(request.exists, watchKind.data, (node) => (node === undefined ? null : created));
@@ -294,12 +309,14 @@ function setWatches(reader: Reader, request: SetWatches): void {
   restore(request.recursive, watchKind.recursive, () => null);
 }
 
-/** The event that a watch has missed, given the present node; null: none. */
+/** Returns the event that a watch has missed, given the node as it is now; null if no event was
+ * missed. */
 type Missed = (node: Znode | undefined) => EventType | null;
 
 const { data, children, persistent, recursive } = watchKind;
 
-/** The kinds of watches by ZooKeeper's numbers: for `addWatch`, and for the other two requests. */
+/** The kinds of watches by ZooKeeper's numbers: by the mode of `addWatch`, and by the type in
+ * `checkWatches` and `removeWatches`. */
 const kindByMode: readonly number[] = [persistent, recursive];
 const anyKind = data | children | persistent | recursive;
 const kindsByType: readonly number[] = [0, children, data, anyKind, persistent, recursive];

@@ -1,10 +1,11 @@
 /**
- * Keeps sessions alive. Every request of a client counts, also a read on a follower. About once a
- * second, one command renews the leases of all sessions that this server has heard from.
+ * Keeps ZooKeeper sessions alive. Every request of a client is a sign of life, also a read on a
+ * follower. About once a second, one command renews the leases of all sessions that have sent this
+ * server a request.
  *
  * Invariant: a session counts as renewed only when this server has applied the renewal, and only
- * from the moment at which it was sent. So a server that is cut off or behind stops serving a
- * client before the cluster can end its session.
+ * from the moment at which the renewal was sent. So a server that is cut off or behind stops
+ * serving a client before the cluster can end the client's session.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -13,20 +14,21 @@ import { leasesPerCommandMax } from '../../base/limits.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { ServerSession } from '../common/server-session.js';
 
-/** How long a sign of life waits for others, milliseconds. A longer wait would leave a client whose
- * server disappears too little time to reconnect. */
+/** How long renewals are collected before they are proposed together, milliseconds. A longer wait
+ * would leave a client whose server disappears too little time to reconnect. */
 const gatherMillis = 1000;
 
-/** A session with less time left is renewed at once, milliseconds. */
+/** A session with less time left than this is renewed almost at once, milliseconds. */
 const urgentMillis = 2 * gatherMillis;
 
-/** The share of a timeout that is certain, although the leader's clock may run faster. */
+/** The fraction of a session's timeout for which the session is certain to be alive, although the
+ * leader's clock may run faster than this server's. */
 const certainShare = 0.95;
 
-/** A connection with a session. */
+/** A connection whose session is kept alive by renewals. */
 export interface Renewed {
   readonly session: LeaseId;
-  /** Until when its session is certain to be alive, monotonic milliseconds. */
+  /** Until when the session is certain to be alive, monotonic milliseconds. */
   aliveUntil: number;
 }
 
@@ -36,7 +38,8 @@ export interface RenewalsDeps {
   readonly replica: Pick<ReplicaApi, 'whenApplied'>;
 }
 
-/** Notes that a request, sent at `sentAt`, has given a session its full timeout. */
+/** Extends `aliveUntil` after a command, sent at `sentAt`, has given the session its full timeout
+ * again. */
 export function renewed(connection: Renewed, sentAt: number, timeoutMillis: number): void {
   connection.aliveUntil = Math.max(connection.aliveUntil, sentAt + timeoutMillis * certainShare);
 }
@@ -52,10 +55,12 @@ export class Renewals {
     this.#deps = deps;
   }
 
-  /** A client has sent something. @param now monotonic milliseconds */
+  /** Schedules a renewal of the session, because its client has sent something.
+   * @param now monotonic milliseconds */
   received(connection: Renewed, now: number): void {
     this.#active.add(connection);
-    // Not quite at once: a busy client would cause one command for each request.
+    // Even an urgent renewal waits a little. Otherwise a busy client would cause one command for
+    // each request.
     const waitMillis =
       connection.aliveUntil - now < urgentMillis ? gatherMillis / 20 : gatherMillis;
     if (this.#dueAt <= now + waitMillis) return;
@@ -75,7 +80,8 @@ export class Renewals {
     while (all.length > 0) this.#renew(all.splice(0, leasesPerCommandMax));
   }
 
-  /** An error needs no handling: the next sign of life causes the next renewal. */
+  /** Renews the sessions of these connections with one command. An error needs no handling: the
+   * next request of a client causes the next renewal. */
   #renew(connections: readonly Renewed[]): void {
     const { clock, session, replica } = this.#deps;
     const sentAt = clock.monotonicMillis();

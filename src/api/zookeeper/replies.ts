@@ -1,6 +1,6 @@
 /**
- * Encodes the replies to `connect` and to writes. A reply has a record only if it has no error.
- * Source: zookeeper.jute and MultiResponse.java of Apache ZooKeeper 3.9.
+ * Encodes ZooKeeper's replies to `connect` and to writes. A reply has a body (a Jute record) only
+ * if it has no error. Source: zookeeper.jute and MultiResponse.java of Apache ZooKeeper 3.9.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
@@ -14,7 +14,7 @@ export interface Connected {
   readonly timeoutMillis: number;
   readonly id: LeaseId;
   readonly password: Uint8Array;
-  /** Null: the client does not know this field. */
+  /** Whether the server is in read-only mode; null if the client is too old to know this field. */
   readonly isReadOnly: boolean | null;
 }
 
@@ -29,8 +29,9 @@ export function writeConnected(out: JuteWriter, answer: Connected): void {
   out.endFrame();
 }
 
-/** The zxid in the reply to a request with this code. A login comes before `setWatches`, so it gets
- * 0, as from ZooKeeper. Go's client would take any other as the last change that it has seen. */
+/** The zxid for the reply to a request with this operation code. Replies to `auth` and `sasl` have
+ * 0, as in ZooKeeper: they come before `setWatches`, and Go's client would take any other zxid as
+ * the last change that it has seen. */
 export function replyZxid(code: number, zxid: number): number {
   return code === opCode.auth || code === opCode.sasl ? 0 : zxid;
 }
@@ -43,7 +44,8 @@ export function beginReply(out: JuteWriter, xid: number, zxid: number, error: Zk
   out.int(error);
 }
 
-/** Begins a reply without an error, whose record of `bytes` will not all pass through `out`. */
+/** Begins a successful reply whose body has `bytes` bytes. The length is written in advance,
+ * because not all of the body passes through `out`. */
 export function beginLongReply(out: JuteWriter, xid: number, zxid: number, bytes: number): void {
   const headerBytes = 16;
   out.int(headerBytes + bytes);
@@ -102,7 +104,8 @@ export function endParts(out: JuteWriter): void {
   out.int(-1);
 }
 
-/** What the machine did with a write (`ZnodeListener.written`), and for which request. */
+/** The result that the state machine has reported for a write (`ZnodeListener.written`), and the
+ * xid of the request. */
 export interface Written {
   readonly xid: number;
   readonly zxid: number;
@@ -114,7 +117,8 @@ export interface Written {
 export function writeWritten(out: JuteWriter, write: Write, written: Written): void {
   const { xid, zxid, error, nodes } = written;
   const { code, codes, token } = write;
-  // The error of a `multi` is in its parts.
+  // The header of a reply to `multi` never has an error: the errors are in the results of its
+  // operations.
   beginReply(out, xid, replyZxid(code, zxid), codes === undefined ? error : zkError.none);
   if (codes !== undefined) writeParts(out, codes, written);
   else if (error === zkError.none) {

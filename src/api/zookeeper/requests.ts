@@ -17,7 +17,8 @@ import {
 import { ttlMillisMax } from '../../state/zookeeper/znode-ops.js';
 import type { JuteReader } from './jute.js';
 
-/** The longest first frame, bytes. It has 45 with a password of the usual length. */
+/** The maximum size of a connection's first frame, the connect request, bytes. With a password of
+ * the usual length, the request has 45 bytes. */
 export const connectBytesMax = 256;
 
 /** The codes of ZooKeeper's operations. */
@@ -53,7 +54,7 @@ export const opCode = {
   closeSession: -11,
 } as const;
 
-/** The names by their codes. */
+/** The names of ZooKeeper's operations, by their codes. */
 export const opNames = new Map<number, string>(
   Object.entries(opCode).map(([name, code]) => [code, name]),
 );
@@ -69,7 +70,7 @@ export interface NodeRead {
 /** The watches that a client had on its former connection. */
 export interface SetWatches {
   readonly kind: 'setWatches';
-  /** The last zxid that it has seen. */
+  /** The last zxid that the client has seen. */
   readonly zxid: number;
   readonly data: readonly string[];
   readonly exists: readonly string[];
@@ -78,20 +79,24 @@ export interface SetWatches {
   readonly recursive: readonly string[];
 }
 
-/** A request that this server answers by itself. */
+/** A request that this server answers by itself, without a write to the log. */
 export type Read =
   | NodeRead
   | SetWatches
   | { readonly kind: 'multiRead'; readonly reads: readonly NodeRead[] }
-  /** `addWatch`, `checkWatches` or `removeWatches`. */
+  /** A request that changes or checks a watch: `addWatch`, `checkWatches` or `removeWatches`. */
   | { readonly kind: 'watch'; readonly code: number; readonly path: string; readonly type: number }
   | { readonly kind: 'ephemerals'; readonly prefix: string }
   | { readonly kind: 'whoAmI' }
-  /** It is answered when this server has applied all that was committed at its arrival. */
+  /** A `sync` is answered when this server has applied all entries that were committed at its
+   * arrival. */
   | { readonly kind: 'sync'; readonly path: string }
-  /** A write without the permission for its operation number `at`. */
+  /**
+   * A write that is denied, because the user lacks the permission for the operation at index `at`.
+   */
   | { readonly kind: 'denied'; readonly write: Write; readonly at: number }
-  /** The answer is known already. `token` is that of SASL. */
+  /** A request whose answer is known without reading the tree. `token` is the SASL token to send
+   * back. */
   | { readonly kind: 'known'; readonly error: ZkError; readonly token?: Uint8Array | null };
 
 /** A request that goes through the log. */
@@ -99,9 +104,9 @@ export interface Write {
   readonly kind: 'write';
   readonly code: number;
   readonly request: ZnodeRequest;
-  /** Of a `multi`: the code of each operation. */
+  /** The operation code of each part of a `multi`; undefined for other requests. */
   readonly codes?: readonly number[];
-  /** Of the last step of SASL: the token to send back. */
+  /** The token to send back in the reply; set only for the last step of a SASL exchange. */
   readonly token?: Uint8Array;
 }
 
@@ -114,14 +119,15 @@ export type Proof =
 export interface Connect {
   readonly lastZxid: number;
   readonly timeoutMillis: number;
-  /** 0: a new one. */
+  /** The id of the session to continue; 0 asks for a new session. */
   readonly session: LeaseId;
   readonly password: Uint8Array;
-  /** Whether it accepts a server without a leader; null: it is too old to say so. */
+  /** Whether the client accepts a read-only server, which has no leader; null if the client is too
+   * old to send this field. */
   readonly mayBeReadOnly: boolean | null;
 }
 
-/** Reads the first frame. @throws WireError */
+/** Reads the connect request, the first frame of a connection. @throws WireError */
 export function readConnect(reader: JuteReader): Connect {
   reader.int();
   return {
@@ -133,7 +139,8 @@ export function readConnect(reader: JuteReader): Connect {
   };
 }
 
-/** Reads the record of a request. One that cannot be read gets ZooKeeper's error for that. */
+/** Decodes the body of a request. A malformed request is answered with ZooKeeper's marshalling
+ * error. */
 export function readRequest(code: number, reader: JuteReader): Read | Write | Proof {
   try {
     const op = code === opCode.check ? null : readOp(code, reader);
@@ -179,14 +186,14 @@ function readOther(code: number, reader: JuteReader): Read | Write | Proof {
     case opCode.sasl:
       return { kind: 'sasl', bytes: reader.buffer() };
     case opCode.reconfig:
-      // The cluster manages its own members.
+      // `reconfig` is refused, because the cluster manages its own members.
       return { kind: 'known', error: zkError.reconfigDisabled };
     default:
       return { kind: 'known', error: zkError.unimplemented };
   }
 }
 
-/** Reads an operation on one node; null: the code is that of another request. */
+/** Reads a write or a check of one node; null if `code` belongs to another kind of request. */
 function readOp(code: number, reader: JuteReader): ZnodeOp | null {
   switch (code) {
     case opCode.create:
@@ -207,7 +214,8 @@ function readOp(code: number, reader: JuteReader): ZnodeOp | null {
   }
 }
 
-/** Stands for all flags and times that are out of range. The machine rejects it in its turn. */
+/** The create mode that stands for invalid flags or an invalid time to live. The state machine
+ * rejects such a request, in order with the other writes. */
 const invalidMode = 255;
 
 function readCreate(code: number, reader: JuteReader): CreateZnode {
@@ -247,7 +255,7 @@ function readPart(code: number, reader: JuteReader): NodeRead {
     throw new WireError(`operation ${code} in a multiRead`);
   }
   const path = reader.string();
-  // ZooKeeper sets no watch here.
+  // The watch flag is skipped, because ZooKeeper sets no watches in a `multiRead`.
   reader.boolean();
   return { kind: 'node', code, path, watches: false };
 }
@@ -276,7 +284,8 @@ function readSetWatches(code: number, reader: JuteReader): SetWatches {
   };
 }
 
-/** Our zxids are safe integers, so a client's can be limited to these for a comparison. */
+/** Clamps a client's zxid to a safe integer. Quorate's zxids are safe integers, so comparisons with
+ * them keep their result. */
 function zxidOf(long: number | bigint): number {
   return Math.min(Math.max(Number(long), 0), Number.MAX_SAFE_INTEGER);
 }

@@ -12,12 +12,13 @@ import type { Read, Write } from './requests.js';
 
 const errorNames = new Map(Object.entries(zkError).map(([name, code]) => [code, name]));
 
-/** Null: it is no error. */
+/** The name of a ZooKeeper error code, such as `noNode`; null for success. */
 export function errorName(error: ZkError): string | null {
   return error === zkError.none ? null : (errorNames.get(error) as string);
 }
 
-/** Counts the end of a request for its method. @returns what the meter of its client takes */
+/** Records a finished request in the meter of its operation.
+ * @returns the data that the meter of its client needs */
 export function ended(open: Open, error: ZkError, sender: Principal, replyBytes: number) {
   const { meter, begun, request } = open;
   return {
@@ -30,7 +31,7 @@ export function ended(open: Open, error: ZkError, sender: Principal, replyBytes:
   } satisfies EndedRequest;
 }
 
-/** The first znode of a request. */
+/** The first znode that a request names, for statistics; undefined if it names no znode. */
 function targetOf(request: Read | Write): Target | undefined {
   if (request.kind === 'denied') return targetOf(request.write);
   const asked = request.kind === 'write' ? request.request : request;
@@ -38,23 +39,26 @@ function targetOf(request: Read | Write): Target | undefined {
   return first !== undefined && 'path' in first ? named('znodes', first.path) : undefined;
 }
 
-/** Counts of frames and times, of one connection or of all. */
+/** Counts frames and latencies, for one connection or for all connections of a server. */
 export class Traffic {
   received = 0;
   sent = 0;
-  /** Requests that had to wait for the log, and how long they took, milliseconds. */
+  /** The number of requests that waited for the log, and their total and longest latency,
+   * milliseconds. */
   timed = 0;
   totalMillis = 0;
   longestMillis = 0;
-  /** Of one connection: its last answered request, without pings. Null: it has had none. */
+  /** The operation code, xid and zxid of a connection's last answered request, not counting pings.
+   * The code is null before the first request. */
   lastCode: number | null = null;
   lastXid = 0;
   lastZxid = 0;
-  /** When that request came, by the monotonic clock, and how long it took, milliseconds. */
+  /** When the last answered request arrived, by the monotonic clock, and how long it took,
+   * milliseconds. */
   lastArrival = 0;
   lastMillis = 0;
 
-  /** A request has waited this long for the log. */
+  /** Records the latency of a request that has waited for the log. */
   time(millis: number): void {
     this.timed += 1;
     this.totalMillis += millis;
@@ -63,7 +67,8 @@ export class Traffic {
 
   answered({ xid, code, arrivedAt }: Open, zxid: number, millis: number): void {
     this.lastCode = code;
-    // Proofs and restored watches have fixed, negative xids.
+    // Requests such as `auth` and `setWatches` have fixed negative xids, which must not replace the
+    // last real xid.
     if (xid >= 0) this.lastXid = xid;
     this.lastZxid = zxid;
     this.lastArrival = arrivedAt;

@@ -1,6 +1,6 @@
 /**
- * The watches of all connections of one server. They are not replicated: a client sets them again
- * when it reconnects. Source: WatchManager.java of Apache ZooKeeper 3.9.
+ * The watches of all ZooKeeper connections of one server. Watches are not replicated: a client sets
+ * them again when it reconnects. Source: WatchManager.java of Apache ZooKeeper 3.9.
  *
  * Invariants: a change sends a connection at most one event, however many of its watches match. A
  * one-shot watch ends with its first event. Only a client that may read a node gets its events.
@@ -20,7 +20,8 @@ export const watchKind = { data: 1, children: 2, persistent: 4, recursive: 8 } a
 
 const { data, children, persistent, recursive } = watchKind;
 
-/** The kinds of watches on a node itself that each event triggers. */
+/** For each type of event, the kinds of watches (as bits) that it triggers on the changed node
+ * itself. */
 const triggered: Readonly<Record<EventType, number>> = {
   [eventType.created]: data | persistent | recursive,
   [eventType.deleted]: data | children | persistent | recursive,
@@ -36,20 +37,21 @@ export function watchBytes(path: string): number {
   return watchCost + 2 * path.length;
 }
 
-/** A connection, as its watches see it. */
+/** The parts of a connection that its watches need. */
 export interface Watcher {
   readonly identities: readonly Identity[];
   readonly access: Pick<ZooKeeperAccess, 'mayRead' | 'mayWatch' | 'isLoggedIn'>;
-  /** Its watched paths, and their estimated memory in bytes. Only `Watches` changes them. */
+  /** The paths that the connection watches, and the account that counts their memory. Only
+   * `Watches` changes the paths. */
   readonly watched: Set<string>;
   readonly account: Pick<Account, 'hasKeptRoom' | 'tryReserveKept' | 'releaseKept'>;
-  /** Sends an event. */
+  /** Sends an encoded watch event to the client. */
   notify(frame: Uint8Array): void;
 }
 
 const writer = new JuteWriter(Number.POSITIVE_INFINITY);
 
-/** The frame of an event. */
+/** Encodes a watch event as a frame of ZooKeeper's protocol. */
 export function eventFrame(type: EventType, path: string): Uint8Array {
   const [eventXid, noZxid, connectedState] = [-1, -1, 3];
   writer.beginFrame();
@@ -65,14 +67,14 @@ export function eventFrame(type: EventType, path: string): Uint8Array {
 
 /** Holds the watches of one server, and turns changes of znodes into events. */
 export class Watches {
-  /** The kinds of watches that each connection has on a path. */
+  /** For each watched path, the kinds of watches (as bits) that each connection has on the path. */
   readonly #byPath = new Map<string, Map<Watcher, number>>();
   #size = 0;
-  /** The number of recursive watches by the length of their paths. Only ancestors of such a length
-   * are looked up: to look up all would take a time that is quadratic in the depth. */
+  /** The number of recursive watches by the length of their paths. An event looks up only ancestors
+   * of such a length: looking up all ancestors would take a time that is quadratic in the depth. */
   readonly #recursive = new Map<number, number>();
 
-  /** The number of watches. Those of one connection on one path count as one. */
+  /** The number of watches. All watches of one connection on one path count as one. */
   get size(): number {
     return this.#size;
   }
@@ -82,9 +84,10 @@ export class Watches {
     return this.#byPath.size;
   }
 
-  /** @throws WireError if its client has no memory for it. Ask with `watchBytes` before. */
+  /** Adds watches of these kinds on a path.
+   * @throws WireError if the client has no memory for the watch. Check with `watchBytes` before. */
   add(watcher: Watcher, path: string, kinds: number): void {
-    // No node can have this path.
+    // No node can have so long a path, so the watch could never fire and is not stored.
     if (path.length > pathCharsMax) return;
     this.#set(watcher, path, this.kindsOf(watcher, path) | kinds);
   }
@@ -101,7 +104,8 @@ export class Watches {
     return this.#byPath.get(path)?.get(watcher) ?? 0;
   }
 
-  /** Sends the event of a change to all who watch it. */
+  /** Sends the event of a change to all connections that watch the node, and removes their one-shot
+   * watches. */
   trigger({ type, node: { path, acl } }: ZnodeEvent): void {
     if (this.#size === 0) return;
     const looksUp = this.#recursive.size > 0 && type !== eventType.childrenChanged;
@@ -112,7 +116,8 @@ export class Watches {
     for (const [watcher, kinds] of own ?? []) {
       if ((kinds & wanted) === 0) continue;
       found.add(watcher);
-      // Without the permission the watch stays, or `checkWatches` would show the change.
+      // If the user may not read the node, the watch must stay. Otherwise `checkWatches` would
+      // reveal that the node has changed.
       if (!watcher.access.mayRead(path)) continue;
       this.#set(watcher, path, kinds & ~(wanted & (data | children)));
     }

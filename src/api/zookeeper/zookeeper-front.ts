@@ -24,18 +24,19 @@ import {
   type ZooKeeperSettings,
 } from './zookeeper-ports.js';
 
-/** The front end for ZooKeeper's clients. */
+/** The part of a server that serves ZooKeeper's protocol to clients. */
 export class ZooKeeperFront implements Front {
-  /** The pages of ZooKeeper's AdminServer, for the front end that speaks HTTP. */
+  /** The pages of ZooKeeper's AdminServer, which the server's HTTP listener serves. */
   readonly pages: ReturnType<typeof adminPages>;
   readonly #settings: ZooKeeperSettings;
   readonly #deps: ZooKeeperDeps;
   readonly #monitoring: MonitoringDeps;
   readonly #traffic = new Traffic();
   #overflows = 0;
-  /** Null: no client is served now. */
+  /** The replica and the other parts that connections use; null before `serve` and after `leave`,
+   * when no client is served. */
   #context: ServerContext | null = null;
-  /** Null until the first client comes. */
+  /** The connections of the current znode tree; null until the first client comes. */
   #connections: Connections | null = null;
 
   constructor(settings: ZooKeeperSettings, deps: ZooKeeperDeps) {
@@ -74,8 +75,8 @@ export class ZooKeeperFront implements Front {
     this.#context = null;
   }
 
-  /** Serves a connection until it closes. Its first four bytes have arrived, and its TLS handshake,
-   * if any, is complete. */
+  /** Serves a connection until it closes. Before this call, its first four bytes must have arrived,
+   * and its TLS handshake, if any, must be complete. */
   accept(socket: ByteSocket, client: ZooKeeperPath): void {
     let connection: Connection | null | undefined;
     socket.on('error', () => undefined);
@@ -87,7 +88,8 @@ export class ZooKeeperFront implements Front {
     socket.resume();
   }
 
-  /** @returns null if the connection is closed: it was rejected, or has sent a four-letter word. */
+  /** Handles the first bytes from a socket.
+   * @returns the new connection; null if the client was rejected, or has sent a four-letter word */
   #begin(socket: ByteSocket, client: ZooKeeperPath, first: Uint8Array): Connection | null {
     if (first[0] !== 0) {
       const word = byteText(first.subarray(0, 4));
@@ -119,7 +121,8 @@ export class ZooKeeperFront implements Front {
     }
   }
 
-  /** The connections of the present tree; null: this server is in no cluster. */
+  /** Returns the connections of the current znode tree, and closes the connections of a replaced
+   * tree; null if this server is in no cluster. */
   #current(): Connections | null {
     const znodes = this.#context?.replica.znodes ?? null;
     const authorizer = this.#deps.authorizer();

@@ -1,6 +1,6 @@
 /**
- * What ZooKeeper's front end needs of the server and of the network. It uses nothing else, so it
- * also runs in the simulator.
+ * The interfaces through which the ZooKeeper API uses the server and the network. The API uses
+ * nothing else, so it also runs in the simulator.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -10,12 +10,12 @@ import type { ClientMemory } from '../admission/client-memory.js';
 import type { Authorizer } from '../auth/authorizer.js';
 import type { AuthenticationDeps } from './authentication.js';
 
-/** Settings of the front end. */
+/** The settings for serving ZooKeeper's clients. */
 export interface ZooKeeperSettings {
-  /** The timeout that a client asks for is limited to this range, milliseconds. */
+  /** The session timeout that a client asks for is clamped to this range, milliseconds. */
   readonly timeoutMillisMin: number;
   readonly timeoutMillisMax: number;
-  /** A longer request ends its connection, bytes. */
+  /** The maximum size of a request, bytes. A longer request closes its connection. */
   readonly requestBytesMax: number;
   readonly connectionsMax: number;
 }
@@ -25,13 +25,13 @@ export interface ZooKeeperDeps extends AuthenticationDeps {
   readonly log: Log;
   readonly meters: Meters;
   readonly memory: ClientMemory;
-  /** That of the replica in use. */
+  /** Returns the authorizer of the current replica; null while there is no replica. */
   readonly authorizer: () => Authorizer | null;
   /** Lines for the four-letter words `conf`, `envi` and `mntr` that only the server knows. */
   readonly describe: (word: 'conf' | 'envi' | 'mntr') => Readonly<Record<string, string | number>>;
 }
 
-/** The part of Node's `Socket` that the front end uses. */
+/** The part of Node's `Socket` that the ZooKeeper API uses. */
 export interface ByteSocket {
   readonly bytesRead?: number;
   readonly bytesWritten?: number;
@@ -45,10 +45,10 @@ export interface ByteSocket {
   destroy(): unknown;
 }
 
-/** How long a client may take to read its last bytes, milliseconds. */
+/** How long a client may take to read the last bytes of a closing connection, milliseconds. */
 const lingerMillis = 5000;
 
-/** Closes a socket after the bytes that were written to it. */
+/** Closes a socket after the written bytes are sent, or after `lingerMillis` at the latest. */
 export function closeSoon(socket: ByteSocket, clock: Clock): void {
   const deadline = clock.after(lingerMillis, () => socket.destroy());
   socket.on('close', () => deadline.cancel());
