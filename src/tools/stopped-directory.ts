@@ -12,8 +12,9 @@ import { type Identity, loadIdentity } from '../storage/directory/directory-file
 import { promised } from '../storage/disk/disk-errors.js';
 import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
 
-/** The identity of a member whose data may be copied.
- * @param consequence ends the error for a server that is no member @throws QuorateError */
+/** Loads the identity of a stopped member, and checks that its data may be copied.
+ * @param consequence the end of the error message for a server that is no member
+ * @throws QuorateError if the server is no member, or its data is marked as damaged */
 export async function memberIdentity(
   path: string,
   consequence: string,
@@ -26,7 +27,8 @@ export async function memberIdentity(
   throw new QuorateError('DAMAGED', `${path}: ${identity.error}; use another member`);
 }
 
-/** Opens the log. The directory must be locked. @throws QuorateError when it is damaged. */
+/** Opens the log of a stopped member, whose directory must be locked.
+ * @throws QuorateError when the log is damaged. */
 export async function openStoppedLog(path: string, owner: Membership): Promise<OpenedWal> {
   const { clusterId, memberId } = owner;
   const options = { directory: `${path}/log`, clusterId, memberId, waitsForDiskSpace: false };

@@ -4,8 +4,8 @@
 
 import * as fs from 'node:fs';
 
-/** Removes a file or a directory at the end of a `using` block, or at Ctrl-C, which ends the
- * process at once. */
+/** Returns a handle that removes a file or a directory at the end of a `using` block, or when the
+ * process exits first, as after Ctrl-C. */
 export function temporaryPath(name: string): Disposable & { readonly path: string } {
   const remove = (): void => {
     process.off('exit', remove);

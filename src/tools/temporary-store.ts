@@ -1,6 +1,6 @@
 /**
- * A store for the rows of a backup or an import while it is verified, restored or converted, so
- * that this takes bounded memory.
+ * A temporary store for the state of a backup or an import while it is verified, restored or
+ * converted, so that the work takes bounded memory.
  */
 
 import * as fs from 'node:fs';
@@ -11,12 +11,13 @@ import { mebibyte } from '../base/text/units.js';
 import { openStore } from '../storage/store/lmdb-store.js';
 import { temporaryPath } from './temporary-path.js';
 
-/** The rows of a backup up to this size stay in memory, so it needs no writable directory. */
+/** The state of a backup file of up to this many bytes stays in memory, so that reading the backup
+ * needs no writable directory. */
 const inMemoryBytesMax = 16 * mebibyte;
 
 /**
- * Calls `use` with an empty store for the rows of a backup, and removes that afterwards.
- * @param parent the directory in which it is created
+ * Calls `use` with an empty store for the state of a backup, and removes the store afterwards.
+ * @param parent the directory in which the store is created
  * @param use gets no store if the backup is small
  * @throws QuorateError when the store cannot be created; errors of `use`.
  */

@@ -1,6 +1,6 @@
 /**
- * Writes backup files from what a server sends, and verifies them. storage/ defines the format of
- * the file, machine/ the meaning of the state in it.
+ * Writes backup files from what a server sends, and verifies them. storage/backup/ defines the
+ * format of the file, and state/ the meaning of the state in it.
  *
  * Invariant: a file gets its final name only after it was read to the end, is undamaged, and
  * contains every record that its state refers to.
@@ -30,7 +30,8 @@ import { temporaryPath } from '../temporary-path.js';
 import { withTemporaryStore } from '../temporary-store.js';
 import { saveFile } from './save-file.js';
 
-/** Receives the progress, bytes; a total of 0 is unknown. */
+/** Receives the progress of a task: the bytes done, and the total bytes, or 0 if the total is
+ * unknown. */
 export type Reported = (bytes: number, total: number) => void;
 
 /** A backup as a server sends it. */
@@ -39,12 +40,12 @@ export interface SentBackup {
   readonly parts: AsyncIterable<TransferPart>;
 }
 
-/** The contents of a backup file. */
+/** A summary of the contents of a backup file. */
 export interface BackupSummary extends BackupAbout {
   readonly file: string;
   readonly bytes: number;
   readonly sha256: string;
-  /** Log entries that are included for their records. */
+  /** The number of log entries that the backup includes because they hold records of streams. */
   readonly entries: number;
   /** Revision of the key-value store. */
   readonly revision: number;
@@ -54,7 +55,8 @@ export interface BackupSummary extends BackupAbout {
 }
 
 /**
- * Writes a backup file. It is read back before it gets its name and replaces an existing file.
+ * Writes a backup file. The file is read back and verified before it gets its name and replaces an
+ * existing file.
  * @throws QuorateError when the disk fails or records are missing; errors of `sent.parts`.
  */
 export function saveBackup(
@@ -67,7 +69,7 @@ export function saveBackup(
   const { index, term } = base;
   const about = { ...from, clusterId, index, term, time: new Date().toISOString() };
   const location = directoryAt(path.dirname(path.resolve(file)));
-  // The total size is not known beforehand.
+  // The total size is not known beforehand, so it is reported as 0.
   const progress = (bytes: number): void => reported(bytes, 0);
   const check = async (written: string): Promise<BackupSummary> => {
     return { ...(await verifyBackup(written, () => {}, location.directory)), file };
@@ -79,8 +81,9 @@ export function saveBackup(
   );
 }
 
-/** Takes a backup, and calls `use` with its state, to convert it.
- * @param directory for temporary files @param save writes a backup to the given file */
+/** Takes a temporary backup, and calls `use` with the state in it, for an export to another format.
+ * @param directory where temporary files are created
+ * @param save writes a backup to the given file */
 export async function withSavedState<T>(
   directory: string,
   save: (backup: string) => Promise<unknown>,
@@ -91,14 +94,15 @@ export async function withSavedState<T>(
   await save(backup.path);
   return await withTemporaryStore(backup.path, directory, async (store) => {
     const { machine } = await readWhole(backup.path, reported, store);
-    // The converted file may need its space.
+    // The backup is deleted before the export, because the exported file may need its disk space.
     rmSync(backup.path);
     return await use(machine);
   });
 }
 
-/** Reads a backup file to its end. @param parent the directory for a temporary store
- * @throws QuorateError when it is damaged or incomplete. */
+/** Verifies a backup file by reading it to its end.
+ * @param parent the directory for a temporary store
+ * @throws QuorateError when the file is damaged or incomplete. */
 export function verifyBackup(
   file: string,
   reported: Reported,
@@ -109,9 +113,9 @@ export function verifyBackup(
   });
 }
 
-/** Reads a backup with its state, and checks that no record is missing.
- * @param store an empty one, for the rows of the machine. @default they stay in memory
- * @throws QuorateError when it is damaged or incomplete. */
+/** Reads a backup into a state machine, and checks that no record of a stream is missing.
+ * @param store an empty store for the data of the state machine @default the data stays in memory
+ * @throws QuorateError when the file is damaged or incomplete. */
 export async function readWhole(
   file: string,
   progress: Reported,
@@ -163,12 +167,13 @@ export async function readWhole(
   };
 }
 
-/** The numbers of a state in its summary. */
+/** The revision of a state and its numbers of keys, streams and leases, for a backup's summary. */
 export function countsOf({ revision, keyCount: keys, streams, leases }: Machine) {
   return { revision, keys, streams: streams.size, leases: leases.size };
 }
 
-/** Runs of consecutive entries, ascending. Plain numbers, because there may be millions. */
+/** Ranges of consecutive log indexes, ascending, as their first and last indexes. They are arrays
+ * of plain numbers, because there may be millions of ranges. */
 interface Runs {
   readonly firsts: Index[];
   readonly lasts: Index[];
@@ -180,7 +185,8 @@ function addToRuns({ firsts, lasts }: Runs, index: Index): void {
   lasts.push(index);
 }
 
-/** The first missing entry with records that are still kept; null: none is missing. */
+/** The index of the first log entry that holds retained records but is not in the backup; null if
+ * no such entry is missing. */
 function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
   let at = 0;
   const retained = machine.retainedRecords();

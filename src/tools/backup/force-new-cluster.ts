@@ -1,10 +1,10 @@
 /**
  * Opens the data directory of a stopped member, for an operator whose cluster has lost its
- * majority. Reports which member it is, where its log ends and which servers to ask, and rebuilds
- * the cluster: it takes a backup of the directory, restores it, and puts the result in the place of
- * the old data. The rules are in cluster/bootstrap/rules/quorum-loss.ts, the last step in
- * storage/offline/directory-switch.ts. The directory is locked while it is open here. Opening
- * changes the log only as a start of the server does.
+ * majority. Reports which member the directory belongs to, where its log ends and which servers to
+ * ask. Rebuilds the cluster by taking a backup of the directory, restoring the backup, and putting
+ * the result in the place of the old data. The rules are in cluster/bootstrap/rules/quorum-loss.ts,
+ * and the last step is in storage/offline/directory-switch.ts. The directory is locked while it is
+ * open here. Opening changes the log only as a start of the server does.
  *
  * Invariant: the rebuilt cluster has a new id, so old members can never vote in it.
  */
@@ -54,22 +54,23 @@ export type AnsweredStatus = Pick<
   'clusterId' | 'leader' | 'lastTerm' | 'lastIndex' | 'self'
 >;
 
-/** What an operator sees before confirming. */
+/** The report that an operator sees before confirming `force-new-cluster`. */
 export type RebuildReport = ReturnType<SurvivorDirectory['report']>;
 
-/** The result of a rebuild. */
+/** The result of `force-new-cluster`. */
 export interface RebuiltCluster {
   readonly clusterId: string;
-  /** Index at which its log begins. */
+  /** The index at which the new cluster's log begins. */
   readonly index: number;
-  /** The directory with the old data. */
+  /** The directory to which the old data was moved. */
   readonly aside: string;
 }
 
 /**
- * Locks and opens the data directory of a stopped member. It changes only what any start changes.
- * @param options for the verification of its store
- * @throws QuorateError when there is none, a server runs on it, or it is damaged.
+ * Locks and opens the data directory of a stopped member. Opening changes only what any start of
+ * the server changes.
+ * @param options the options for verifying the member's store
+ * @throws QuorateError when the directory is missing or damaged, or a server runs on it.
  */
 export async function openSurvivor(
   path: string,
@@ -90,7 +91,8 @@ async function readSurvivor(path: string, options: VerifyOptions) {
   await new Promise<void>((closed) => log.close(closed));
   const store = `${path}/${storeName}`;
   const error = await validateStore(store, recovered, identity.membership.clusterId, options);
-  // The backup builds a store that is missing or does not fit again, as a start does.
+  // A store that is missing or does not fit the log is no error: taking the backup builds the store
+  // again, as a start does.
   if (error !== null && error.code !== 'ENOENT' && error.code !== 'NOT_ADMITTED') {
     const isWhole = recovered.base.index === recovered.origin.index;
     const result = error.code === 'LOG_TRUNCATED' ? 'go on without them' : 'use the log alone';
@@ -105,7 +107,7 @@ async function readSurvivor(path: string, options: VerifyOptions) {
 
 type SurvivorParts = Awaited<ReturnType<typeof readSurvivor>>;
 
-/** The open data directory. */
+/** The locked data directory of a member that has survived the loss of its cluster's majority. */
 export class SurvivorDirectory {
   readonly #parts: SurvivorParts;
   readonly #lock: DirectoryLock;
@@ -150,24 +152,26 @@ export class SurvivorDirectory {
       name: self?.name ?? '',
       memberId,
       role: voters.some(({ id }) => id === memberId) ? 'voter' : memberRole,
-      /** Term of the hard state. */
+      /** The current Raft term that the member has stored. */
       term: recovered.hardState.term,
       lastTerm,
       lastIndex,
       configurationIndex: newestConfiguration(recovered).index,
       voters: voters.map(({ name }) => name),
-      /** A joint change was in progress: it needs a majority of the old and of the new voters. */
+      /** True if the configuration is in joint consensus, which needs a majority of both the old
+       * and the new voters. */
       joint: votersOutgoing.length > 0,
       asked,
-      /** Why the cluster must not be rebuilt; null: it may be. */
+      /** Why the cluster must not be rebuilt; null if rebuilding is allowed. */
       error: rebuildError(this.#survivor, asked),
       losses: rebuildLosses(this.#survivor, asked),
     };
   }
 
   /**
-   * Rebuilds the cluster, with this server as its only voter. Durable when it resolves.
-   * @throws QuorateError when the rules reject it, or the disk fails.
+   * Rebuilds the cluster, with this server as its only voter. The result is durable when the
+   * promise resolves.
+   * @throws QuorateError when the rules forbid the rebuild, or the disk fails.
    */
   async rebuild(answers: readonly AnsweredStatus[], reported: Reported): Promise<RebuiltCluster> {
     const { error, name } = this.report(answers);
@@ -178,7 +182,8 @@ export class SurvivorDirectory {
       fs.rmSync(work, { recursive: true, force: true });
       throw preparationError(failure);
     });
-    // With the mark `restored`, the server would wait for its old peers, which are lost.
+    // The mark `restored` is removed from the identity. With the mark, the server would wait for
+    // its old peers, which are lost.
     const { restored: _, ...next } = await memberIdentity(restored, 'repeat the command');
     await commitSwitch(directoryAt(path), next).catch((failure: unknown) => {
       const advice = 'correct that and repeat the command';
@@ -188,12 +193,13 @@ export class SurvivorDirectory {
     return { clusterId, index, aside: asideDirectory(path, clusterId) };
   }
 
-  /** Releases the directory. */
+  /** Releases the lock of the data directory. */
   close(): void {
     this.#lock.release();
   }
 
-  /** Takes a backup and restores it. All files are in the work directory: TMPDIR may be small. */
+  /** Takes a backup of the data directory, and restores it into a work directory. All temporary
+   * files are in the work directory, because TMPDIR may be small. */
   async #restore(id: string, reported: Reported) {
     const { path, identity, recovered } = this.#parts;
     const { work, restored } = switchPaths(path);
@@ -201,10 +207,11 @@ export class SurvivorDirectory {
     using backup = temporaryPath(`${work}/backup`);
     const file = backup.path;
     await saveLocked(file, path, reported);
-    // The key stays, so that `rebuildError` on another old voter recognizes the rebuilt server.
+    // The server keeps its private key, so that `rebuildError` on another old voter recognizes the
+    // rebuilt server.
     const options = { data: restored, id, replaces: [], privateKey: identity.privateKey };
-    // It is unknown which entries at the end of the log were committed. Clients may have seen other
-    // entries with these indexes.
+    // Only entries up to the start of the log count as shared with the old cluster. Later entries
+    // may not have been committed, so clients may have seen other entries with their indexes.
     const sharedIndex = recovered.base.index;
     return await withTemporaryStore(file, work, async (store) => {
       const read = await readWhole(file, reported, store);
@@ -214,7 +221,8 @@ export class SurvivorDirectory {
   }
 }
 
-/** The error of a backup or a restore that has failed, for the operator of a rebuild. */
+/** Turns an error of the backup or the restore within `force-new-cluster` into an error that tells
+ * the operator that nothing was changed. */
 function preparationError(failure: unknown): unknown {
   if (!(failure instanceof QuorateError)) return failure;
   const cause = diskErrorOf(failure);
@@ -222,7 +230,8 @@ function preparationError(failure: unknown): unknown {
   return new QuorateError(failure.code, `nothing was changed: ${cause.message}${advice}`);
 }
 
-/** One for each server, even if it has answered at several addresses. */
+/** Summarizes the answers of other servers, with one item for each server even if it has answered
+ * at several addresses. */
 function askedServers(answers: readonly AnsweredStatus[], ownId: string): readonly AskedServer[] {
   const asked = new Map<string, AskedServer>();
   for (const { clusterId, self, leader, lastTerm, lastIndex } of answers) {

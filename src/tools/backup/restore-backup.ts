@@ -1,9 +1,10 @@
 /**
- * Creates a data directory from a backup or a snapshot of etcd, for the first server of a new
- * cluster, which continues with the data that clients had stored in the old one. Its bootstrap
- * record is that of any server that creates a cluster alone. Its log begins at the backup's state
- * (storage/offline/new-directory.ts). Whether this cluster ever runs is decided at the first start
- * (cluster/bootstrap/rules/restored-start.ts): the backup may be restored on other servers too.
+ * Creates a data directory from a backup or an etcd snapshot, for the first server of a new
+ * cluster. The new cluster continues with the data that clients had stored in the old cluster. The
+ * directory gets the same kind of bootstrap record as any server that creates a cluster alone, and
+ * its log begins at the backup's state (storage/offline/new-directory.ts). The backup may be
+ * restored on other servers too, so only the first start decides whether this cluster ever runs
+ * (cluster/bootstrap/rules/restored-start.ts).
  *
  * Invariant: nothing that exists is overwritten, and a directory that could not be completed is
  * left empty.
@@ -45,10 +46,11 @@ import { ImportRows } from '../migrate/import-rows.js';
 import { withTemporaryStore } from '../temporary-store.js';
 import { type BackupSummary, type Reported, readWhole } from './backup.js';
 
-/** What an empty data directory may contain besides our lock: a directory of the file system. */
+/** The names that a data directory may contain, besides our lock, and still count as empty. The
+ * file system creates `lost+found` itself. */
 const ignoredNames: ReadonlySet<string> = new Set(['lost+found']);
 
-/** What a restore writes into a data directory. */
+/** Matches the names of the files and directories that a restore writes into a data directory. */
 const restoredNames = /^(?:log|snapshots|identity\.json(?:\.tmp)?)$/;
 
 /** Clocks of two machines may differ by this much without a warning, milliseconds. */
@@ -56,24 +58,28 @@ const skewMillisMax = 60_000;
 
 /** Options for the first server of the new cluster. */
 export interface RestoreArguments {
-  /** @default data/<id>, as when a server starts */
+  /** The data directory to create. @default data/<id>, as when a server starts */
   readonly data?: string;
-  /** @default that of the server that made the backup */
+  /** The name of the new server. @default the name of the server that made the backup */
   readonly id?: string;
-  /** Name of the cluster. @default that of the backup */
+  /** The name of the new cluster. @default the name in the backup */
   readonly cluster?: string;
-  /** Set if the cluster in the backup is lost: the new one replaces it, and those with these ids.
-   * Their clients switch to the new one. @default it is a copy, which these clients reject */
+  /** Set if the cluster in the backup is lost. The new cluster then replaces that cluster and the
+   * clusters with these ids, and their clients switch to the new cluster. @default the new cluster
+   * is a copy, which those clients reject */
   readonly replaces?: readonly string[];
-  /** The other servers, `host:port`, for a start without PEERS. @default none */
+  /** The addresses of the other servers, `host:port`, for a start without the setting PEERS.
+   * @default none */
   readonly peers?: readonly string[];
-  /** The least amount by which the revision rises. @default 0: the clock decides */
+  /** The least amount by which the revision rises above the backup's revision. @default 0: the new
+   * revision is derived from the clock */
   readonly bumpRevision?: number;
-  /** That of the new directory, to recognize it later. @default random */
+  /** The id of the new data directory, by which the caller can recognize the directory later.
+   * @default random */
   readonly incarnation?: string;
-  /** The key of the server, from which its peer id follows. @default a new one */
+  /** The private key of the server, from which its peer id follows. @default a new key */
   readonly privateKey?: Uint8Array;
-  /** See `WalOptions`. */
+  /** The maximum size of a segment file of the new log, bytes. See `WalOptions`. */
   readonly segmentBytesMax?: number;
 }
 
@@ -84,15 +90,15 @@ export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
   readonly clusterId: string;
   readonly server: string;
   readonly data: string;
-  /** Index at which its log begins. */
+  /** The index at which the new cluster's log begins. */
   readonly index: Index;
   readonly revision: number;
   /** Whether authentication is on. */
   readonly hasAuthentication: boolean;
-  /** Ids of the clusters whose clients switch to it. */
+  /** The ids of the lost clusters whose clients switch to the new cluster. */
   readonly replaces: readonly string[];
-  /** Whether this machine's clock is behind the data. Revisions may then be below those of an
-   * earlier restore. */
+  /** Whether this machine's clock is behind the times in the data. New revisions are derived from
+   * the clock, so they may then be below the revisions of an earlier restore. */
   readonly isClockBehind: boolean;
 }
 
@@ -172,19 +178,23 @@ interface Names {
   readonly cluster: string;
 }
 
-/** The first state of the new cluster, and where it comes from. */
+/** The initial state of a restored cluster, and where that state comes from. */
 export interface Source<From = RestoredCluster['from']> {
   readonly from: From;
-  /** Its revision is far above those of the old cluster. */
+  /** The state machine with the restored state. Its revision is already far above the old cluster's
+   * revisions. */
   readonly machine: Machine;
-  /** For the history of configurations. */
+  /**
+   * Describes the source of the data, for the reason that is stored with the first configuration.
+   */
   readonly origin: string;
-  /** Equal for equal data, on every machine. */
+  /** Identifies the restored data: equal data has the same fingerprint on every machine. */
   readonly fingerprint: string;
   readonly names?: Names;
   readonly replaces: readonly ReplacedCluster[];
   readonly backup: NewDirectoryInput['backup'];
-  /** The entries with records that follow those of the backup. @default none */
+  /** The log entries after the backup that hold records of streams, for a point-in-time recovery.
+   * @default none */
   readonly laterEntries?: AsyncIterable<readonly Entry[]>;
 }
 
@@ -198,7 +208,7 @@ async function fromBackup(
   return sourceOf({ ...read, file, sharedIndex: read.machine.appliedIndex }, options);
 }
 
-/** Makes the state of a backup that of a new cluster.
+/** Turns the state of a backup into the initial state of a new cluster, and raises its revision.
  * @param read `sharedIndex` is the last entry of the old cluster that the state has completely */
 export function sourceOf(
   read: { summary: BackupSummary; machine: Machine; file: string; sharedIndex: Index },
@@ -228,14 +238,15 @@ async function fromEtcd(
   return { from, machine, origin, fingerprint: from.sha256, replaces: [], backup: null };
 }
 
-/** The clusters that the new one replaces. */
+/** Returns the clusters that the new cluster replaces; none if the new cluster is only a copy. */
 function replacedIn(
   { replaces }: RestoreArguments,
   machine: Machine,
   lost: ReplacedCluster,
 ): readonly ReplacedCluster[] {
   if (replaces === undefined) return [];
-  // It is unknown which entries the others had in common with it.
+  // It is unknown which entries the other replaced clusters share with the backup, so none count as
+  // shared.
   const others = replaces.map((id) => ({ clusterId: id, sharedIndex: 0 }));
   return replacedBy([lost, ...others], machine.configuration().configuration);
 }
@@ -249,10 +260,12 @@ async function newCluster(
   const { peers = [], bumpRevision = 0, incarnation = randomHex() } = options;
   const privateKey = options.privateKey ?? (await generatePeerKey());
   const alone = bootstrapAlone(clusterName, { peerId: peerIdOfKey(privateKey), incarnation, name });
-  // Only one of several restored servers keeps its copy, so their options must be equal too.
+  // The options are part of the digest. Of several restored servers only one keeps its copy, so
+  // they must have used equal options as well as equal data.
   const digest = sha256(Buffer.from(JSON.stringify([fingerprint, replaces, bumpRevision])));
   const clusterId = restoredClusterId(alone.membership.clusterId, digest);
-  // New servers start from this configuration, so they know the replaced clusters at once, too.
+  // Joining servers start from this configuration. With `replaces` in it, they know the replaced
+  // clusters from the beginning.
   const origin = { ...alone.base, configuration: { ...alone.base.configuration, replaces } };
   const membership = { ...alone.membership, clusterId };
   const { base, timeMillis, version, rows } = machine.freeze();
@@ -276,8 +289,9 @@ async function newCluster(
   };
 }
 
-/** Checks names as `quorate start` does, and that the directory is empty.
- * @returns the names, or its defaults. @throws QuorateError BAD_REQUEST */
+/** Checks the names as `quorate start` does, and that the data directory is empty.
+ * @returns the names of the server and the cluster, with the defaults of `quorate start`
+ * @throws QuorateError BAD_REQUEST */
 export function checkArguments({ id, data, cluster, replaces = [] }: RestoreArguments): Names {
   const read = readConfig({ flags: { id, data, cluster }, environment: {} });
   const errors = read.ok ? [] : [...read.errors];
@@ -295,8 +309,8 @@ function rejectNonEmpty(directory: string): void {
   throw new QuorateError('BAD_REQUEST', message);
 }
 
-/** Removes what a failed restore has left. If anything else is in the directory, an operator has
- * used it since, and all stays. */
+/** Removes the files that a failed restore has left. If the directory contains anything else, an
+ * operator has used it since, and nothing is removed. */
 export function emptyRestored(directory: string): void {
   const names = contentOf(directory);
   if (!names.every((name) => restoredNames.test(name))) return;

@@ -1,5 +1,6 @@
 /**
- * Writes the files of backups and exports. Only this user may read them: values may be secret.
+ * Writes the files of backups and exports. Only the file's owner may read them, because values may
+ * be secret.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -9,10 +10,12 @@ import { type Output, writeOutput } from '../../storage/offline/output-file.js';
 import { temporarySuffix } from '../../storage/segments/segment-files.js';
 import { temporaryPath } from '../temporary-path.js';
 
-/** `writeOutput` for a file of this machine. Ctrl-C leaves no incomplete file. */
+/** Writes a local file with `writeOutput`, first under a temporary name. Ctrl-C leaves no
+ * incomplete file. */
 export async function saveFile<Result>(file: string, output: Output<Result>): Promise<Result> {
   const { dir: directory, base: name } = path.parse(path.resolve(file));
-  // With one name for all, a run could rename the incomplete file of another run.
+  // The temporary name is random. With a fixed name, a command could rename the incomplete file of
+  // another command that runs at the same time.
   const temporary = { directory, name: `${name}.${randomBytes(4).toString('hex')}` };
   using _incomplete = temporaryPath(path.join(directory, temporary.name + temporarySuffix));
   return await writeOutput(new NodeDisk(), { directory, name }, output, temporary);

@@ -29,12 +29,12 @@ import {
 import { memberIdentity, openStoppedLog } from '../stopped-directory.js';
 import { type BackupSummary, type Reported, saveBackup } from './backup.js';
 
-/** Size of one read, bytes. */
+/** The size of the parts in which the data directory is read for a backup, bytes. */
 const partBytes = 1024 * 1024;
 
 /**
  * Writes a backup file of a stopped server's data directory.
- * @throws QuorateError when it is not a data directory, a server runs on it, or it is damaged.
+ * @throws QuorateError when `data` is no data directory or is damaged, or a server runs on it.
  */
 export async function saveStopped(
   file: string,
@@ -76,8 +76,8 @@ export async function saveLocked(
   }
 }
 
-/** The state after the last entry of the log. The entries after the checkpoint may not be
- * committed, so their changes stay in memory. */
+/** Applies the rest of the log, and returns the state machine after the last entry. Entries after
+ * the last checkpoint may not be committed, so their changes stay in memory. */
 async function wholeMachine(opened: OpenedLog): Promise<Machine> {
   const { machine } = opened.state;
   const { lastIndex } = opened.recovered;
@@ -102,7 +102,8 @@ async function wholeMachine(opened: OpenedLog): Promise<Machine> {
   return machine;
 }
 
-/** The entries with records, then the state, as a running server sends them. */
+/** Yields the parts of a backup as a running server sends them: the log entries that hold records,
+ * then the state. */
 async function* partsOf(snapshot: OutgoingSnapshot): AsyncGenerator<Part, void> {
   let position = { entriesAfter: 0, fileOffset: 0 };
   for (;;) {

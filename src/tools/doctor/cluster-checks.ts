@@ -9,13 +9,14 @@ import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-ad
 import { programVersion } from '../../server/program-version.js';
 import { type Finding, finding } from './finding.js';
 
-/** Larger clock differences are problems, milliseconds. The servers also warn about them. */
+/** A larger difference between the clocks of two servers is reported as a problem, milliseconds.
+ * The servers also warn about such a difference. */
 const clockOffsetMillisMax = 1000;
 
-/** The answer from one address. */
+/** The result of asking the server at one address for its status. */
 export interface Answer {
   readonly address: string;
-  /** Null: no answer, for this reason. */
+  /** The server's status; null if there was no answer, in which case `reason` says why. */
   readonly status: ClusterStatus | null;
   readonly reason: string;
 }
@@ -27,7 +28,8 @@ export function checkCluster(
 ): readonly Finding[] {
   const statuses = answers.flatMap(({ status }) => (status === null ? [] : [status]));
   const findings = answers.map((answer) => {
-    // Before the first start, no peer can answer.
+    // If no server answers, the cluster may just not have been started yet. Silence is then only a
+    // warning, unless the user has named the address.
     const mustAnswer = statuses.length > 0 || targets.includes(answer.address);
     return checkAnswer(answer, mustAnswer ? 'problem' : 'warning');
   });
@@ -69,7 +71,8 @@ function checkClusterIds(statuses: readonly ClusterStatus[]): readonly Finding[]
   return [finding('cluster', 'problem', message)];
 }
 
-/** What only the server itself knows. */
+/** Reports problems that only the answering server itself knows: that it has no leader, or an
+ * alarm. */
 function checkServer({ leader, self }: ClusterStatus): readonly Finding[] {
   const problem = leader === null ? `it waits for ${self.waitingFor ?? 'a leader'}` : self.alarm;
   return problem === null ? [] : [finding('server', 'problem', `${self.name}: ${problem}`)];
@@ -108,7 +111,8 @@ function checkMembers({ members }: ClusterStatus): readonly Finding[] {
   return messages.map((message) => finding('cluster', 'warning', message));
 }
 
-/** With fewer than three zones, one of them always has half of the votes or more. */
+/** Warns if the loss of one zone can stop the cluster. There is no warning with fewer than three
+ * zones, because one zone then always has at least half of the votes. */
 function checkZones({ leader, members, zoneTolerance }: ClusterStatus): readonly Finding[] {
   const zones = new Set(members.flatMap(({ zone, role }) => (role !== 'replica' && zone) || []));
   if (leader === null || zoneTolerance !== 0 || zones.size < 3) return [];

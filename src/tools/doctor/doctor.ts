@@ -65,7 +65,8 @@ async function checkCredentials(config: ServerConfig): Promise<readonly Finding[
   }
 }
 
-/** Checks each source of peers. @returns all peers */
+/** Yields a finding for each configured source of peer addresses.
+ * @returns the addresses of all peers */
 async function* peersOf(config: ServerConfig): AsyncGenerator<Finding, readonly string[]> {
   const peers = [...config.peers];
   for (const source of seedSources(config)) {

@@ -5,10 +5,10 @@
 /** The result of a check. `problem`: a server or the cluster will not work; `warning`: it will work
  * badly, or not in every case. */
 export interface Finding {
-  /** What was checked, one word. */
+  /** One word that names what was checked, such as `disk`. */
   readonly check: string;
   readonly verdict: 'ok' | 'warning' | 'problem';
-  /** For people: the state, and what to do. */
+  /** The text for the operator: what was found, and what to do. */
   readonly message: string;
 }
 

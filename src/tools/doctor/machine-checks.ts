@@ -26,21 +26,21 @@ import {
 import { type Finding, finding } from './finding.js';
 import { probeMulticast } from './multicast.js';
 
-/** Number of writes to measure, and the time limit for all of them, milliseconds. */
+/** The number of disk writes that are timed, and the time limit for all of them, milliseconds. */
 const writesWanted = 50;
 const writingMillisMax = 2000;
-/** Size of each write: that of a small batch of the log. */
+/** The size of each timed write, bytes. A small batch of log entries has about this size. */
 const writeBytes = 4096;
 
-/** Good disks sync faster than the first, milliseconds. A cluster treats a disk as slow from the
- * second one on (self-report.ts). */
+/** Good disks sync in less than `fairWriteMillis`. From `slowWriteMillis` on, a cluster treats a
+ * disk as slow (cluster/gossip/self-report.ts). */
 const fairWriteMillis = 10;
 const slowWriteMillis = 100;
 
-/** With less free space, the log soon cannot create its next segments. */
+/** With fewer free bytes on the disk, the log soon cannot create its next segments. */
 const freeBytesMin = 256 * mebibyte;
 
-/** Reports the versions of the programs. */
+/** Reports the versions of Quorate and Node.js. */
 export function checkVersions(): Finding {
   return finding('versions', 'ok', `Quorate ${programVersion()}, Node.js ${process.versions.node}`);
 }
@@ -99,8 +99,8 @@ function mebibytes(bytes: number): string {
   return `${Math.round(bytes / mebibyte)} MiB`;
 }
 
-/** Checks that a server can listen and be reached. @param running the server that already listens
- * there */
+/** Checks that a server can listen at its address and be reached there.
+ * @param running the name of the Quorate server that already listens there, or null */
 export async function checkListen(
   { host, port, peers }: Pick<ServerConfig, 'host' | 'port' | 'peers'>,
   running: string | null,
@@ -179,7 +179,7 @@ export async function checkDisk(data: string): Promise<Finding> {
   }
 }
 
-/** Evaluates the measured times. Exported for its test. */
+/** Turns the measured times of disk writes (milliseconds) into a finding. Exported for its test. */
 export function judgeWrites(directory: string, times: readonly number[]): Finding {
   const sorted = [...times].sort((a, b) => a - b);
   const median = sorted[Math.floor(sorted.length / 2)] ?? 0;
@@ -199,7 +199,7 @@ async function measureWrites(name: string): Promise<readonly number[]> {
   const times: number[] = [];
   const file = await fs.open(name, 'wx');
   try {
-    // So nothing stays if this process is killed.
+    // The open file is unlinked at once, so that no file stays behind if this process is killed.
     await fs.unlink(name);
     const giveUpAt = performance.now() + writingMillisMax;
     for (let at = 0; at < writesWanted && performance.now() < giveUpAt; at++) {

@@ -7,10 +7,12 @@
 import { createSocket } from 'node:dgram';
 import type { AddressInfo } from 'node:net';
 
-/** The group that mDNS uses (RFC 6762); the port is one of our own. */
+/** The multicast group that mDNS uses (RFC 6762). The check uses a random port, not the port of
+ * mDNS. */
 const group = '224.0.0.251';
 
-/** Time limit, milliseconds. On one machine a datagram takes less than one. */
+/** How long the check waits for its datagram, milliseconds. On one machine, a datagram takes less
+ * than a millisecond. */
 const waitMillis = 1000;
 
 /** Returns null when multicast works, else why it does not. */

@@ -1,6 +1,6 @@
 /**
- * The rows of an import. They go to a temporary store in batches, so that the data need not fit
- * into memory.
+ * The rows (key-value entries of the state) that an import creates. The rows go to a temporary
+ * store in batches, so that the data need not fit into memory.
  */
 
 import type { Store } from '../../base/store.js';
@@ -10,13 +10,14 @@ import { promised } from '../../storage/disk/disk-errors.js';
 
 const makeSpace = 'set TMPDIR to a directory with space for the data';
 
-/** Rows that their owner writes to the store by calling `drain` after each step. */
+/** The rows of an imported state. The importer calls `drain` after each step, which writes full
+ * batches to the store. */
 export class ImportRows extends Rows {
   readonly #store: Store | undefined;
   readonly #batchBytes: number;
 
-  /** @param store an empty one. @default the rows stay in memory
-   * @param batchBytes the memory that they may take before they are written */
+  /** @param store an empty store @default the rows stay in memory
+   * @param batchBytes the memory that changed rows may take before they are written */
   constructor(store?: Store, batchBytes = 8 * mebibyte) {
     super(store);
     this.#store = store;

@@ -1,9 +1,9 @@
 /**
- * Shows the contents of a stopped server's data directory to people: the signed bootstrap record,
- * the snapshots, then the log. Each record is one plain object, in the order of the log, with its
+ * Shows the contents of a stopped server's data directory: the signed bootstrap record, the
+ * snapshots, then the log. Each record is one plain object, in the order of the log, with its
  * decoded command. Nothing on disk is changed. The directory of a running server is rejected, since
- * its log would change during the read. After damage it continues where possible, because the
- * user wants to see what is left.
+ * its log would change during the read. After damage, the inspection continues where possible,
+ * because the user wants to see what is left.
  */
 
 import * as fs from 'node:fs';
@@ -28,14 +28,15 @@ import { type FoundBatch, scanSegment } from '../../storage/segments/segment-sca
 import { type ListedSnapshot, listSnapshots } from '../../storage/snapshots/snapshot-files.js';
 import { admitAny } from '../../storage/snapshots/snapshot-reader.js';
 
-/** One line of the output. Each has a `type`. */
+/** One line of the output of `inspectDirectory`. Each line has a field `type`. */
 export type Row = Readonly<Record<string, unknown>>;
 
 /**
  * Reports every record of the log in a data directory. The first rows are of type `bootstrap`, for
  * a signed bootstrap record, and of type `snapshot`, one for each snapshot.
- * @returns false: something is damaged; the rows of type `damage` show where
- * @throws QuorateError when there is neither log nor record, or a server runs on the directory.
+ * @returns false if something is damaged; the rows of type `damage` show where
+ * @throws QuorateError when there is neither a log nor a bootstrap record, or a server runs on the
+ * directory.
  */
 export async function inspectDirectory(path: string, print: (row: Row) => void): Promise<boolean> {
   const hasLog = fs.existsSync(`${path}/log`);
@@ -62,8 +63,8 @@ export async function inspectDirectory(path: string, print: (row: Row) => void):
   return isSound;
 }
 
-/** Reports the manifest of a compacted log, the segments that are kept for their records, then the
- * others. Its damage is what `quorate verify` finds. */
+/** Reports the manifest of a compacted log, then the old segments that are kept for their stream
+ * records, then the other segments. Reports the same damage as `quorate verify`. */
 export async function inspectLog(log: CheckedDirectory, report: (row: Row) => void): Promise<void> {
   const [, manifest] = await attempted<Manifest>((done) => readManifest(log, done));
   if (manifest !== null) {
@@ -103,7 +104,8 @@ function snapshotRow(listed: ListedSnapshot): Row {
   return { type: 'snapshot', clusterId, ...base, time, version, chunks, rows, bytes, file };
 }
 
-/** The `offset` of a record is that of its batch. */
+/** Reports the header and all records of one segment file. The `offset` of a record is the offset
+ * of the batch that contains it. */
 function reportSegment(
   file: string,
   bytes: Uint8Array,
@@ -123,7 +125,8 @@ function reportSegment(
       report(damageRow({ code: 'DAMAGED', message: `${file}: ${error.message}` }, file, offset));
     }
   });
-  // The end of an interrupted write, which a start would cut.
+  // A torn tail is the rest of an interrupted write. It is no damage: the next start would cut it
+  // off.
   if (tail === 'torn') report({ type: 'tornTail', bytes: tailEnd - end, file, offset: end });
 }
 
@@ -144,7 +147,7 @@ function entryRow({ index, term, kind, timeMillis, data, configuration }: Entry)
   return { type: 'entry', index, term, kind, time, ...about, ...membership };
 }
 
-/** A command in a form for JSON: bytes as text if they are UTF-8, else as base64. */
+/** Decodes a command into a form for JSON, with bytes as text if they are UTF-8, else as base64. */
 function commandRow(data: Uint8Array): unknown {
   try {
     return plain(decodeCommand(data));

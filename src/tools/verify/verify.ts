@@ -1,12 +1,12 @@
 /**
  * Verifies the data directory of a stopped server: reads everything that matters and reports what
- * is wrong. Operators use it before a start, and for copies that are never started. The modules of
- * storage/ check each file. This one checks that the files fit together: the log belongs to the
- * identity, each snapshot belongs to the log, and a log without its beginning has a checkpoint or a
- * snapshot that covers it.
+ * is wrong. Operators verify before a start, and verify copies that are never started. The modules
+ * of storage/ check each file. This module checks that the files fit together: the log belongs to
+ * the identity, each snapshot belongs to the log, and a log without its beginning has a checkpoint
+ * or a snapshot that covers the missing entries.
  *
- * Invariant: it changes nothing except the lock, which it holds meanwhile. Taking the lock settles
- * an interrupted `force-new-cluster`.
+ * Invariant: verifying changes nothing except the directory's lock, which it holds meanwhile.
+ * Taking the lock settles an interrupted `force-new-cluster`.
  */
 
 import * as fs from 'node:fs';
@@ -48,32 +48,36 @@ export type { Finding } from '../../storage/offline/log-check.js';
 
 /** The result of verifying a directory. */
 export interface VerifiedDirectory {
-  /** No finding of type `damage` was reported. */
+  /** True if no finding of type `damage` was reported. */
   readonly isWhole: boolean;
   readonly bytes: number;
-  /** The server's membership; null: it is in no cluster, or that cannot be read. */
+  /**
+   * The server's membership; null if the server is in no cluster, or its identity cannot be read.
+   */
   readonly membership: Membership | null;
-  /** The entries that a start reads; null: there is no log, or it cannot be opened. */
+  /** The range of log indexes that a start reads; null if there is no log, or the log cannot be
+   * opened. */
   readonly log: { readonly first: number; readonly last: number } | null;
-  /** The number of undamaged ones. */
+  /** The number of undamaged snapshots. */
   readonly snapshots: number;
 }
 
 /** Receives findings and progress. */
 export interface VerifyListener {
   found(finding: Finding): void;
-  /** Bytes read so far, and in total. */
+  /** Receives the bytes read so far, and the total bytes to read. */
   progress(bytes: number, total: number): void;
 }
 
-/** Advice for a file without which the server has no identity. */
+/** The advice for missing or damaged files without which the server cannot continue as the same
+ * member. */
 const identityAdvice =
   'restore the file from a copy, or move the directory away and let this server join again ' +
   'as a new member';
 
 /**
  * Verifies a data directory.
- * @throws QuorateError when it is not a data directory, or a server runs on it.
+ * @throws QuorateError when `path` is not a data directory, or a server runs on it.
  */
 export async function verifyDirectory(
   path: string,
@@ -99,7 +103,7 @@ class Verification {
     const membership = await this.#smallFiles();
     const directory = `${this.#path}/log`;
     this.#total = sizeOf(directory) + sizeOf(`${this.#path}/${snapshotsDirectory}`);
-    // This includes free pages, which are not read.
+    // The total is only an estimate: the store's size includes free pages, which are not read.
     this.#total += sizeOf(`${this.#path}/${storeName}`);
     const log = await this.#log(directory, membership);
     const snapshots = await this.#snapshots(log, membership);
@@ -166,7 +170,8 @@ class Verification {
     return await checkLog({ ...directoryAt(directory), owner: membership }, listener);
   }
 
-  /** @returns the number of undamaged snapshots */
+  /** Checks the snapshot files, and that they belong to the log.
+   * @returns the number of undamaged snapshots */
   async #snapshots(log: CheckedLog | null, membership: Membership | null): Promise<number> {
     const admit = (header: SnapshotHeader, index: Index): SnapshotSink | string => {
       if (header.base.index !== index) return `it is of entry ${header.base.index}`;
@@ -186,7 +191,8 @@ class Verification {
     return listed.filter((each) => 'read' in each).length;
   }
 
-  /** A log without its beginning needs a checkpoint or a snapshot. */
+  /** Checks the store, which holds the state at the last checkpoint. A missing store is damage only
+   * if neither a snapshot nor a complete log can rebuild it. */
   async #store(log: CheckedLog, { clusterId }: Membership, hasSnapshot: boolean): Promise<void> {
     const error = await validateStore(`${this.#path}/${storeName}`, log, clusterId, {
       onProgress: (bytes) => this.#read(bytes),
@@ -208,7 +214,7 @@ class Verification {
   }
 }
 
-/** Returns why a store is damaged or does not belong to this log; null: it is good. */
+/** Returns why a store is damaged or does not belong to this log; null if the store is good. */
 export async function validateStore(
   directory: string,
   recovered: SnapshotContext['recovered'],
@@ -216,7 +222,8 @@ export async function validateStore(
   options: VerifyOptions,
 ): Promise<DiskError | null> {
   if (!fs.existsSync(directory)) return { code: 'ENOENT', message: 'it is missing' };
-  // In a child process, because a damaged page may crash the engine.
+  // `verifyStore` runs first, in a child process, because a damaged page may crash the storage
+  // engine.
   const error = await verifyStore(directory, options);
   if (error !== null) return error;
   const store = await openStore(directory, { readOnly: true }).catch(storeError);
@@ -226,7 +233,7 @@ export async function validateStore(
   return 'code' in found ? found : null;
 }
 
-/** Returns why a snapshot does not belong to this log; null: it does. */
+/** Returns why a snapshot does not belong to this log; null if it belongs to the log. */
 function validateSnapshot(
   header: SnapshotHeader,
   recovered: CheckedLog,
@@ -237,7 +244,7 @@ function validateSnapshot(
   return error ?? (header.base.index === index ? null : `the log begins at entry ${index}`);
 }
 
-/** Total size of a directory's files, bytes; 0: it does not exist. */
+/** The total size of a directory's files, bytes; 0 if the directory does not exist. */
 function sizeOf(directory: string): number {
   if (!fs.existsSync(directory)) return 0;
   let bytes = 0;

@@ -1,6 +1,7 @@
 /**
- * The process that a server starts for its continuous backups. It runs a `Shipper`, and reports
- * after each round. The server never waits for it, so a store that hangs costs only this process.
+ * The child process that a server starts for its continuous backups. The process runs a `Shipper`,
+ * which uploads the log, and reports after each round. The server never waits for the process, so
+ * an object store that hangs cannot block the server.
  *
  * Invariant: a full backup ends before it fills the disk of its temporary file.
  */
@@ -17,34 +18,38 @@ import { temporaryPath } from '../../temporary-path.js';
 import type { BackupSummary } from '../backup.js';
 import { Shipper, type ShipperDeps, type ShippingPlan } from './shipper.js';
 
-/** The time between files of the log, milliseconds. It leaves 3 of the promised 5 seconds for the
- * upload, or for a new leader. A shorter one would cost more requests, for which S3 charges. */
+/** The time between two uploads of the log, milliseconds. Of the promised 5 seconds until a write
+ * is backed up, this leaves 3 for the upload or for a new leader. A shorter time would cost more
+ * requests, for which S3 charges. */
 const roundMillis = 2000;
 
-/** The pause while there is more to ship, milliseconds. The server may not have it on disk yet. */
+/** The pause between two uploads while more of the log is waiting, milliseconds. The server may not
+ * have the next entries on disk yet. */
 const catchUpMillis = 10;
 
-/** The agent ends if a round takes this long, milliseconds. Not all that it waits for has a
- * timeout, and AWS's SDK would keep waiting for the same credentials in the next round. */
+/** The backup agent ends if one round of uploads takes this long, milliseconds. Not every step has
+ * a timeout of its own, and in the next round AWS's SDK would keep waiting for the same
+ * credentials. */
 const roundMillisMax = 600_000;
 
-/** A full backup is given up when its disk has less space, which is looked at this often. A server
- * needs half of it for its log. */
+/** A full backup is aborted when its disk has fewer free bytes than `freeBytesMin`, which is
+ * checked every `freeSpaceMillis`. A server needs half of that space for its log. */
 const freeBytesMin = 256 * mebibyte;
 const freeSpaceMillis = 100;
 
 export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog'> {
-  /** The options with which a command reaches the server. */
+  /** The command-line options with which `quorate snapshot save` connects to the server. */
   readonly connection: readonly string[];
-  /** Is created for each full backup, and removed after it. */
+  /** The directory that is created for each full backup, and removed after the upload. */
   readonly temporaryDirectory: string;
   readonly report: (report: AgentReport) => void;
-  /** Gets a function that makes the next round begin at once. */
+  /** Called once with a function that makes the next round of uploads begin at once. */
   readonly onHurry?: (hurry: () => void) => void;
 }
 
-/** Ships for ever.
- * @throws QuorateError if the server cannot be read, or the store hangs. A new agent follows. */
+/** Uploads the log and full backups for ever.
+ * @throws QuorateError if the server cannot be read, or the object store hangs. The server then
+ * starts a new agent. */
 export async function runAgent(
   plan: ShippingPlan,
   deps: AgentDeps,

@@ -1,6 +1,6 @@
 /**
- * The backups of one cluster in a store. The names of the files say what they contain, so there is
- * no catalogue that two servers would have to agree on. Source: docs/adr/0031.
+ * The backups of one cluster in an object store. The names of the files say what they contain, so
+ * there is no catalogue that two servers would have to agree on. Source: docs/adr/0031.
  *
  *     CLUSTER-ID/full/LAST-1-REVISION-TIME.backup      a file as `quorate snapshot save` writes it
  *     CLUSTER-ID/log/LAST-FIRST-REVISION-TIME.log.gz   a line of JSON, then entries as in the log
@@ -26,23 +26,25 @@ import { RetryingStore } from './retrying-store.js';
 
 /** A moment in the history of a cluster. */
 export interface LogPoint {
-  /** The last log entry. */
+  /** The index of the last log entry at this moment. */
   readonly index: Index;
-  /** The revision there. For a file of the log it may be an earlier one. */
+  /** The revision of the key-value store at that entry. For a log file, this may be an earlier
+   * revision. */
   readonly revision: number;
-  /** Milliseconds since 1970: of that entry, or when the full backup was taken. */
+  /** The time of the last entry, or when the full backup was taken, milliseconds since 1970. */
   readonly timeMillis: number;
 }
 
-/** A full backup, or a file of the log. */
+/** A file in the backup folder: a full backup, or a piece of the log. */
 export interface StoredFile extends LogPoint {
-  /** Its path in the cluster's folder. */
+  /** The path of the file in the cluster's folder. */
   readonly name: string;
-  /** Its first entry. */
+  /** The index of the file's first log entry; 1 for a full backup. */
   readonly first: Index;
 }
 
-/** A span without a gap: every moment in it can be restored. */
+/** A span of a cluster's history without a gap in the backups: every moment in the span can be
+ * restored. */
 export interface RestorableSpan {
   readonly from: LogPoint;
   readonly to: LogPoint;
@@ -54,10 +56,11 @@ type FileKind = 'full' | 'log';
 const suffixes = { full: '.backup', log: '.log.gz' } as const;
 const namePattern = /^(\d{16})-(\d+)-(\d+)-(\d{8}T\d{6}\.\d{3}Z)\.(?:backup|log\.gz)(?:\.age)?$/;
 
-/** Of the files of the log. */
+/** The format version in the header of each uploaded log file. */
 const logFormat = 2;
 
-/** An `s3://` location or a directory, and the keys for its files. */
+/** A folder of backups, at an `s3://` location or in a directory, with the keys that encrypt its
+ * files. */
 export class BackupFolder {
   readonly location: string;
   readonly #store: ObjectStore;
@@ -72,7 +75,8 @@ export class BackupFolder {
     this.#path = path;
   }
 
-  /** @throws QuorateError for a wrong key file. */
+  /** Opens the folder at an `s3://` location or in a directory.
+   * @throws QuorateError if the key file cannot be used. */
   static async open(location: string, keyFile?: string): Promise<BackupFolder> {
     const keys = keyFile === undefined ? null : await readBackupKeys(keyFile);
     const store = location.startsWith('s3://')
@@ -81,12 +85,13 @@ export class BackupFolder {
     return new BackupFolder(location.replace(/(?<=.)\/+$/, ''), new RetryingStore(store), keys);
   }
 
-  /** The folder of a cluster in this one. */
+  /** Returns the subfolder for the backups of one cluster. */
   ofCluster(cluster: string, clusterId: string): BackupFolder {
     return this.#child(`${cluster}-${clusterId.slice(0, 16)}`);
   }
 
-  /** This folder if it is that of a cluster, else those in it. */
+  /** Returns the folders of clusters: this folder if it holds a cluster's backups itself, else its
+   * subfolders that are named after clusters. */
   async clusters(): Promise<readonly BackupFolder[]> {
     const names = await this.#list('', '');
     if (names.includes('full/')) return [this];
@@ -101,19 +106,21 @@ export class BackupFolder {
     return names.flatMap((name) => parseName(kind, name) ?? []);
   }
 
-  /** @throws QuorateError BAD_REQUEST if these files are encrypted, and new ones would not be. */
+  /** Prevents unencrypted uploads into a folder of encrypted backups.
+   * @throws QuorateError BAD_REQUEST if any of these files is encrypted, and this folder has no
+   * keys. */
   checkEncryption(files: readonly StoredFile[]): void {
     if (this.#keys !== null || !files.some(({ name }) => name.endsWith('.age'))) return;
     const advice = 'give this server backup-key-file too';
     throw new QuorateError('BAD_REQUEST', `the backups are encrypted: ${advice}`);
   }
 
-  /** Uploads a backup file. */
+  /** Uploads a local backup file as the full backup at `point`. */
   async putFull(point: LogPoint, file: string): Promise<void> {
     await this.#put('full', { ...point, first: 1 }, createReadStream(file));
   }
 
-  /** Downloads a full backup. @param progress gets the bytes so far */
+  /** Downloads a full backup into a local file. @param progress gets the number of bytes so far */
   async getFull({ name }: StoredFile, file: string, progress: (bytes: number) => void) {
     const [input, output] = [await this.#get(name), createWriteStream(file)];
     await pipeline(
@@ -122,7 +129,8 @@ export class BackupFolder {
     );
   }
 
-  /** @param entries consecutive ones, from `about.first` or the entry before it */
+  /** Compresses log entries and uploads them as one file.
+   * @param entries consecutive entries, beginning at `about.first` or at the entry before it */
   async putLog(about: Omit<StoredFile, 'name'>, clusterId: string, entries: readonly Entry[]) {
     const header = Buffer.from(`${JSON.stringify({ format: logFormat, clusterId })}\n`);
     const plain = Buffer.concat([header, ...entries.map(encodeEntry)]);
@@ -135,14 +143,15 @@ export class BackupFolder {
     return buffer(await this.#get(name));
   }
 
-  /** Deletes these full backups, then the log up to entry `last`, and incomplete files of both. */
+  /** Deletes these full backups, then the log files up to entry `last`. Incomplete uploads up to
+   * that entry are deleted too. */
   async prune(fulls: readonly StoredFile[], last: Index): Promise<void> {
     for (const { name } of fulls) await this.#request((store) => store.delete(this.#path + name));
     await this.#deleteBefore('full/', padded(last));
     await this.#deleteBefore('log/', padded(last + 1));
   }
 
-  /** Reads a small file that is not encrypted; null: there is none. */
+  /** Reads a small text file that is not encrypted; null if the file does not exist. */
   readText(name: string): Promise<string | null> {
     return this.#request(async (store) => {
       const body = await store.get(this.#path + name);
@@ -150,7 +159,8 @@ export class BackupFolder {
     });
   }
 
-  /** Writes such a file. @param isNew leave an existing one as it is */
+  /** Writes a small text file without encryption.
+   * @param isNew if true, an existing file is left as it is */
   async writeText(name: string, text: string, isNew = false): Promise<void> {
     const path = this.#path + name;
     await this.#request<unknown>((store) =>
@@ -202,7 +212,8 @@ export class BackupFolder {
     }
     const body = await this.#request((store) => store.get(this.#path + name));
     if (body === null) throw new Error('it was deleted');
-    // A download that breaks off is no damage of the file.
+    // Each read goes through `#request`, so that a broken download is reported as a failure of the
+    // store. Otherwise it would look like a damaged file.
     const chunks = body[Symbol.asyncIterator]();
     const next = () => this.#request(() => chunks.next());
     const bytes = Readable.from(
@@ -217,19 +228,22 @@ export class BackupFolder {
     });
   }
 
-  /** @throws QuorateError DISK_FAILED with the location. */
+  /** Runs a request on the object store.
+   * @throws QuorateError DISK_FAILED, with the folder's location, for any error of the request. */
   async #request<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
     try {
       return await request(this.#store);
     } catch (error) {
-      // A failure to connect to several addresses has no message.
+      // Node's error for a failed connection to several addresses has no message, so its code is
+      // shown instead.
       const { message, code } = error as NodeJS.ErrnoException;
       throw new QuorateError('DISK_FAILED', `${this.location}: ${message || code}`);
     }
   }
 }
 
-/** The entries of a file of the log. @throws Error if it is damaged, or of another cluster. */
+/** Decodes the entries of a downloaded log file.
+ * @throws Error if the file is damaged, or belongs to another cluster. */
 export async function decodeLog(packed: Uint8Array, clusterId: string): Promise<readonly Entry[]> {
   const plain = await promisify(zlib.gunzip)(packed);
   const start = plain.indexOf('\n') + 1;
@@ -239,12 +253,13 @@ export async function decodeLog(packed: Uint8Array, clusterId: string): Promise<
   return decodeEntries(plain, start);
 }
 
-/** Whether a file of the log has the entry after this one. */
+/** Whether a log file contains the entry after `index`. */
 export function continues(log: StoredFile, index: Index): boolean {
   return log.first <= index + 1 && log.index > index;
 }
 
-/** The last file that is reached without a gap, from a full backup or another entry. */
+/** Follows the log files from `from` (a full backup or another entry), and returns the last file
+ * that is reached without a gap; `from` itself if no file continues it. */
 export function endOfLog<From extends { readonly index: Index }>(
   from: From,
   logs: readonly StoredFile[],
@@ -255,7 +270,8 @@ export function endOfLog<From extends { readonly index: Index }>(
   );
 }
 
-/** What can be restored, judging by the names of the files. The oldest span is first. */
+/** Returns the spans of history that can be restored, oldest first, judging only by the names of
+ * the files. */
 export async function restorableSpans(folder: BackupFolder): Promise<readonly RestorableSpan[]> {
   const fulls = await folder.files('full');
   const logs = await folder.files('log');
@@ -277,7 +293,7 @@ function latest(one: LogPoint, other: LogPoint): LogPoint {
   return { index: max('index'), revision: max('revision'), timeMillis: max('timeMillis') };
 }
 
-/** So that names sort by their index. */
+/** Pads a log index with zeros, so that file names sort by index. */
 function padded(index: Index): string {
   return String(index).padStart(16, '0');
 }

@@ -1,6 +1,6 @@
 /**
- * The place that backups go to, as an interface, and its implementation for a directory. Names of
- * objects are paths with `/`.
+ * The interface to the object store that receives backups, and its implementation for a local
+ * directory. Names of objects are paths with `/`.
  *
  * Invariant: an object is either complete and durable, or it does not exist.
  */
@@ -10,24 +10,27 @@ import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import type { Readable } from 'node:stream';
 
-/** The end of the name of an object that is not complete. */
+/** Matches the suffix that the name of an object has until its upload is complete. */
 export const temporaryPattern = /\.[0-9a-f]+\.tmp$/;
 
 /** A bucket of S3 with a prefix, or a directory. Its methods reject with the system's errors. */
 export interface ObjectStore {
-  /** Yields the names in a folder that sort after `after`, in order, without the folder.
-   * @param folder empty, or ends with `/`. So do the names of folders in it. */
+  /** Yields the names in a folder that sort after `after`, in order and without the folder's path.
+   * The names of subfolders end with `/`.
+   * @param folder empty, or a path that ends with `/` */
   list(folder: string, after: string): AsyncIterable<string>;
-  /** Null: there is no such object. @param from the first byte @default 0 */
+  /** Opens an object for reading; null if there is no such object.
+   * @param from the offset of the first byte @default 0 */
   get(name: string, from?: number): Promise<Readable | null>;
   put(name: string, body: Readable): Promise<void>;
   /** Writes an object unless it exists. Of several callers, at most one gets true. */
   create(name: string, body: string): Promise<boolean>;
-  /** Succeeds also if there is no such object. */
+  /** Deletes an object. Succeeds also if there is no such object. */
   delete(name: string): Promise<void>;
 }
 
-/** A directory. It is never created, because it may be the mount point of a missing disk. */
+/** An object store in a local directory. The directory itself is never created, because it may be
+ * the mount point of a missing disk. */
 export class DirectoryStore implements ObjectStore {
   readonly #root: string;
 
@@ -69,7 +72,7 @@ export class DirectoryStore implements ObjectStore {
 
   async #write(name: string, body: Readable | string, giveName: typeof fs.link): Promise<void> {
     const file = this.#path(name);
-    // Two servers may write the same object at once.
+    // The temporary name is random, because two servers may write the same object at once.
     const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;
     await this.#makeFolder(path.dirname(file));
     try {
@@ -94,7 +97,8 @@ async function sync(directory: string): Promise<void> {
   await handle.sync().finally(() => handle.close());
 }
 
-/** Turns an error with this code into null. */
+/** Returns a handler for `catch` that turns an error with this code into null, and throws other
+ * errors again. */
 function ignoring(code: string): (error: NodeJS.ErrnoException) => null {
   return (error) => {
     if (error.code !== code) throw error;

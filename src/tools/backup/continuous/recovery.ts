@@ -1,9 +1,10 @@
 /**
- * Recovery to a point in time: loads a full backup from a cluster's folder, and applies the log
- * after it, up to a time or a revision.
+ * Point-in-time recovery: loads a full backup from a cluster's folder, and applies the log after
+ * the backup, up to a time or a revision.
  *
- * Invariant: the result is exactly the state that the cluster had at the target. If a file that
- * leads there is missing or damaged, that is an error, and never an earlier state.
+ * Invariant: the result is exactly the state that the cluster had at the target. If a file that is
+ * needed to reach the target is missing or damaged, the result is an error, and never an earlier
+ * state.
  */
 
 import * as fs from 'node:fs/promises';
@@ -36,38 +37,42 @@ import {
   type StoredFile,
 } from './backup-folder.js';
 
-/** Files of the log that are downloaded at once. Most are small, so the round trip is the cost.
- * After a large one they are fewer, to take about this much memory. */
+/** The maximum number of log files that are downloaded at once. Most files are small, so round
+ * trips dominate the time. After a large file there are fewer downloads, which together take about
+ * `downloadBytes` of memory. */
 const downloadsMax = 16;
 const downloadBytes = 16 * mebibyte;
 
-/** Changed rows gather up to this much memory before they go to the temporary store. */
+/** Changes to the state are collected up to this many bytes before they are written to the
+ * temporary store. */
 const batchBytes = 8 * mebibyte;
 
 const lateWarning =
   'only a full backup has this revision: its records and znodes may be from a later moment';
 
-/** Where to stop. Without either field: at the end of the log. */
+/** The point at which a recovery stops. Without either field, it stops at the end of the log. */
 export interface RecoveryTarget {
-  /** After the last entry of this time or before, milliseconds since 1970. */
+  /** Stop after the last entry that was written at or before this time, milliseconds since 1970. */
   readonly timeMillis?: number | undefined;
-  /** Right after the change that made this revision. */
+  /** Stop right after the change that created this revision. */
   readonly revision?: number | undefined;
 }
 
-/** Receives the course of a recovery. */
+/** Receives the progress and the warnings of a recovery. */
 export interface RecoveryListener {
-  /** @param total 0: unknown */
+  /** Reports the progress of one step of the recovery. @param total 0 if the total is unknown */
   progress(
     step: 'downloaded' | 'loaded' | 'replayed' | 'written',
     done: number,
     total: number,
   ): void;
-  /** The restore goes on, for example with an older full backup than a damaged one. */
+  /** Reports a problem after which the recovery continues, for example with an older full backup
+   * instead of a damaged backup. */
   warn(line: string): void;
 }
 
-/** The only cluster with backups in a folder. @throws QuorateError if there are none, or several. */
+/** Returns the folder of the only cluster that has backups at this location.
+ * @throws QuorateError if there is no such cluster, or several. */
 export async function onlyCluster(folder: BackupFolder): Promise<BackupFolder> {
   const [first, ...others] = await folder.clusters();
   if (first === undefined) throw noBackups(folder);
@@ -99,13 +104,15 @@ export async function restoreToPoint(
   for (const full of await startingPoints(folder, fulls, target)) {
     const restored = await withStoreIn(temporary.path, async (store) => {
       const loaded = await load({ folder, full, file, store }, listener);
-      // The clock that dated the backup may have been behind that of the entries.
+      // The state may be past the target although the file's name is not: the clock that dated the
+      // backup may have been behind the clock that dated the entries.
       if (loaded === null || isPast(loaded.machine, target)) return null;
       if (full.revision === target.revision) listener.warn(lateWarning);
       const replay = new Replay(loaded, target, { folder, store, directory: temporary.path });
       const from = await replay.run(fulls, listener);
       const { clusterId, index, revision } = from;
-      // The entry of a revision may be applied only in part.
+      // A recovery to a revision may apply its last log entry only in part, so that entry does not
+      // count as shared with the old cluster.
       const sharedIndex = index - Number(target.revision !== undefined);
       const source = {
         ...sourceOf({ summary: from, machine: loaded.machine, file, sharedIndex }, options),
@@ -125,8 +132,8 @@ export async function restoreToPoint(
   throw new QuorateError('NOT_FOUND', message);
 }
 
-/** Creates the directory for the downloads. A server that is killed while it restores starts again,
- * and must not leave a decrypted copy each time. */
+/** Creates the directory for the downloads. With a data directory, the name is fixed: a server that
+ * is killed during a restore starts again, and must not leave a decrypted copy each time. */
 async function temporaryDirectory(data: string | undefined): Promise<string> {
   if (data === undefined) return fs.mkdtemp(path.join(tmpdir(), 'quorate-restore-'));
   const directory = temporaryNameFor('restore', data);
@@ -135,7 +142,8 @@ async function temporaryDirectory(data: string | undefined): Promise<string> {
   return directory;
 }
 
-/** The full backups that are not past the target, the best first. */
+/** Returns the full backups from which the target can be reached, in the order in which to try
+ * them. */
 async function startingPoints(
   folder: BackupFolder,
   fulls: readonly StoredFile[],
@@ -160,7 +168,8 @@ function pointText({ timeMillis, revision }: { timeMillis: number; revision: num
   return `${new Date(timeMillis).toISOString()} (revision ${revision})`;
 }
 
-/** Downloads and reads a full backup; null: it is damaged. */
+/** Downloads a full backup and loads its state. Returns null, after a warning, if the backup is
+ * damaged. */
 async function load(
   from: { folder: BackupFolder; full: StoredFile; file: string; store: Store },
   { progress, warn }: RecoveryListener,
@@ -176,7 +185,10 @@ async function load(
   }
 }
 
-/** What is wrong with a file. @throws errors of the store, the network, this disk and the keys. */
+/**
+ * Returns the message of an error that means that a file is damaged.
+ * @throws the error itself if it comes from the object store, the network, this disk or the keys.
+ */
 function damageOf(error: unknown): string {
   const { code = '', message } = error as NodeJS.ErrnoException;
   if (/^(DISK_FAILED|BAD_REQUEST|E[A-Z]+)$/.test(code)) throw error;
@@ -189,7 +201,8 @@ class Replay {
   readonly #machine: Machine;
   readonly #target: RecoveryTarget;
   readonly #deps: { folder: BackupFolder; store: Store; directory: string };
-  /** The files that were applied. Each is in the directory, under the index of its last entry. */
+  /** The log files that were applied, as the indexes of their last entries. Each file is kept in
+   * the temporary directory under that index. */
   readonly #applied: Index[] = [];
   #hasSeenLater = false;
   /** How many files are downloaded at once. */
@@ -207,7 +220,9 @@ class Replay {
     if (target.revision !== undefined) machine.stopAt(target.revision);
   }
 
-  /** @returns the summary of the state at the target. @throws QuorateError if it is not reached. */
+  /** Applies the log up to the target.
+   * @returns the summary of the state at the target
+   * @throws QuorateError if the target cannot be reached. */
   async run(fulls: readonly StoredFile[], { progress }: RecoveryListener): Promise<BackupSummary> {
     const { folder } = this.#deps;
     const machine = this.#machine;
@@ -220,17 +235,20 @@ class Replay {
       if (this.#isReached || !(isNeeded(log) || logs.slice(at).some(isNeeded))) break;
       for (const ahead of logs.slice(at + downloads.length, at + this.#downloads)) {
         downloads.push(folder.getLog(ahead));
-        // Its error counts only if the file is needed.
+        // A failed download ahead must not become an unhandled rejection. Its error counts only if
+        // the file is needed.
         downloads.at(-1)?.catch(() => {});
       }
       const download = downloads.shift() as Promise<Buffer>;
       if (!isNeeded(log)) continue;
-      // Another file may have the same entries.
+      // A damaged file does not end the recovery yet, because another file may have the same
+      // entries.
       damage = await this.#applyFile(log, download);
       progress('replayed', Math.min(at + 1, total), total);
     }
     const { appliedIndex: index, appliedTerm: term, revision } = machine;
-    // A full backup shows that nothing was written until its time.
+    // A full backup at the last applied entry proves that nothing was written until the backup's
+    // time, so times up to then can be restored.
     const idle = fulls.filter((full) => full.index === index).map((full) => full.timeMillis);
     const timeMillis = Math.max(machine.timeMillis, ...idle);
     const end = Math.max(logs.at(-1)?.index ?? 0, fulls.at(-1)?.index ?? 0);
@@ -278,7 +296,8 @@ class Replay {
     return this.#hasSeenLater || this.#machine.revision >= revision;
   }
 
-  /** @returns null, or why the file cannot be used. */
+  /** Applies the entries of one log file, up to the target.
+   * @returns null, or why the file cannot be used. */
   async #applyFile(log: StoredFile, download: Promise<Buffer>): Promise<string | null> {
     const { folder, directory } = this.#deps;
     const machine = this.#machine;
@@ -287,7 +306,8 @@ class Replay {
       entries = await decodeLog(await download, this.#summary.clusterId);
       this.#checkContinuity(entries, log);
     } catch (error) {
-      // The keys have fitted the full backup, so a file that they do not fit may be damaged.
+      // The keys have decrypted the full backup, so a log file that they cannot decrypt is treated
+      // as damaged.
       const isKeyError = hasCode(error, 'BAD_REQUEST');
       const reason = isKeyError ? error.message : damageOf(error);
       return `${folder.location}/${log.name} cannot be used: ${reason}`;
@@ -313,13 +333,14 @@ class Replay {
       throw new Error('it has other entries than its name says');
     }
     const shared = entries[appliedIndex - first];
-    // A cluster that began with a snapshot has no entry there, so its first file shares none.
+    // A file usually repeats the entry before its first, which must match the applied entry. A
+    // cluster that began with a snapshot has no such entry for its first file.
     if (shared !== undefined && (shared.term !== appliedTerm || shared.timeMillis !== timeMillis)) {
       throw new Error('it is of a copy of this cluster');
     }
   }
 
-  /** Moves the changed rows to the temporary store. */
+  /** Writes the changes of the state from memory to the temporary store. */
   async #flush(): Promise<void> {
     while (this.#machine.sweep());
     const { batch, done: release } = this.#machine.takeCheckpoint();

@@ -1,8 +1,9 @@
 /**
- * An operator's order to rebuild a lost cluster, given to servers with empty disks by a setting.
- * The first server claims it by a file beside the backups, and restores. The others only join.
+ * Carries out a restore request: the setting `restore-from`, with which an operator rebuilds a lost
+ * cluster on servers with empty disks. The first server claims the request by a file beside the
+ * backups, and restores. The other servers only join.
  *
- * Invariant: an order creates at most one cluster. Its file says `done` before that cluster runs,
+ * Invariant: a request creates at most one cluster. Its file says `done` before that cluster runs,
  * so a setting that is left in place restores nothing again, whichever disks are lost later.
  */
 
@@ -24,23 +25,26 @@ import {
   restoreToPoint,
 } from './recovery.js';
 
-/** The content of an order's file. */
+/** The content of the file by which a server claims a restore request. */
 const claimSchema = v.object({
   server: v.string(),
-  /** The absolute path of its data directory, which was empty then. */
+  /** The absolute path of the claiming server's data directory, which was empty at the time of the
+   * claim. */
   data: v.string(),
-  /** That of the restored directory. One that an operator has restored by hand has another. */
+  /** The random id that the restored data directory gets. A directory that an operator has restored
+   * by hand has another id. */
   incarnation: v.string(),
-  /** ISO 8601. */
+  /** When the claim was written, in ISO 8601. */
   time: v.string(),
   done: v.boolean(),
 });
 type Claim = v.InferOutput<typeof claimSchema>;
 
 /**
- * Restores the directory of this server, unless the order is another server's, or used.
- * @param folder that of the lost cluster
- * @returns the claim, the location of its file, and whether this call has completed the order
+ * Restores this server's data directory, unless another server has claimed the restore request, or
+ * the request is done.
+ * @param folder the backup folder of the lost cluster
+ * @returns the claim, the location of its file, and whether this call has completed the request
  * @throws QuorateError as `restoreToPoint`. The same server can then try again.
  */
 export async function restoreOnce(
@@ -51,7 +55,8 @@ export async function restoreOnce(
   const { id: server, data, target } = options;
   const { location } = await onlyCluster(folder);
   if (location !== folder.location) {
-    // The new cluster will have a folder there too.
+    // A parent folder is rejected: the new cluster will put its backups there too, and the parent
+    // would then no longer identify one cluster.
     throw new QuorateError('BAD_REQUEST', `name the folder of the lost cluster: ${location}`);
   }
   const name = `restore-to-${target.revision ?? target.timeMillis ?? 'end'}.json`;
@@ -59,7 +64,8 @@ export async function restoreOnce(
   const own = { server, data: resolve(data), time: new Date().toISOString(), done: false };
   let text = await folder.readText(name);
   while (text === null) {
-    // So all that its directory has after the claim is from this order.
+    // The data directory must be empty before the claim. Then everything in it later comes from
+    // this request, and may be removed for a retry.
     checkArguments(options);
     await folder.writeText(name, JSON.stringify({ ...own, incarnation: randomHex() }), true);
     text = await folder.readText(name);
@@ -68,11 +74,13 @@ export async function restoreOnce(
   if (claim.done || claim.server !== server) return { ...claim, file, hasRestored: false };
   const { incarnation } = claim;
   if (claim.data !== own.data) {
-    // The operator has named another directory, whose content is not from this order.
+    // The operator has named another directory since the claim. That directory must be empty too,
+    // because its content does not come from this request.
     checkArguments(options);
     await folder.writeText(name, JSON.stringify({ ...own, incarnation }));
   }
-  // It may have been killed at any point since the claim. A restore writes the identity last.
+  // An earlier attempt may have been killed at any point since the claim. A restore writes
+  // `identity.json` last, so without that file the restore starts again.
   if (!existsSync(`${data}/identity.json`)) {
     await removeRemains(data);
     const restore = { ...options, incarnation, replaces: [] };
@@ -84,7 +92,8 @@ export async function restoreOnce(
   return { ...completed, file, hasRestored: true };
 }
 
-/** Whether a directory is the complete result of an order. */
+/** Whether a data directory is the complete result of the restore request that chose this
+ * incarnation id. */
 async function isRestored(data: string, incarnation: string): Promise<boolean> {
   const identity = await promised<Identity | null>((done) => loadIdentity(directoryAt(data), done));
   return identity?.incarnation === incarnation && existsSync(`${data}/log`);
@@ -99,7 +108,8 @@ function parseClaim(text: string, file: string): Claim {
   }
 }
 
-/** Removes what a killed restore has left. The lock protects one that still runs. */
+/** Removes the files that a killed restore has left. The directory's lock protects a restore that
+ * is still running. */
 async function removeRemains(data: string): Promise<void> {
   if (!existsSync(data)) return;
   using _lock = await lockStopped(data);

@@ -1,6 +1,6 @@
 /**
- * Gives every operation on a store a deadline, and repeats it after an error of the network. A
- * restore may need ten thousand files, and must not fail for one download that breaks off.
+ * Gives every operation on an object store a deadline, and repeats the operation after a transient
+ * error. A restore may need ten thousand files, and must not fail because one download breaks off.
  *
  * Invariant: no call, and no read of a stream, waits for ever.
  */
@@ -10,16 +10,18 @@ import type { Clock } from '../../../base/clock.js';
 import { nodeClock } from '../../../base/node-clock.js';
 import type { ObjectStore } from './object-store.js';
 
-/** The longest time without progress, milliseconds. AWS's SDK makes three attempts of ten seconds.
- * An upload shows progress only with each part of 16 MiB. */
+/** The longest time that an operation may make no progress, milliseconds. `usual` leaves room for
+ * the three attempts of ten seconds that AWS's SDK makes. An upload shows progress only with each
+ * part of 16 MiB. */
 const idleMillisMax = { usual: 40_000, upload: 600_000 };
 
-/** The pauses before the retries, milliseconds. Progress begins them anew. */
+/** The pauses before the retries, milliseconds. After any progress, the next failure starts again
+ * with the first pause. */
 const pausesMillis = [250, 1000, 4000];
 
 const transientCodes = /^(ECONNRESET|ECONNABORTED|EPIPE|ETIMEDOUT|EAI_AGAIN|EIO|ESTALE)$/;
 
-/** A store with deadlines and retries. */
+/** Wraps an object store, and adds deadlines and retries. */
 export class RetryingStore implements ObjectStore {
   readonly #store: ObjectStore;
   readonly #clock: Pick<Clock, 'after'>;
@@ -39,7 +41,8 @@ export class RetryingStore implements ObjectStore {
     );
   }
 
-  /** A download that breaks off continues where it was. */
+  /** Opens an object for reading. A download that breaks off continues at the byte where it
+   * stopped. */
   async get(name: string): Promise<Readable | null> {
     let body = await this.#retried(() => this.#store.get(name));
     if (body === null) return null;
@@ -59,7 +62,8 @@ export class RetryingStore implements ObjectStore {
     return Readable.from(chunks, { objectMode: false }).on('close', () => body?.destroy());
   }
 
-  /** Not repeated, because a stream can be read only once. The shipper does that. */
+  /** Uploads an object. A failed upload is not retried here, because a stream can be read only
+   * once; the `Shipper` repeats it. */
   put(name: string, body: Readable): Promise<void> {
     return new Promise((resolve, reject) => {
       const wait = () => this.#clock.after(idleMillisMax.upload, () => reject(timeoutError()));
@@ -78,7 +82,8 @@ export class RetryingStore implements ObjectStore {
     });
   }
 
-  /** After a retry it may return false, although this call has written the object. */
+  /** Writes an object unless it exists. After a retry, the result may be false although this call
+   * has written the object. */
   create(name: string, body: string): Promise<boolean> {
     return this.#retried(() => this.#store.create(name, body));
   }
@@ -87,7 +92,8 @@ export class RetryingStore implements ObjectStore {
     return this.#retried(() => this.#store.delete(name));
   }
 
-  /** Yields all items. @param open begins after the last one that was `taken` */
+  /** Yields all items of an iterator, and opens the iterator again after a transient error.
+   * @param open must begin after the last item that was passed to `taken` */
   async *#resuming<Item>(
     open: () => AsyncIterator<Item> | Promise<AsyncIterator<Item>>,
     taken: (item: Item) => void,
@@ -120,7 +126,9 @@ export class RetryingStore implements ObjectStore {
     }
   }
 
-  /** @param failures how many came before in a row @throws the error if no retry follows */
+  /** Waits before the next retry.
+   * @param failures the number of consecutive failures before this error
+   * @throws the error if it is not transient, or no retry is left */
   async #pauseAfter(error: unknown, failures: number): Promise<void> {
     const { code = '', name } = error as NodeJS.ErrnoException;
     const millis = pausesMillis[failures];

@@ -11,7 +11,8 @@ import type { ObjectStore } from './object-store.js';
 /** A request fails if it cannot connect, or moves no byte, within this time, milliseconds. */
 const idleMillisMax = 10_000;
 
-/** S3 takes 10,000 parts, so this allows a backup of 156 GiB. Two parts are in memory. */
+/** The size of the parts of a multipart upload, bytes. S3 takes 10,000 parts, so this allows a
+ * backup of 156 GiB. Two parts are in memory at a time. */
 const partBytes = 16 * 1024 * 1024;
 
 /** The objects of a bucket below a prefix. */
@@ -26,12 +27,14 @@ export class S3Store implements ObjectStore {
     this.#bucket = bucket;
     this.#prefix = folders.map((folder) => folder && `${folder}/`).join('');
     const { env } = process;
-    // The SDK would tell each user of Node 20 about its future releases. Ours is pinned.
+    // Without this variable, the SDK warns every user of Node 20 about its future releases. The
+    // warning does not apply, because our version of the SDK is pinned.
     env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
     this.#client = new s3.S3Client({
       region: env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || 'us-east-1',
       followRegionRedirects: true,
-      // Other services seldom have a host name for each bucket.
+      // With a custom endpoint, the bucket goes into the path: services other than AWS seldom have
+      // a host name for each bucket.
       forcePathStyle: Boolean(env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL']),
       requestHandler: { connectionTimeout: idleMillisMax, socketTimeout: idleMillisMax },
     });
@@ -69,7 +72,8 @@ export class S3Store implements ObjectStore {
       await this.#client.send(new s3.PutObjectCommand(request));
       return true;
     } catch (error) {
-      // The second means that another caller is writing it.
+      // `PreconditionFailed` means that the object exists, and `ConditionalRequestConflict` that
+      // another caller is writing it.
       const { name: code } = error as Error;
       if (code === 'PreconditionFailed' || code === 'ConditionalRequestConflict') return false;
       throw error;

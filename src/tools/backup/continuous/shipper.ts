@@ -1,12 +1,13 @@
 /**
- * Ships the committed log of a cluster to its backup folder, takes full backups, and deletes what
- * the retention no longer needs. It is a client of the cluster, and keeps nothing on its own: the
- * folder shows where to continue. So it may be killed at any time, and two may run at once.
+ * Log shipping: uploads the committed log of a cluster to its backup folder, takes full backups,
+ * and deletes files that the retention no longer needs. The shipper is a client of the cluster, and
+ * keeps no state of its own: the folder shows where to continue. So a shipper may be killed at any
+ * time, and two may run at once.
  *
  * Invariants: the log in the folder has a gap only where the cluster has dropped entries before
- * they were shipped, or shipped again after the store has lost them. A full backup follows each
- * gap. The newest full backups and the log after them are never deleted. No readable file is put
- * among encrypted ones.
+ * they were shipped, or before they were shipped again after the store lost them. A full backup
+ * follows each gap. The newest full backups and the log after them are never deleted. No
+ * unencrypted file is put among encrypted files.
  */
 
 import { EventEmitter, once } from 'node:events';
@@ -17,74 +18,86 @@ import type { Entry, Index } from '../../../raft/types.js';
 import type { LogRead } from '../../../replica/api.js';
 import { type BackupFolder, endOfLog, type LogPoint } from './backup-folder.js';
 
-/** A file of the log ends at about this size, before compression. */
+/** An uploaded log file ends at about this size, bytes before compression. */
 const fileBytesMax = 8 * mebibyte;
 
-/** The pause after a full backup that failed, milliseconds. It doubles with each failure. */
+/** The pause after a failed full backup, milliseconds. The pause doubles with each failure, up to
+ * `max`. */
 const retryMillis = { first: 60_000, max: 3_600_000 };
 
-/** A full backup may take until the next is due, and at least this long, milliseconds. */
+/** A running full backup is reported as an error when the next backup is due, but not before this
+ * time has passed, milliseconds. */
 const fullMillisMin = 3_600_000;
 
-/** How often the folder is checked for lost files and those of a copy, milliseconds. */
+/** How often the folder is checked for lost files, and for files that a copy of this cluster has
+ * written, milliseconds. */
 const checkMillis = 30_000;
 
-/** The times of entries go back by less than this, unless a clock is wrong, milliseconds. */
+/** The time of a log entry is less than this before the time of an earlier entry, unless a clock is
+ * wrong, milliseconds. */
 const skewMillisMax = 60_000;
 
-/** What is shipped, and how long it is kept. */
+/** Which cluster is backed up, how often, and how long the backups are kept. */
 export interface ShippingPlan {
   readonly clusterId: string;
   /** The time between full backups, milliseconds. */
   readonly everyMillis: number;
-  /** Every moment this far back stays restorable, milliseconds. */
+  /** Every moment up to this far in the past stays restorable, milliseconds. */
   readonly retentionMillis: number;
 }
 
 export interface ShipperDeps {
   readonly folder: BackupFolder;
-  /** Reads committed entries. @throws QuorateError TRIMMED if the first of them was dropped */
+  /** Reads committed entries, beginning at `from`.
+   * @throws QuorateError TRIMMED if the cluster has dropped the entry at `from` */
   readonly readLog: (from: Index) => Promise<LogRead>;
   /** Takes and verifies a backup, calls `use`, and removes the file. */
   readonly withBackup: (use: (file: string, point: LogPoint) => Promise<void>) => Promise<void>;
-  /** Old files stay for now. */
+  /** Reports that old backups could not be deleted, and stay for now. */
   readonly pruneFailed: (reason: string) => void;
-  /** Files have disappeared from the folder. They are shipped again, or a full backup follows. */
+  /** Reports that files have disappeared from the folder. Their entries are uploaded again, or a
+   * full backup follows. */
   readonly filesLost: () => void;
   readonly wallMillis: () => number;
 }
 
-/** How far the log is shipped. */
+/** The last log entry that is uploaded, with the revision there. */
 interface Position extends Omit<LogPoint, 'timeMillis'> {
-  /** The entry at `index`, if it could be read. */
+  /** The entry at `index`; undefined if it could not be read. The next file repeats this entry, to
+   * show which log it continues. */
   readonly entry: Entry | undefined;
 }
 
-/** The shipping of one cluster. */
+/** Uploads the log and the full backups of one cluster. */
 export class Shipper {
   /** When the newest full backup was taken, milliseconds since 1970; 0: unknown, or never. */
   fullAt = 0;
-  /** The full backup in progress. It never rejects. */
+  /** The full backup in progress; null if there is none. The promise never rejects. */
   takingFull: Promise<void> | null = null;
   readonly #plan: ShippingPlan;
   readonly #deps: ShipperDeps;
   readonly #events = new EventEmitter();
   #position: Position | null = null;
-  /** The end of a gap that no full backup follows yet; null: there is none. */
+  /** The last index of a gap in the uploaded log that no full backup follows yet; null if there is
+   * no such gap. */
   #gapEnd: Index | null = null;
-  /** The last entry of the newest full backup; null: the folder has none. */
+  /**
+   * The index of the last entry in the newest full backup; null if the folder has no full backup.
+   */
   #fullIndex: Index | null = null;
-  /** The log after this entry is not checked for a copy's files yet, and the last check's time. */
+  /** Log files up to this index have been checked for files that a copy of this cluster has
+   * written. `#checkedAt` is the time of the last check, milliseconds since 1970. */
   #checkedIndex: Index = 0;
   #checkedAt = 0;
-  /** The times in the names of the files of the log that were written since then. */
+  /** The times in the names of the log files that this shipper has written since the last check.
+   * They tell its own files from the files of other writers. */
   readonly #ownTimes = new Set<number>();
-  /** Why the last full backup failed, or another one is needed; null: it succeeded. */
+  /** Why the last full backup failed, or why another full backup is needed; null if all is well. */
   #fullError: string | null = null;
   #fullBeganAt = 0;
   #failedAt = 0;
   #pauseMillis = 0;
-  /** When old files were last deleted because an upload had failed. */
+  /** When old files were last deleted because an upload had failed, milliseconds since 1970. */
   #prunedAt = 0;
 
   constructor(plan: ShippingPlan, deps: ShipperDeps) {
@@ -92,12 +105,13 @@ export class Shipper {
     this.#deps = deps;
   }
 
-  /** The last entry in the folder; 0: unknown. */
+  /** The index of the last log entry in the folder; 0 if it is not known yet. */
   get index(): Index {
     return this.#position?.index ?? 0;
   }
 
-  /** What is wrong although the log is shipped; null: nothing. A first backup may take its time. */
+  /** A problem with full backups, although the log is being uploaded; null if there is none. The
+   * gap before a cluster's first full backup is no problem. */
   get error(): string | null {
     const deadline = this.#fullBeganAt + Math.max(this.#plan.everyMillis, fullMillisMin);
     if (this.takingFull !== null && this.#deps.wallMillis() > deadline) {
@@ -108,9 +122,9 @@ export class Shipper {
   }
 
   /**
-   * Writes one file of the log, if there are new entries, and begins a full backup if one is due.
-   * After an error it can be called again.
-   * @returns whether the folder now has all that was committed before the call
+   * Uploads one log file, if there are new entries, and begins a full backup if one is due. May be
+   * called again after an error.
+   * @returns whether the folder now has all entries that were committed before the call
    * @throws QuorateError when the store fails, or is used by a copy of this cluster
    */
   async ship(): Promise<boolean> {
@@ -148,14 +162,15 @@ export class Shipper {
     return { index: end.index, revision: end.revision, entry };
   }
 
-  /** Now and then, checks that the shipped entries can be restored from the newest full backup: a
-   * disk may have been unmounted, or a file deleted. So an idle cluster uses its store too. */
+  /** Whether uploaded entries can no longer be restored from the newest full backup, because a disk
+   * was unmounted or a file was deleted. Checks only every `checkMillis`. The check also makes an
+   * idle cluster notice a failing store. */
   async #hasLostFiles({ index }: Position): Promise<boolean> {
     const { folder, wallMillis } = this.#deps;
     if (Math.abs(wallMillis() - this.#checkedAt) < checkMillis) return false;
     const fullIndex = this.#fullIndex;
     const newest = (await folder.files('full', fullIndex ?? 0)).at(-1);
-    // A known gap is an alarm already, until the next full backup.
+    // The check begins after a known gap. That gap is reported already, until the next full backup.
     const from = { index: Math.max(this.#gapEnd ?? 0, newest?.index ?? fullIndex ?? 0) };
     const logs = await folder.files('log', Math.min(from.index, this.#checkedIndex) + 1);
     folder.checkEncryption(logs);
@@ -165,15 +180,19 @@ export class Shipper {
     return end.index < index || (fullIndex !== null && newest === undefined);
   }
 
-  /** A cluster on cloned disks has the same id, and so the same folder. A restore takes the files
-   * with the highest index. So the cluster that is behind must stop, and the one that is ahead
-   * needs a full backup after the files of the other. */
+  /**
+   * Detects log files from a copy of this cluster. A cluster on cloned disks has the same id, and
+   * so the same folder. A restore takes the files with the highest index. So the cluster that is
+   * behind must stop uploading, and the cluster that is ahead needs a full backup after the other's
+   * files.
+   */
   async #checkForCopy(logs: readonly LogPoint[]): Promise<void> {
     const other = logs.findLast(({ timeMillis }) => !this.#ownTimes.has(timeMillis));
     if (other !== undefined) {
       const read = await this.#read(other.index);
       if (!(await this.#isPast(other, read))) throw this.#usedByCopy();
-      // The shipper of an earlier leader may have written it.
+      // The shipper of an earlier leader may have written the file. The file is from a copy only if
+      // its time differs from the time of our entry at that index.
       if (typeof read !== 'number' && read.entries[0]?.timeMillis !== other.timeMillis) {
         this.#gapEnd = read.appliedIndex;
         this.#fullError = this.#usedByCopy().message;
@@ -187,14 +206,16 @@ export class Shipper {
     return new QuorateError('WRONG_CLUSTER', `${message}: give each its own backup-to`);
   }
 
-  /** Whether the log of this cluster has passed a point. @param read from there on */
+  /** Whether this cluster's log has reached a point.
+   * @param read the result of `#read` at that point */
   async #isPast(point: LogPoint, read: LogRead | Index): Promise<boolean> {
     if (typeof read !== 'number') return read.appliedIndex >= point.index;
     const [later] = (await this.#deps.readLog(read)).entries;
     return later === undefined || later.timeMillis > point.timeMillis - skewMillisMax;
   }
 
-  /** @returns the entries, or the index at which the log begins if that is after `from`. */
+  /** Reads committed entries, beginning at `from`.
+   * @returns the entries, or the index at which the log begins if that is after `from`. */
   #read(from: Index): Promise<LogRead | Index> {
     return this.#deps.readLog(from).catch((error: unknown) => {
       if (!hasCode(error, 'TRIMMED')) throw error;
@@ -202,7 +223,8 @@ export class Shipper {
     });
   }
 
-  /** Leaves a gap up to the newest entry. */
+  /** Continues at the newest applied entry, and records the skipped entries as a gap that a full
+   * backup must follow. */
   async #skipToEnd(): Promise<Position> {
     const { appliedIndex, revision } = await this.#deps.readLog(Number.MAX_SAFE_INTEGER);
     this.#gapEnd = appliedIndex;
@@ -243,7 +265,8 @@ export class Shipper {
 
   #isFullDue(): boolean {
     const now = this.#deps.wallMillis();
-    // The clock may have been set back.
+    // The difference is absolute, because a clock that was set back would otherwise prolong the
+    // pause.
     if (Math.abs(now - this.#failedAt) < this.#pauseMillis) return false;
     const isOld = now >= this.fullAt + this.#plan.everyMillis;
     return isOld || this.#gapEnd !== null || this.fullAt > now + futureBackupMillisMax;
@@ -254,7 +277,8 @@ export class Shipper {
     this.#fullBeganAt = wallMillis();
     try {
       await withBackup(async (file, point) => {
-        // The next shipper continues at the newest full backup, so the log must reach it first.
+        // The next shipper continues at the newest full backup. If the backup were uploaded before
+        // the log reaches it, the log would keep a gap.
         while ((this.#position?.index ?? 0) < point.index) await once(this.#events, 'shipped');
         await folder.putFull(point, file);
         [this.fullAt, this.#fullIndex] = [point.timeMillis, point.index];
@@ -273,17 +297,19 @@ export class Shipper {
     this.takingFull = null;
   }
 
-  /** An upload has failed, perhaps because the store is full. Deletes what the retention allows. */
+  /** Deletes the files that the retention no longer needs, after a failed upload: the store may be
+   * full. */
   async #makeSpace(): Promise<void> {
     const now = this.#deps.wallMillis();
     if (Math.abs(now - this.#prunedAt) < checkMillis) return;
     this.#prunedAt = now;
-    // The error of the upload is reported.
+    // An error here is ignored, because the error of the failed upload is reported already.
     await this.#prune().catch(() => {});
   }
 
-  /** Keeps the last full backup before the retention begins, and all after it. The clock may be
-   * wrong, so it also keeps as many as the schedule takes in that time. */
+  /** Deletes old backups. Keeps the last full backup before the retention period, and all files
+   * after it. The clock may be wrong, so at least as many full backups are kept as the schedule
+   * takes in that period. */
   async #prune(): Promise<void> {
     const { folder, wallMillis } = this.#deps;
     const fulls = await folder.files('full');

@@ -1,6 +1,6 @@
 /**
- * Writes the keys, their history, the leases and the users of a cluster as a snapshot file of etcd
- * (etcd-file.ts). It takes a backup first, and converts it.
+ * Exports the keys, their history, the leases and the users of a cluster as a snapshot file of etcd
+ * (api/etcd/files/etcd-file.ts). The export takes a backup first, and converts the backup.
  */
 
 import * as fs from 'node:fs';
@@ -11,7 +11,8 @@ import { toHex } from '../../../base/text/hex.js';
 import { type Reported, withSavedState } from '../../backup/backup.js';
 import { saveFile } from '../../backup/save-file.js';
 
-/** A file that was written, and the number of streams, which are not in it. */
+/** The summary of an exported etcd snapshot, with the number of streams, which the export leaves
+ * out. */
 export interface Exported extends EtcdSummary {
   readonly streams: number;
 }
@@ -27,7 +28,7 @@ export function exportEtcd(
   reported: Reported,
 ): Promise<Exported> {
   return withSavedState(path.dirname(file), save, reported, async (machine) => {
-    /** The last part is the hash of all others. */
+    /** The part that was written last. At the end, this is the SHA-256 of all other parts. */
     let last: Uint8Array = new Uint8Array(0);
     const parts = function* (): Generator<Uint8Array> {
       for (const part of etcdStorage.snapshot(machine)) {

@@ -1,9 +1,10 @@
 /**
  * Translates etcd's flags, environment variables and configuration file into Quorate's settings. So
- * a unit file or a static pod only needs another program. Source: etcd's file `etcdmain/help.go`.
+ * a systemd unit or a static pod for etcd only needs to name another program. Source: etcd's file
+ * `etcdmain/help.go`.
  *
- * Invariant: no setting is dropped without a word. Each is used, rejected, or named in a warning.
- * One that limits who may connect is rejected if it cannot be used.
+ * Invariant: no setting is dropped silently. Each is used, rejected, or named in a warning. A
+ * setting that limits who may connect is rejected if it cannot be used.
  */
 
 import { existsSync, readFileSync } from 'node:fs';
@@ -21,15 +22,16 @@ export interface Translation {
   readonly warnings: readonly string[];
 }
 
-/** What etcd would be started with. */
+/** The arguments and the environment with which etcd would be started. */
 export interface EtcdStart {
   readonly args: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Whether the operator has given the secret of a cluster. */
+  /** Whether the operator has given the cluster's secret, with which Quorate's servers trust each
+   * other. */
   readonly hasSecret: boolean;
 }
 
-/** Settings that only need another name. */
+/** The settings of etcd that only need another name, with their names in Quorate. */
 const renamed: Readonly<Record<string, string>> = {
   'cert-file': 'certFile',
   'key-file': 'keyFile',
@@ -43,21 +45,25 @@ const renamed: Readonly<Record<string, string>> = {
   'auto-compaction-retention': 'autoCompactionRetention',
 };
 
-/** Limits that may be higher in etcd: their names here, and the highest values. */
+/** The limits that may be higher in etcd than Quorate allows, each with its name in Quorate and its
+ * highest value. */
 const limits: Readonly<Record<string, readonly [string, number]>> = {
   'max-txn-ops': ['maxTxnOps', txnOpsMax],
   'max-request-bytes': ['maxRequestBytes', commandBytesMax],
 };
 
-/** etcd keeps its history until its quota is full, which is 2 GiB by default. */
+/** The size limit for the history of keys, MiB. etcd keeps its history until its quota is full,
+ * which is 2 GiB by default. */
 const historyMib = 2048;
 
 const ownAuthority = 'use an authority that signs only the allowed clients';
 
-/** Settings that must not be ignored, and what to do instead. */
+/** The settings of etcd that Quorate neither supports nor may ignore, each with advice on what to
+ * do instead. */
 const rejected: Readonly<Record<string, string>> = {
   'client-cert-allowed-hostname': ownAuthority,
-  // Their names in the configuration file.
+  // These two are the names that the restrictions on client certificates have in etcd's
+  // configuration file.
   'allowed-hostname': ownAuthority,
   'allowed-cn': ownAuthority,
   'force-new-cluster': 'use quorate members force-new-cluster',
@@ -66,17 +72,20 @@ const rejected: Readonly<Record<string, string>> = {
   'discovery-endpoints': 'list the members in initial-cluster',
 };
 
-/** Settings that are text. For all others, false and 0 mean the default. */
+/** Matches the names of settings whose values are text. For all other settings, false and 0 mean
+ * the default. */
 const textSetting = /(?:name|dir|file|token|cn|whitelist)$/;
 
-/** The sections of the configuration file, and how the flags for their keys begin. */
+/** The sections of etcd's configuration file, each with the prefix that turns its keys into names
+ * of flags. */
 const sections: Readonly<Record<string, string>> = {
   'client-transport-security': '',
   'peer-transport-security': 'peer-',
   'discovery-config': 'discovery-',
 };
 
-/** @throws QuorateError BAD_REQUEST if Quorate cannot do what a setting asks for */
+/** Translates the settings with which etcd would be started into Quorate's settings.
+ * @throws QuorateError BAD_REQUEST if Quorate cannot do what a setting asks for */
 export function translateEtcdFlags(start: EtcdStart): Translation {
   const given = new EtcdSettings(start);
   for (const [name, todo] of Object.entries(rejected)) {
@@ -102,7 +111,8 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
     flags[own] = isHigher ? most : value;
     if (isHigher) warnings.push(`${name} is lowered to ${most}`);
   }
-  // etcd listens on localhost by default. So its flags contain the operator's decision.
+  // etcd listens only on localhost by default. So flags that name another address show that the
+  // operator wants the server reachable, and `open` is set for them.
   const decides = !start.hasSecret && !start.environment['QUORATE_OPEN'];
   if (decides && reachesOthers(flags)) flags['open'] = true;
   const ignored = given.rest.join(', ');
@@ -118,7 +128,7 @@ function reachesOthers({ listen, etcdListen, metricsListen }: RawConfig): boolea
   return addresses.some((address) => !isLoopbackHost(hostOf(address)));
 }
 
-/** The port for peers becomes the one port of the server. */
+/** Translates etcd's settings for peers. etcd's peer port becomes the server's main port. */
 function peerFlags(given: EtcdSettings, id: string, start: EtcdStart): RawConfig {
   const [listen = new URL('http://localhost:2380'), ...more] = given.urls('listen-peer-urls');
   if (more.length > 0) throw wrong('listen-peer-urls: give one URL; 0.0.0.0 is all interfaces');
@@ -135,7 +145,7 @@ function peerFlags(given: EtcdSettings, id: string, start: EtcdStart): RawConfig
   if (!isNew && peers.length === 0 && peersSrv === undefined) {
     throw wrong('initial-cluster: list the existing members');
   }
-  // As in etcd, each record is a member of the new cluster.
+  // As in etcd, each DNS SRV record counts as a member of the new cluster.
   const ofRecords =
     peersSrv === undefined || start.environment['QUORATE_EXPECT'] ? undefined : 'srv';
   const expect = peers.length > 0 ? count : ofRecords;
@@ -151,8 +161,8 @@ function peerFlags(given: EtcdSettings, id: string, start: EtcdStart): RawConfig
   };
 }
 
-/** The names that etcd asks for `discovery-srv`. Their records have the ports for peers. Source:
- * `GetDNSClusterNames` in etcd's file `embed/config.go`. */
+/** The DNS SRV names that etcd looks up for `discovery-srv`. Their records have the peer ports.
+ * Source: `GetDNSClusterNames` in etcd's file `embed/config.go`. */
 function srvNames(given: EtcdSettings): string | undefined {
   const domain = given.take('discovery-srv');
   if (domain === undefined) return undefined;
@@ -161,8 +171,9 @@ function srvNames(given: EtcdSettings): string | undefined {
   return `_etcd-server-ssl${rest},_etcd-server${rest}`;
 }
 
-/** Reads etcd's `initial-cluster`: the number of members, and the addresses of all but one.
- * @throws QuorateError BAD_REQUEST if it is malformed, or lacks that member */
+/** Parses etcd's `initial-cluster`. Returns the number of members, and the addresses of all members
+ * except `id`.
+ * @throws QuorateError BAD_REQUEST if the text is malformed, or lacks the member `id` */
 export function initialCluster(
   text: string | undefined,
   id: string,
@@ -185,7 +196,7 @@ function clientFlags(
 ): RawConfig {
   const named = [...given.urls('listen-client-urls'), ...given.urls('listen-client-http-urls')];
   const listen = named.length > 0 ? named : [new URL('http://localhost:2379')];
-  // As in etcd, it has no effect without a URL that needs it.
+  // As in etcd, `auto-tls` has no effect unless a client URL uses https.
   const hasHttps = listen.some(({ protocol }) => protocol === 'https:');
   const autoTls = (hasHttps && given.take('auto-tls') !== undefined) || undefined;
   const hasCert = flags['certFile'] !== undefined || autoTls;
@@ -227,14 +238,15 @@ function tokenFlags(given: EtcdSettings, warnings: string[]): RawConfig {
 }
 
 function otherFlags(given: EtcdSettings, hasHeartbeat: boolean, warnings: string[]): RawConfig {
-  // A heartbeat that was chosen for etcd fits etcd's default timeout.
+  // If only the heartbeat interval is given, the election timeout is etcd's default. The interval
+  // was chosen for that timeout, and may not fit Quorate's default.
   const timeout = millisOf(given.take('election-timeout'), 1) ?? (hasHeartbeat ? 1000 : undefined);
   const [metrics, ...more] = given.urls('listen-metrics-urls');
   if (more.length > 0) warnings.push('listen-metrics-urls: only the first URL is used');
   return {
     electionTimeoutMin: timeout,
     electionTimeoutMax: timeout && 2 * timeout,
-    // In the configuration file, it is a number of nanoseconds.
+    // In etcd's configuration file, this interval is a plain number of nanoseconds.
     watchProgressNotifyInterval: millisOf(given.take('watch-progress-notify-interval'), 1e-6),
     metricsListen: metrics && addressOf(metrics),
     metricsTls: metrics?.protocol === 'https:' || undefined,
@@ -243,7 +255,8 @@ function otherFlags(given: EtcdSettings, hasHeartbeat: boolean, warnings: string
   };
 }
 
-/** The settings of etcd. Each is taken once; the rest has no effect. */
+/** The settings that were given for etcd. `take` removes a setting, so the settings that remain at
+ * the end are known to have no effect. */
 class EtcdSettings {
   /** Flags and variables that have no effect because there is a configuration file. */
   readonly replaced: readonly string[] = [];
@@ -271,7 +284,7 @@ class EtcdSettings {
     }
   }
 
-  /** The settings that were not taken. */
+  /** The names of the settings that were not passed to `take`, and so have no effect. */
   get rest(): readonly string[] {
     return [...this.#values.keys()];
   }
@@ -287,7 +300,8 @@ class EtcdSettings {
     return (this.take(name)?.split(',') ?? []).map((text) => urlOf(name, text.trim()));
   }
 
-  /** An empty value sets nothing. */
+  /** Stores a setting, without the prefix `experimental-`. An empty value unsets the setting,
+   * except for `name`. */
   #set(name: string, value: unknown): void {
     const plain = name.replace(/^experimental-/, '');
     const text = String(value ?? '');
@@ -323,7 +337,8 @@ function urlsOf(urls: readonly URL[]): string | undefined {
   return urls.map((url) => `${url.protocol}//${addressOf(url)}`).join(',') || undefined;
 }
 
-/** A duration of Go, such as `1m30s`. @param bareMillis the unit of a number without one */
+/** Parses a duration in Go's notation, such as `1m30s`, into milliseconds.
+ * @param bareMillis the milliseconds per unit of a number that has no unit */
 function millisOf(text: string | undefined, bareMillis?: number): number | undefined {
   const millis = text === undefined ? undefined : parseDuration(text, bareMillis);
   if (millis === null) throw wrong(`"${text}" is not a time such as 5s`);

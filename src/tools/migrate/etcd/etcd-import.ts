@@ -1,6 +1,6 @@
 /**
- * Reads a snapshot file of etcd (etcd-file.ts) into a machine. It checks the hash first. Memory:
- * one page of the file, and one batch of rows.
+ * Reads a snapshot file of etcd (api/etcd/files/etcd-file.ts) into a state machine, after checking
+ * the file's hash. Memory: one page of the file, and one batch of changes to the store.
  */
 
 import { createHash } from 'node:crypto';
@@ -36,13 +36,13 @@ import { ImportRows } from '../import-rows.js';
 
 const hashBytes = 32;
 
-/** Changes between two turns of the event loop, in which Ctrl-C is handled. */
+/** The import yields to the event loop after this many changes, so that Ctrl-C is handled. */
 const changesPerTurn = 10_000;
 
-/** Most bytes of a key that an error shows. */
+/** The maximum number of bytes of a key that an error message shows. */
 const shownBytesMax = 200;
 
-/** Whether a file begins like a snapshot of etcd. False if it cannot be read. */
+/** Whether a file begins like a snapshot of etcd. False if the file cannot be read. */
 export function isEtcdSnapshot(file: string): boolean {
   let opened: number | null = null;
   try {
@@ -55,14 +55,16 @@ export function isEtcdSnapshot(file: string): boolean {
   }
 }
 
-/** Reads a file, only to check it. @throws QuorateError as `importEtcd` does. */
+/** Verifies a snapshot of etcd by importing it into a temporary state.
+ * @throws QuorateError as `importEtcd` does. */
 export function verifyEtcd(file: string, reported: Reported): Promise<EtcdSummary> {
   return withTemporaryStore(file, tmpdir(), async (store) => {
     return (await importEtcd(file, reported, new ImportRows(store))).summary;
   });
 }
 
-/** @param bump the least amount by which the revision rises
+/** Reads a snapshot file of etcd into a new state machine.
+ * @param bump the least amount by which the revision rises
  * @throws QuorateError when the file is damaged, or its contents are beyond the limits. */
 export async function importEtcd(
   file: string,
@@ -97,7 +99,8 @@ async function checkedHash(
   length: number,
   reported: Reported,
 ): Promise<string> {
-  // Pages are multiples of 512 bytes.
+  // The size of a bbolt file is a multiple of 512 bytes. With any other length before the hash, the
+  // hash is missing.
   if (length <= 0 || length % 512 !== 0) {
     throw new WireError('it has no SHA-256 at its end, so it is cut off or from a data directory');
   }
@@ -134,7 +137,8 @@ async function stateOf(
   for (const entry of reader.entries('key')) {
     const pair = pairOf(entry);
     revision = Math.max(revision, pair.modRevision);
-    // An entry without a key only raises the revision. A key that is too long is gone by now.
+    // An entry without a key only raises the revision. A key that is too long can only be a
+    // deletion here, because `pairOf` rejects other entries with such a key.
     if (pair.key.length > 0 && pair.key.length <= keyBytesMax) importing.change(pair);
     await rows.drain();
     if (++changes % changesPerTurn > 0) continue;

@@ -1,5 +1,6 @@
 /**
- * One connection to a running etcd, with the calls that `quorate mirror` needs. They only read.
+ * One connection to a running etcd, with the calls that `quorate mirror` needs. The calls only
+ * read.
  *
  * Invariant: each call ends within `answerMillis`, and throws only SourceError.
  */
@@ -16,15 +17,17 @@ import { MessageSplitter, prefixOf } from '../../../proto/grpc/message-splitter.
 import { decode, encode, type MessageType, type Writable } from '../../../proto/protobuf.js';
 import { readableMessage } from '../../../transport/network/tls-errors.js';
 
-/** Time limit of a call. etcd itself gives up after about 7 s, but a large page takes longer. */
+/** The time limit of a call to etcd, milliseconds. etcd itself gives up after about 7 s, but a
+ * large page of keys takes longer. */
 const answerMillis = 30_000;
 
-/** As a key, the lowest one; as the end of a range, "to the last key". */
+/** One zero byte. In etcd, this is the lowest key, and as the end of a range it means "up to the
+ * last key". */
 export const firstKey = Uint8Array.of(0);
 
 /** Where etcd is, and how to log in. */
 export interface SourceAddress {
-  /** `http://HOST:PORT` or `https://HOST:PORT` */
+  /** The URL of etcd: `http://HOST:PORT` or `https://HOST:PORT`. */
   readonly url: string;
   /** Certificates and the key for TLS, in PEM. */
   readonly tls?: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer };
@@ -34,7 +37,7 @@ export interface SourceAddress {
 /** A key of etcd. A deletion has version 0. */
 export type SourceKey = Omit<kv.KeyValue, 'lease'> & { readonly lease: LeaseId };
 
-/** A call failed. The connection must not be used any more. */
+/** A call to etcd has failed. The connection must not be used any more. */
 export class SourceError extends Error {
   override readonly name = 'SourceError';
 
@@ -52,16 +55,19 @@ export class EtcdSource {
   #token: { readonly token?: string } = {};
 
   constructor({ url, tls }: SourceAddress) {
-    // With Node's default of 64 KiB, a distant etcd would wait most of the time.
+    // With Node's default flow-control window of 64 KiB, a distant etcd would wait most of the
+    // time.
     const windowBytes = 4 * 1024 * 1024;
     this.#session = http2.connect(url, { ...tls, settings: { initialWindowSize: windowBytes } });
     this.#session.on('connect', () => this.#session.setLocalWindowSize(2 * windowBytes));
-    // The calls report it.
+    // Errors of the session are reported by its calls. Without a listener, an error would crash the
+    // process.
     this.#session.on('error', () => undefined);
   }
 
   close(): void {
-    // Not in the middle of a read (docs/adr/0023).
+    // The session is destroyed in a later turn of the event loop, because Node can crash if a
+    // session ends in the middle of a read (docs/adr/0023).
     setImmediate(() => this.#session.destroy());
   }
 
@@ -76,7 +82,8 @@ export class EtcdSource {
     return { cluster: header?.cluster_id, revision: header?.revision ?? 0 };
   }
 
-  /** At most `limit` keys from `key` on, and the number of all keys from there on. */
+  /** Reads at most `limit` keys at a revision, beginning at `key`. The result also counts all keys
+   * from `key` on. */
   async page(key: Uint8Array, revision: number, limit: number) {
     const page = await this.#range({ key, range_end: firstKey, revision, limit });
     return { ...page, kvs: page.kvs.map(sourceKey) };
@@ -88,13 +95,14 @@ export class EtcdSource {
     return leases.map(({ ID }) => leaseIdOf64(ID));
   }
 
-  /** The full duration of a lease; 0: it has ended. */
+  /** The time to live that a lease was granted with, seconds; 0 if the lease has ended. */
   async leaseSeconds(ID: LeaseId): Promise<number> {
     const types = [lease.LeaseTimeToLiveRequest, lease.LeaseTimeToLiveResponse] as const;
     return (await this.#call('Lease/LeaseTimeToLive', types, { ID })).grantedTTL;
   }
 
-  /** Watches all keys. @returns a function that waits for the next changes: whole revisions. */
+  /** Watches all keys.
+   * @returns a function that waits for the next changes, which are always whole revisions. */
   watch(start_revision: number): () => Promise<readonly SourceKey[]> {
     const types = [kv.WatchRequest, kv.WatchResponse] as const;
     const create_request = { key: firstKey, range_end: firstKey, start_revision };
@@ -122,12 +130,13 @@ export class EtcdSource {
   ): Promise<R> {
     const next = this.#open(method, types, request);
     const [answer] = await next();
-    // Node keeps a stream until it is read to its end.
+    // Read once more, because Node keeps a stream in memory until it is read to its end.
     await next().catch(() => undefined);
     return answer as R;
   }
 
-  /** Sends a request. @returns a function that waits for one or more answers. */
+  /** Starts a gRPC call with one request.
+   * @returns a function that waits for one or more responses. */
   #open<Q, R>(
     method: string,
     [requestType, answerType]: readonly [MessageType<Q>, MessageType<R>],
@@ -144,7 +153,8 @@ export class EtcdSource {
     const bytes = encode(requestType, request);
     const framed = Buffer.concat([prefixOf(bytes.length), bytes]);
     const answers = answersOf(stream);
-    // A proxy would end the watch with its requests.
+    // The request stream of a watch stays open, because a proxy would end the watch when its
+    // requests end.
     if (method === 'Watch/Watch') stream.write(framed);
     else stream.end(framed);
     return async () => {
@@ -168,7 +178,8 @@ function sourceKey(pair: kv.KeyValue): SourceKey {
 
 const connectionLost = 'the connection was closed';
 
-/** @returns a function that waits for one or more messages. etcd waits while it is not called. */
+/** Splits a response stream into gRPC messages. Flow control stops etcd while nobody reads.
+ * @returns a function that waits for one or more messages. */
 function answersOf(stream: http2.ClientHttp2Stream): () => Promise<readonly Uint8Array[]> {
   let why = connectionLost;
   for (const event of ['response', 'trailers']) {
@@ -176,7 +187,8 @@ function answersOf(stream: http2.ClientHttp2Stream): () => Promise<readonly Uint
       why = String(headers['grpc-message'] || why);
     });
   }
-  // The iterator reports it.
+  // Errors of the stream are reported by its iterator. Without a listener, an error could crash the
+  // process.
   stream.on('error', () => undefined);
   const chunks: AsyncIterator<Buffer> = stream[Symbol.asyncIterator]();
   const splitter = new MessageSplitter();

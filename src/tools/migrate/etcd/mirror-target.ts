@@ -1,9 +1,9 @@
 /**
- * The cluster into which `quorate mirror` writes. Its leases are renewed while the mirror runs,
- * because their holders still renew them in etcd.
+ * The Quorate cluster into which `quorate mirror` writes. The copied leases are renewed while the
+ * mirror runs, because their holders still renew them only in etcd.
  *
  * Invariant: the mirror is the only writer. It overwrites no key that somebody else has written
- * since it began, and it fails as soon as it sees a revision that is not its own.
+ * since the mirror began, and it fails as soon as it sees a revision that is not its own.
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -16,22 +16,26 @@ import type { Client } from '../../../client/client.js';
 import type { KeyAction } from '../../../client/types/key-shapes.js';
 import type { SourceKey } from './etcd-source.js';
 
-/** Most operations that are sent together. */
+/** The maximum number of changes in one transaction, and of leases that are granted at once. */
 const batchOpsMax = 128;
 
-/** A key as it must be. Version 0: it must not exist. */
+/** The state that a key must get in the target cluster. Version 0 means that the key must be
+ * deleted. */
 export type Change = Pick<SourceKey, 'key' | 'value' | 'lease' | 'version'>;
 
 /** Returns the duration of a lease in etcd, seconds; 0: it has ended. */
 export type LeaseSeconds = (lease: LeaseId) => Promise<number>;
 
-/** Duration of a lease that has ended in etcd. Its keys are deleted by one of the next changes. */
+/** The time to live for the copy of a lease that has already ended in etcd, milliseconds. One of
+ * etcd's next changes deletes the lease's keys. */
 const endedLeaseMillis = 60_000;
 
-/** Longest time between two renewals of a lease: at most this much of it is gone at the switch. */
+/** The longest time between two renewals of a lease, milliseconds. When clients switch from etcd, a
+ * lease has lost at most this much of its time to live. */
 const renewalMillisMax = 5000;
 
-/** Time between two looks at the leases; short compared with etcd's usual minimum of 2 s. */
+/** The time between two checks for leases that are due for renewal, milliseconds. It is short
+ * compared with etcd's usual minimum time to live of 2 s. */
 const pollMillis = 200;
 
 /** The mirror waits this long for a cluster that is not available: a day. */
@@ -54,7 +58,9 @@ export class MirrorTarget {
     return this.#leases.keys();
   }
 
-  /** Takes the cluster over. @returns its revision, which is now far above `etcdRevision`. */
+  /** Prepares the target cluster: checks that it is empty or may be overwritten, and raises its
+   * revision.
+   * @returns the cluster's revision, which is now far above `etcdRevision`. */
   async begin(etcdRevision: number, mayOverwrite: boolean): Promise<number> {
     const client = this.#client;
     for (let after: LeaseId | undefined = 0; after !== undefined; ) {
@@ -82,13 +88,15 @@ export class MirrorTarget {
     }
   }
 
-  /** @throws CommandError if somebody else has changed a key. */
+  /** Checks that the cluster's revision is still the mirror's own.
+   * @throws CommandError if somebody else has changed a key. */
   async check(): Promise<void> {
     const { revision } = await this.#client.txn({}, this.#limits);
     if (revision !== this.#revision) throw otherWriter();
   }
 
-  /** Makes a range of keys equal to `pairs`. @param to undefined: up to the last key */
+  /** Makes a range of keys in the cluster equal to `pairs`.
+   * @param range without `to`, the range extends to the last key */
   async replace(
     range: { readonly from: Uint8Array; readonly to?: Uint8Array },
     pairs: readonly SourceKey[],
@@ -111,7 +119,8 @@ export class MirrorTarget {
     await this.apply([...changes.values()], seconds);
   }
 
-  /** Applies changes. Of several changes of a key, it applies only the last. */
+  /** Writes changes to the cluster in batches. Of several changes of one key, only the last is
+   * written. */
   async apply(changes: readonly Change[], seconds: LeaseSeconds): Promise<void> {
     let batch: Change[] = [];
     let bytes = 0;
@@ -129,12 +138,14 @@ export class MirrorTarget {
     await this.#write(batch, seconds);
   }
 
-  /** Grants the leases that are missing. */
+  /** Grants each of these leases that the target cluster does not have yet, with its duration in
+   * etcd. */
   async grant(leases: readonly LeaseId[], seconds: LeaseSeconds): Promise<void> {
     const missing = [...new Set(leases)].filter((id) => id !== 0 && !this.#leases.has(id));
     for (let at = 0; at < missing.length; at += batchOpsMax) {
       const some = missing.slice(at, at + batchOpsMax);
-      // etcd first: its errors must not leave a grant under way.
+      // All durations are read from etcd before the first grant, so that an error of etcd leaves no
+      // grant in flight.
       const durations = await Promise.all(some.map(seconds));
       const grants = some.map(async (lease, i) => {
         const ttlMillis = (durations[i] as number) * 1000 || endedLeaseMillis;
@@ -183,7 +194,8 @@ export class MirrorTarget {
       const some = due.splice(0, leasesPerCommandMax);
       const ttls = await this.#client.renewLeases(some, this.#limits);
       for (const [i, lease] of some.entries()) {
-        // If it has expired with keys, the revision shows that.
+        // An expired lease is just forgotten. If it had keys, their deletion has changed the
+        // revision, and `check` notices that.
         if (ttls[i] === 0) this.#leases.delete(lease);
         else if (this.#leases.has(lease)) this.#leases.set(lease, dueAt(ttls[i] as number));
       }

@@ -1,10 +1,10 @@
 /**
  * `quorate mirror`: copies the keys and leases of a running etcd at one revision, and then applies
- * its changes in rounds. After an error of etcd it connects again and continues. If etcd has
- * compacted the changes by then, it copies again.
+ * etcd's changes in rounds. After an error of etcd, the mirror connects again and continues. If
+ * etcd has compacted the changes by then, the mirror copies all keys again.
  *
- * Invariant: it reports `ready` only if the cluster has all keys and leases of etcd's newest
- * revision, as a majority of etcd's members has just confirmed it.
+ * Invariant: the mirror reports `ready` only if the cluster has all keys and leases of etcd's
+ * newest revision, as a majority of etcd's members has just confirmed it.
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
@@ -19,16 +19,17 @@ import {
 } from './etcd-source.js';
 import { MirrorTarget } from './mirror-target.js';
 
-/** Time between two rounds, or two attempts to connect. */
+/** The pause between two rounds of applying etcd's changes, or between two attempts to connect,
+ * milliseconds. */
 const roundMillis = 250;
 
-/** Keys in a page: at first, and at most. etcd counts all remaining keys for each page, so pages
- * grow until they have about `pageBytes`. */
+/** The number of keys in one read of the initial copy: at first, and at most. etcd counts all
+ * remaining keys for each read, so pages grow until they have about `pageBytes`. */
 const pageKeysFirst = 32;
 const pageKeysMax = 8192;
 const pageBytes = 4 * 1024 * 1024;
 
-/** What the mirror is doing. Revisions are those of etcd. */
+/** What the mirror is doing. The revisions are etcd's. */
 export type MirrorState =
   | { readonly state: 'copying'; readonly keys: number; readonly total: number }
   | { readonly state: 'following'; readonly revision: number; readonly behind: number }
@@ -38,11 +39,12 @@ export type MirrorState =
 /** Parameters of a mirror. */
 export interface MirrorPlan {
   readonly from: SourceAddress;
-  /** The cluster may have keys or leases, which are replaced. */
+  /** True if the target cluster may already have keys or leases, which the mirror then replaces. */
   readonly mayOverwrite: boolean;
-  /** It is ready when etcd has had no write for this time. */
+  /** The mirror reports `ready` when etcd has had no write for this time, milliseconds. */
   readonly idleMillis: number;
-  /** Called several times a second. @returns whether to go on. */
+  /** Receives the mirror's state several times a second.
+   * @returns whether the mirror should continue. */
   readonly report: (state: MirrorState) => boolean;
 }
 
@@ -64,9 +66,11 @@ class Mirror {
   readonly #ending: AbortController;
   #source: EtcdSource;
   #cluster: unknown;
-  /** The first revision of the target that the mirror uses. */
+  /** The revision of the target cluster when the mirror began. A source that reaches this revision
+   * must be the target cluster itself. */
   #firstRevision = 0;
-  /** The revision of etcd that the target has; 0: the copy is not complete. */
+  /** The revision of etcd up to which the target has all changes; 0 while the initial copy is not
+   * complete. */
   #applied = 0;
 
   constructor(target: MirrorTarget, plan: MirrorPlan, ending: AbortController) {
@@ -82,7 +86,7 @@ class Mirror {
     try {
       await this.#logIn();
       const { cluster, revision } = await this.#source.head();
-      // It fails if the user may not read all keys.
+      // This read fails early, before the target is changed, if the user may not read all keys.
       await this.#source.page(firstKey, 0, 1);
       this.#cluster = cluster;
       this.#firstRevision = await this.#target.begin(revision, mayOverwrite);
@@ -118,7 +122,8 @@ class Mirror {
     let limit = pageKeysFirst;
     for (let keys = 0, isDone = false; !isDone; ) {
       const { kvs, more, count } = await this.#source.page(from, revision, limit);
-      // The last key ends this range, and begins the next one.
+      // The last key of a page is left for the next page: it is the exclusive end of this range,
+      // and the start of the next.
       const pairs = more ? kvs.slice(0, -1) : kvs;
       const to = more ? (kvs.at(-1) as SourceKey).key : null;
       await this.#target.replace(to === null ? { from } : { from, to }, pairs, this.#seconds);
@@ -135,11 +140,13 @@ class Mirror {
   async #follow(): Promise<never> {
     const target = this.#target;
     await this.#revision();
-    // One revision early: old versions of etcd omit the deletions at the revision of a compaction.
+    // The watch begins one revision early, because old versions of etcd omit the deletions at the
+    // revision of a compaction.
     const changes = this.#source.watch(this.#applied);
     let changedAt = performance.now();
     for (;;) {
-      // In this order: all keys of a lease that is not listed were deleted up to that revision.
+      // The leases must be listed before the revision is read. Only then were all keys of an
+      // unlisted lease deleted up to that revision, so that the lease can be revoked.
       const leases = await this.#source.leases();
       const revision = await this.#revision();
       const ended = new Set(target.leases);
@@ -167,7 +174,8 @@ class Mirror {
     }
   }
 
-  /** The newest revision of etcd. @throws CommandError if it is not the same store any more. */
+  /** The newest revision of etcd.
+   * @throws CommandError if etcd was replaced or restored, or is the target cluster itself. */
   async #revision(): Promise<number> {
     const { cluster, revision } = await this.#source.head();
     const { url } = this.#plan.from;

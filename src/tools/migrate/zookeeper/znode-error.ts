@@ -1,10 +1,10 @@
 /**
- * The errors of ZooKeeper's protocol, as people read them.
+ * The errors of ZooKeeper's protocol, with messages for the users of `quorate zk`.
  */
 
 import { printable } from '../../../base/text/one-line.js';
 
-/** What people read for ZooKeeper's errors, after the path. */
+/** The message for each of ZooKeeper's errors. The message is shown after the znode's path. */
 const errorTexts: Readonly<Record<string, string>> = {
   noNode: 'does not exist; quorate zk ls lists znodes',
   noAuth:
@@ -20,7 +20,7 @@ const errorTexts: Readonly<Record<string, string>> = {
 /** The server has rejected a request. */
 export class ZnodeError extends Error {
   override readonly name = 'ZnodeError';
-  /** Its name in `zkError`, such as `noNode`; or its number if it has none. */
+  /** The error's name in `zkError`, such as `noNode`; or its number if it has no name. */
   readonly reason: string;
 
   constructor(reason: string, path: string) {

@@ -1,6 +1,6 @@
 /**
- * A small client of ZooKeeper's protocol, for `quorate zk`. It works with Quorate and with
- * ZooKeeper. Its session has one connection: when that ends, all calls fail.
+ * A small client of ZooKeeper's protocol, for `quorate zk`. The client works with Quorate and with
+ * ZooKeeper. It never reconnects: when its one connection ends, all calls fail.
  */
 
 import { connect, type Socket } from 'node:net';
@@ -23,23 +23,24 @@ const [eventXid, pingXid, authXid] = [-1, -2, -4];
 const errorNames = new Map<number, string>(Object.entries(zkError).map(([a, b]) => [b, a]));
 const eventNames = new Map<number, string>(Object.entries(eventType).map(([a, b]) => [b, a]));
 
-/** How to connect. */
+/** The options for connecting to a server of ZooKeeper's protocol. */
 export interface ZooKeeperOptions {
-  /** `host:port`, tried in this order. */
+  /** The addresses of the servers, `host:port`, which are tried in this order. */
   readonly targets: readonly string[];
-  /** For connecting to all targets, and for each request. */
+  /** The time limit for each request, and for the attempts to connect to all targets together. */
   readonly timeoutMillis: number;
   readonly tls: ConnectionOptions | null;
-  /** `user:password` for the scheme `digest`. */
+  /** The credentials for the scheme `digest`, as `user:password`; null for no login. */
   readonly user: string | null;
-  /** Only the user may use the nodes that it creates. Otherwise their ACL is open. */
+  /** If true, the ACL of created nodes allows only this user. Otherwise it allows anyone. */
   readonly isPrivate: boolean;
 }
 
-/** ZooKeeper's `Stat` of a node, with its names. Times are milliseconds since 1970. */
+/** ZooKeeper's `Stat` of a node, with ZooKeeper's field names. Times are milliseconds since 1970. */
 export type Stat = ReturnType<typeof readStat>;
 
-/** One session. Calls throw ZnodeError, or QuorateError if there is no answer. */
+/** A client with one ZooKeeper session. Calls throw ZnodeError, or QuorateError if there is no
+ * answer. */
 export class ZooKeeperClient {
   /** Gets the events of watches. The types are the names in `eventType`. */
   onEvent: (type: string, path: string) => void = () => {};
@@ -72,7 +73,7 @@ export class ZooKeeperClient {
     this.#socket.setNoDelay().on('data', (bytes) => this.#received(bytes));
   }
 
-  /** Opens a session at the first target that gives one. */
+  /** Tries the targets in order, and returns a client for the first server that grants a session. */
   static async connect(options: ZooKeeperOptions): Promise<ZooKeeperClient> {
     const { targets, timeoutMillis } = options;
     const errors: string[] = [];
@@ -115,7 +116,7 @@ export class ZooKeeperClient {
     });
   }
 
-  /** @param version −1: any */
+  /** Sets the data of a node. @param version the version that the node must have; −1 for any */
   set(path: string, data: Uint8Array, version: number): Promise<Stat> {
     const write = (out: JuteWriter): void => {
       out.buffer(data);
@@ -124,7 +125,7 @@ export class ZooKeeperClient {
     return this.#call(opCode.setData, path, write, readStat);
   }
 
-  /** @param version −1: any */
+  /** Deletes a node. @param version the version that the node must have; −1 for any */
   delete(path: string, version: number): Promise<void> {
     return this.#call(opCode.delete, path, (out) => out.int(version), nothing);
   }
@@ -134,7 +135,8 @@ export class ZooKeeperClient {
     return this.#call(opCode.addWatch, path, (out) => out.int(Number(isRecursive)), nothing);
   }
 
-  /** Ends the session. It never fails: a session without a connection expires. */
+  /** Ends the session. This call never fails, because a session without a connection expires
+   * anyway. */
   async close(): Promise<void> {
     this.#send(++this.#xid, opCode.closeSession, nothing);
     await this.#reply(this.#options.timeoutMillis, nothing).catch(nothing);
@@ -143,7 +145,8 @@ export class ZooKeeperClient {
 
   async #begin(timeoutMillis: number): Promise<void> {
     const out = this.#out;
-    // The protocol and the last zxid are 0. They take the place of a header.
+    // A connect request has no header. The two zeros for xid and code are sent as the protocol
+    // version and the first half of the last zxid, which are 0.
     this.#send(0, 0, () => {
       out.int(0);
       out.int(sessionMillis);
@@ -152,7 +155,8 @@ export class ZooKeeperClient {
       out.boolean(false);
     });
     const [, givenMillis = 0] = await this.#reply(timeoutMillis, (r) => [r.int(), r.int()]);
-    // The socket's own timeout would be restarted by our pings.
+    // A separate timer detects a silent server. The socket's own timeout would be restarted by our
+    // pings.
     const silent = setTimeout(() => this.#socket.destroy(new Error('it is silent')), givenMillis);
     this.#socket.on('data', () => silent.refresh()).once('close', () => clearTimeout(silent));
     this.#pinging = setInterval(() => this.#send(pingXid, opCode.ping, nothing), givenMillis / 3);
@@ -193,7 +197,7 @@ export class ZooKeeperClient {
     this.#socket.write(out.take());
   }
 
-  /** Reads the next reply while it is the current frame. */
+  /** Waits for the next reply, and decodes it with `read` while it is the reader's current frame. */
   #reply<T>(timeoutMillis: number, read: (reply: JuteReader) => T): Promise<T> {
     const late = () => this.#socket.destroy(new Error(`no answer within ${timeoutMillis} ms`));
     const timer = setTimeout(late, timeoutMillis);
@@ -214,7 +218,7 @@ export class ZooKeeperClient {
     reader.push(bytes);
     try {
       while (reader.nextFrame()) {
-        // The answer to the first frame has no xid.
+        // The reply to the connect request, which comes before pings begin, has no xid.
         const xid = this.#pinging === undefined ? 0 : reader.int();
         if (xid === eventXid) {
           const [, , type] = [reader.long(), reader.int(), reader.int(), reader.int()];

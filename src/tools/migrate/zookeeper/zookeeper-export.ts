@@ -1,6 +1,6 @@
 /**
- * Writes the znodes and sessions of a cluster as a data directory of ZooKeeper: one snapshot
- * (zookeeper-files.ts). It takes a backup first, and converts it.
+ * Exports the znodes and sessions of a cluster as a data directory of ZooKeeper with one snapshot
+ * (zookeeper-files.ts). The export takes a backup first, and converts the backup.
  *
  * Invariant: the snapshot gets its name only when it is complete and on disk.
  */
@@ -34,16 +34,19 @@ import {
 /** The file is written in parts of about this size, bytes. */
 const partBytes = 1024 * 1024;
 
-/** Most ACLs that are remembered. They take about 10 MB. */
+/** The maximum number of distinct ACLs that the export remembers, to write equal ACLs only once. So
+ * many take about 10 MB. */
 const knownAclsMax = 100_000;
 
-/** A directory that was written. ZooKeeper needs a setting for nodes with a time to live. */
+/** The summary of an exported ZooKeeper directory. If `hasTtlNodes` is true, ZooKeeper needs a
+ * setting that enables nodes with a time to live. */
 export interface ExportedZnodes extends ZooKeeperSummary {
   readonly hasTtlNodes: boolean;
 }
 
 /**
- * Creates `version-2` in a directory.
+ * Exports the znodes and sessions of a cluster as a ZooKeeper snapshot, in the subdirectory
+ * `version-2` of `directory`.
  * @param save writes a backup of the cluster to the given file
  * @throws QuorateError when the directory has data or the disk fails; errors of `save`.
  */
@@ -63,7 +66,8 @@ export async function exportZooKeeper(
       const { acls, hasTtlNodes } = surveyOf(tree);
       using file = temporaryPath(join(directory, `export.${process.pid}`));
       await saveFile(file.path, { parts: withChecksum(partsOf(machine, acls)), check: () => {} });
-      // Clients may have seen later zxids. For an ensemble, this one is the start of an epoch.
+      // Clients may have seen later zxids than the backup has, so the snapshot gets a higher zxid.
+      // It is rounded up to the start of an epoch, for a ZooKeeper ensemble.
       const unused = numbersBehind(machine.znodes.zxid, floorAt(Date.now()));
       const zxid = Math.ceil(unused / zxidsPerEpoch) * zxidsPerEpoch;
       fs.mkdirSync(below, { recursive: true });
@@ -79,8 +83,9 @@ export async function exportZooKeeper(
   }
 }
 
-/** All nodes, parents first, each with the number of its ACL. The numbers count from 1. Equal ACLs
- * have the same one, unless there are so many others that the first was forgotten. */
+/** Yields all nodes, parents first, each with the number of its ACL. The numbers count from 1.
+ * Equal ACLs have the same number, unless more than `knownAclsMax` distinct ACLs made the export
+ * forget the first. */
 function* nodesOf(tree: ReadableTree): Generator<readonly [Znode, number]> {
   const numbers = new Map<string, number>();
   let last = 0;
@@ -133,7 +138,7 @@ function* partsOf({ znodes, leases }: Machine, acls: number): Generator<Uint8Arr
 function writeNode(out: JuteWriter, node: Znode, data: Uint8Array | null, acl: number): void {
   const { path, ttlMillis } = node;
   out.string(path === '/' ? '' : path);
-  // It lists the members of Quorate.
+  // `/zookeeper/config` is exported empty, because it lists Quorate's members and not ZooKeeper's.
   out.buffer(path === configPath ? new Uint8Array(0) : data);
   for (const long of [acl, node.czxid, node.mzxid, node.ctime, node.mtime]) out.long(long);
   for (const int of [node.version, node.creates, node.aversion]) out.int(int);
@@ -142,7 +147,7 @@ function writeNode(out: JuteWriter, node: Znode, data: Uint8Array | null, acl: n
   out.long(node.pzxid);
 }
 
-/** Adds the checksum. */
+/** Yields the parts of a snapshot, and then their Adler-32 checksum and the end mark. */
 function* withChecksum(parts: Iterable<Uint8Array>): Generator<Uint8Array> {
   let sum = 1;
   for (const part of parts) {

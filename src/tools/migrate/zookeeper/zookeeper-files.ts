@@ -20,19 +20,21 @@ import { permission } from '../../../state/zookeeper/acl.js';
 import type { AclEntry } from '../../../state/zookeeper/znode-commands.js';
 import type { StoredNode, StoredNodes } from './zookeeper-nodes.js';
 
-/** The directory below `dataDir` and `dataLogDir`. */
+/** The subdirectory of ZooKeeper's `dataDir` and `dataLogDir` that contains the files. */
 export const versionDirectory = 'version-2';
 
 /** The numbers at the start of a file: "ZKSN" or "ZKLG", and the version of the format. */
 export const fileHeader = { snapshot: 0x5a4b_534e, log: 0x5a4b_4c47, version: 2 } as const;
 
-/** A zxid is an epoch times this, plus a counter. */
+/** A zxid is its epoch times this number, plus a counter. */
 export const zxidsPerEpoch = 2 ** 32;
 
-/** The owner of a container, and that of a node with a time to live, without its milliseconds. */
+/** The values of `ephemeralOwner` by which ZooKeeper marks a container, and a node with a time to
+ * live. The time to live in milliseconds is added to `ttl`. */
 export const specialOwner = { container: -(2n ** 63n), ttl: -(2n ** 56n) } as const;
 
-/** Longest node or transaction, bytes. ZooKeeper's own limit is 1 MiB by default. */
+/** The maximum size of a node or a transaction in a file, bytes. ZooKeeper's own limit is 1 MiB by
+ * default. */
 const recordBytesMax = 64 * mebibyte;
 
 /** The byte after each transaction: "B". */
@@ -43,20 +45,20 @@ const openAcl: readonly AclEntry[] = [
   { permissions: permission.all, scheme: 'world', id: 'anyone' },
 ];
 
-/** The state of ZooKeeper. */
+/** The sessions and nodes that were read from ZooKeeper's files. */
 export interface StoredState {
   /** The timeouts of the sessions, milliseconds. */
   readonly sessions: Map<LeaseId, number>;
   readonly nodes: StoredNodes;
 }
 
-/** A snapshot or a log. */
+/** A snapshot or a transaction log of ZooKeeper, with the zxid in its name. */
 export interface NumberedFile {
   readonly file: string;
   readonly zxid: number;
 }
 
-/** What a directory of ZooKeeper contains. */
+/** A summary of the contents of a ZooKeeper data directory. */
 export interface ZooKeeperSummary {
   readonly directory: string;
   readonly zxid: number;
@@ -80,10 +82,10 @@ export function filesOf(directory: string, kind: 'snapshot' | 'log'): readonly N
 }
 
 /**
- * Reads a snapshot. Its sessions and its distinct ACLs stay in memory.
- * @param take gets the nodes
+ * Reads a snapshot of ZooKeeper. The sessions and the distinct ACLs stay in memory.
+ * @param take called for each node
  * @returns the timeouts of the sessions
- * @throws WireError if it is damaged or incomplete
+ * @throws WireError if the file is damaged or incomplete
  */
 export async function readSnapshot(
   path: string,
@@ -109,7 +111,7 @@ export async function readSnapshot(
   for (;;) {
     const name = await file.read((reader) => reader.string());
     if (name === '/') break;
-    // The root has an empty path.
+    // ZooKeeper stores the root under an empty path, because "/" marks the end of the nodes.
     await take(name || '/', await file.read(readNode));
   }
   const sum = file.checksum;
@@ -117,8 +119,9 @@ export async function readSnapshot(
   throw new WireError('its checksum is wrong');
 }
 
-/** The transactions of a log. One that is cut off ends it, because a crash leaves such a one.
- * @throws WireError if it is damaged */
+/** Yields the transactions of a ZooKeeper log. A transaction that is cut off ends the log without
+ * an error, because a crash leaves such a transaction.
+ * @throws WireError if the file is damaged */
 export async function* readLog(path: string): AsyncGenerator<JuteReader> {
   await using file = new RecordFile(path);
   const [headerBytes, beforeBytes] = [16, 12];
@@ -144,8 +147,8 @@ export async function* readLog(path: string): AsyncGenerator<JuteReader> {
   }
 }
 
-/** Whether the bytes begin with a whole transaction. Then it is not cut off: its length is damaged,
- * and may hide all later ones. */
+/** Whether the bytes begin with a whole transaction that has this checksum. If so, the transaction
+ * was not cut off by a crash: its length field is damaged, and may hide all later transactions. */
 function endsEarlier(bytes: Uint8Array, checksum: number): boolean {
   let [from, sum] = [0, 1];
   for (let end = bytes.indexOf(endMark); end >= 0; end = bytes.indexOf(endMark, end + 1)) {
@@ -159,27 +162,29 @@ function endsEarlier(bytes: Uint8Array, checksum: number): boolean {
 /** Reads a file from start to end, with about one record in memory. */
 class RecordFile {
   readonly #chunks: AsyncIterator<Buffer>;
-  /** The bytes in memory, how many of them were used, and a reader of the others. */
+  /** The bytes of the file that are in memory, how many of them were consumed, and a reader of the
+   * remaining bytes. */
   #bytes: Buffer = Buffer.alloc(0);
   #used = 0;
   #reader: JuteReader | null = null;
-  /** The checksum of all bytes before them. */
+  /** The Adler-32 of the file's bytes before `#bytes`. */
   #checksum = 1;
 
   constructor(path: string) {
     if (path.endsWith('.snappy')) throw new WireError('Quorate cannot read Snappy');
     const raw = fs.createReadStream(path, { highWaterMark: mebibyte });
-    // The iterator reports errors.
+    // The callback of `pipeline` may ignore errors, because the stream's iterator reports them.
     const stream = path.endsWith('.gz') ? pipeline(raw, createGunzip(), () => {}) : raw;
     this.#chunks = stream[Symbol.asyncIterator]();
   }
 
-  /** The Adler-32 of all bytes that were used. */
+  /** The Adler-32 of all bytes that were consumed so far. */
   get checksum(): number {
     return adler32(this.#bytes.subarray(0, this.#used), this.#checksum);
   }
 
-  /** Reads a record. It has no length, so `parse` runs again if the bytes in memory end in it. */
+  /** Reads one Jute record. Records have no length prefix, so if the bytes in memory end inside the
+   * record, more are loaded and `parse` runs again. */
   async read<T>(parse: (reader: JuteReader) => T): Promise<T> {
     for (;;) {
       this.#reader ??= readerOf(this.#bytes.subarray(this.#used));
@@ -204,7 +209,7 @@ class RecordFile {
     return map;
   }
 
-  /** The next bytes; fewer at the end of the file. */
+  /** Consumes the next `count` bytes, or fewer at the end of the file. */
   async take(count: number): Promise<Buffer> {
     if (this.#used + count > this.#bytes.length) await this.#fill(count);
     const bytes = this.#bytes.subarray(this.#used, this.#used + count);
@@ -244,7 +249,7 @@ class RecordFile {
   }
 }
 
-/** A reader of records that are in no frame. */
+/** Creates a `JuteReader` for bytes that have no frame (length prefix) around them. */
 export function readerOf(bytes: Uint8Array): JuteReader {
   const frame = Buffer.allocUnsafe(4 + bytes.length);
   frame.writeUInt32BE(bytes.length);
@@ -255,12 +260,14 @@ export function readerOf(bytes: Uint8Array): JuteReader {
   return reader;
 }
 
-/** The checksum of RFC 1950. @param before that of the bytes before these */
+/** Computes the Adler-32 checksum of RFC 1950.
+ * @param before the checksum of the preceding bytes, to continue it */
 export function adler32(bytes: Uint8Array, before = 1): number {
   const [prime, runBytes] = [65_521, 3800];
   let [low, high] = [before & 0xffff, before >>> 16];
   for (let at = 0; at < bytes.length; low %= prime, high %= prime) {
-    // Within a run, the sums stay below 2³¹.
+    // The sums stay below 2³¹ for `runBytes` bytes, so the modulo is needed only after each such
+    // block.
     for (const end = Math.min(at + runBytes, bytes.length); at < end; at++) {
       low += bytes[at] as number;
       high += low;

@@ -1,7 +1,7 @@
 /**
- * Reads the data directory of a ZooKeeper server into a machine: its newest complete snapshot, and
- * the log after it. Nodes keep their numbers and ACLs, and sessions keep their ids and passwords.
- * Source: docs/adr/0026.
+ * Reads the data directory of a ZooKeeper server into a state machine: the newest complete
+ * snapshot, and the log after it. Nodes keep their zxids, versions and ACLs, and sessions keep
+ * their ids and passwords. Source: docs/adr/0026.
  *
  * Invariant: a directory that visibly lacks a transaction is rejected.
  */
@@ -35,19 +35,21 @@ import {
 import { type StoredNode, StoredNodes } from './zookeeper-nodes.js';
 import { Replay, readHeader } from './zookeeper-replay.js';
 
-/** Where the files are. */
+/** Where the files of the ZooKeeper server are. */
 export interface ZooKeeperDirectories {
   /** ZooKeeper's `dataDir`. */
   readonly directory: string;
-  /** Its `dataLogDir`. @default the same */
+  /** ZooKeeper's `dataLogDir`. @default `directory` */
   readonly logDir?: string;
-  /** Accepts a snapshot without any log. */
+  /** If true, a snapshot without any transaction log is accepted, although the last writes may be
+   * missing. */
   readonly withoutLog?: boolean;
 }
 
 const otherServer = 'use the directory of another server';
 
-/** @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
+/** Reads the files of a ZooKeeper server into a new state machine.
+ * @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
 export async function importZooKeeper(
   { directory, logDir = directory, withoutLog = false }: ZooKeeperDirectories,
   rows = new ImportRows(),
@@ -72,15 +74,16 @@ export async function importZooKeeper(
   return { summary: { directory, zxid, ...counts }, machine };
 }
 
-/** The newest snapshot that can be read, and the newer ones with their errors. */
+/** The state and zxid of the newest snapshot that can be read, and the newer snapshots that were
+ * skipped, with their errors. */
 interface Start {
   readonly state: StoredState;
   readonly zxid: number;
   readonly skipped: readonly { readonly zxid: number; readonly error: unknown }[];
 }
 
-/** A server that stops while it writes a snapshot leaves it incomplete. Then an older one
- * counts. */
+/** Reads the newest snapshot that is intact. A server that stops while it writes a snapshot leaves
+ * the file incomplete, so older snapshots are tried too. */
 async function newestOf(snapshots: readonly NumberedFile[], rows: ImportRows): Promise<Start> {
   const skipped: Start['skipped'][number][] = [];
   for (const { file, zxid } of snapshots.toReversed()) {
@@ -125,9 +128,10 @@ async function replay(
       }
     });
   }
-  // A snapshot that came from the leader has transactions that are in no log here.
+  // A damaged snapshot may be skipped only if the log contains its zxid. A snapshot that came from
+  // the leader has transactions that are in no log here, and they would be lost.
   if (needed[0] !== undefined) throw needed[0].error;
-  // As ZooKeeper does when it starts.
+  // Ephemeral nodes whose session no longer exists are deleted, as ZooKeeper does when it starts.
   const orphans = new Set<LeaseId>();
   for (const [, { owner }] of state.nodes.entries()) {
     if (kindOf(owner, state).owner !== 0 && !state.sessions.has(owner)) orphans.add(owner);
@@ -139,10 +143,11 @@ async function replay(
 async function machineOf(state: StoredState, last: number, rows: ImportRows): Promise<Machine> {
   const nowMillis = Date.now();
   const floor = floorAt(nowMillis);
-  // Clients may have seen later zxids: an election raises the zxid without a transaction.
+  // The zxid is raised, because clients may have seen later zxids than the log has: an election
+  // raises the zxid without a transaction.
   const zxid = numbersBehind(last, floor);
   if (zxid > Number.MAX_SAFE_INTEGER / 2) throw new WireError('its zxid is above 2^52');
-  // `resetConfig` adds its node if that is missing.
+  // `resetConfig` creates `/zookeeper/config` if that node is missing, so the node is counted here.
   let nodes = Number(state.nodes.get(configPath) === undefined);
   for (const [, { mzxid, pzxid }] of state.nodes.entries()) {
     if (Math.max(mzxid, pzxid) > last) throw new WireError(lacking(last));
@@ -161,7 +166,8 @@ async function machineOf(state: StoredState, last: number, rows: ImportRows): Pr
   return importing.finish(1, 0, nowMillis, floor);
 }
 
-/** Curator would connect to the old servers in this node. ZooKeeper 3.4 does not have it. */
+/** Empties `/zookeeper/config`, because Curator would connect to the old servers that it lists.
+ * Creates the node if it is missing, as in ZooKeeper 3.4. */
 function resetConfig({ nodes }: StoredState, zxid: number): void {
   const acl = [{ permissions: permission.read, scheme: 'world', id: 'anyone' }];
   const zeros = { czxid: 0, pzxid: 0, ctime: 0, mtime: 0, version: 0, creates: 0, owner: 0 };
@@ -180,19 +186,23 @@ function* nodesOf(state: StoredState): Generator<ImportedZnode> {
   }
 }
 
-/** What the stored owner of a node means. */
+/** Decodes a node's stored `ephemeralOwner`: the node is persistent, ephemeral, a container, or has
+ * a time to live. */
 function kindOf(owner: LeaseId, { sessions }: StoredState) {
   const plain = { owner: 0, isContainer: false, ttlMillis: 0 };
   if (owner === specialOwner.container) return { ...plain, isContainer: true };
-  // Version 3.5.3 added the time to the owner of containers (`emulate353TTLNodes`).
+  // ZooKeeper 3.5.3 added the time to live to the container's mark instead of the TTL mark
+  // (`emulate353TTLNodes`).
   const base = owner < specialOwner.ttl ? specialOwner.container : specialOwner.ttl;
   const ttlMillis = Number(BigInt(owner) - base);
-  // The sessions of the server with the id 255 look the same.
+  // Session ids from the ZooKeeper server with id 255 look like TTL marks, so a known session takes
+  // precedence.
   const hasTtl = ttlMillis > 0 && ttlMillis <= ttlMillisMax && !sessions.has(owner);
   return hasTtl ? { ...plain, ttlMillis } : { ...plain, owner };
 }
 
-/** ZooKeeper stores no passwords. It takes them from java.util.Random, with the id as the seed. */
+/** Computes the password of a session. ZooKeeper stores no passwords, but derives them from
+ * java.util.Random, seeded with the session id. */
 function passwordOf(session: LeaseId): Uint8Array {
   const [zooKeepersMask, multiplier] = [0xb341_5c00n, 0x5_deec_e66dn];
   let seed = BigInt(session) ^ zooKeepersMask ^ multiplier;

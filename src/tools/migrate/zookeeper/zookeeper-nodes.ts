@@ -1,6 +1,7 @@
 /**
- * ZooKeeper's nodes while its log is applied to them. They are rows below the machine's tables,
- * so that they need not fit into memory.
+ * Holds ZooKeeper's nodes during an import, while the transaction log is applied to them. The nodes
+ * are rows in the temporary store, apart from the state machine's tables, so that they need not fit
+ * into memory.
  */
 
 import { deserialize, serialize } from 'node:v8';
@@ -14,18 +15,21 @@ import type { AclEntry } from '../../../state/zookeeper/znode-commands.js';
 /** A node as ZooKeeper stores it. Its owner may be one of `specialOwner`. */
 export interface StoredNode extends Readonly<Omit<ZnodeFields, 'isContainer' | 'ttlMillis'>> {
   readonly data: Uint8Array | null;
-  /** Undefined: the snapshot lacks it, because it was created while the snapshot was written. */
+  /** The node's ACL; undefined if the snapshot lacks it, because the ACL was created while the
+   * snapshot was written. */
   readonly acl: readonly AclEntry[] | undefined;
 }
 
-/** Nodes by their paths. */
+/** The nodes of a ZooKeeper import, by their paths. */
 export class StoredNodes {
   readonly #rows: Rows;
-  /** The prefixes of the nodes, and of the paths at which each owner has had one. */
+  /** The key prefixes of two tables: the nodes by path, and the paths at which each owner has ever
+   * had a node. */
   readonly #nodes: string;
   readonly #owned: string;
 
-  /** @param number keeps them apart from other nodes in these rows */
+  /** @param number separates these nodes from the nodes of other snapshots that were read into the
+   * same rows */
   constructor(rows: Rows, number = 0) {
     this.#rows = rows;
     this.#nodes = `N${numberKey(number)}`;

@@ -1,8 +1,8 @@
 /**
- * Applies ZooKeeper's transactions to a snapshot. ZooKeeper goes on while it writes one, so the
- * snapshot may already have any part of any later transaction. Transactions contain results, such
- * as the new version, and not conditions. So each simply overwrites what it finds, and skips what
- * is missing. Source: zookeeper.jute; docs/adr/0026.
+ * Applies ZooKeeper's transactions to a fuzzy snapshot. ZooKeeper keeps serving while it writes a
+ * snapshot, so the snapshot may already have any part of any later transaction. Transactions
+ * contain results, such as the new version, and not conditions. So each transaction simply
+ * overwrites what it finds, and skips what is missing. Source: zookeeper.jute; docs/adr/0026.
  *
  * Invariant: the result does not depend on which of these transactions the snapshot had.
  */
@@ -14,10 +14,11 @@ import type { LeaseId } from '../../../base/lease-id.js';
 import { parentOf } from '../../../state/zookeeper/znode-path.js';
 import { readerOf, type StoredState, specialOwner } from './zookeeper-files.js';
 
-/** The kinds of transactions that no client can send. */
+/** The codes of the transactions that ZooKeeper's servers create themselves, and that no client can
+ * send. */
 const ownCode = { error: -1, createSession: -10, deleteContainer: 20 } as const;
 
-/** The start of a transaction. */
+/** The header of a transaction in ZooKeeper's log. */
 export interface TransactionHeader {
   readonly session: LeaseId;
   readonly zxid: number;
@@ -25,16 +26,18 @@ export interface TransactionHeader {
   readonly code: number;
 }
 
-/** Reads the start of a transaction. */
+/** Reads the header of a transaction in ZooKeeper's log. */
 export function readHeader(reader: JuteReader): TransactionHeader {
   const [session, , zxid, time] = [reader.long(), reader.int(), reader.long(), reader.long()];
   return { session, zxid: Number(zxid), timeMillis: Number(time), code: reader.int() };
 }
 
-/** The nodes that a closed session lists: since 3.6, unless `closeSessionTxn.enabled` is off. */
+/** Yields the ephemeral nodes that a `closeSession` transaction lists. ZooKeeper writes the list
+ * since 3.6, unless `closeSessionTxn.enabled` is off. */
 function* ephemeralPaths(reader: JuteReader): Generator<string> {
   const count = reader.remaining > 0 ? reader.int() : 0;
-  // Without a list, the digest follows: its version and 8 bytes. Two paths would be longer.
+  // Without a list, the transaction's digest follows: its version 2 and 8 bytes. The version must
+  // not be read as a count of two paths, which would be longer.
   if (count === 2 && reader.remaining === 8) return;
   for (let n = 0; n < count; n++) yield reader.string();
 }
@@ -43,12 +46,14 @@ function* ephemeralPaths(reader: JuteReader): Generator<string> {
 export class Replay {
   readonly #state: StoredState;
 
-  /** @param state is changed */
+  /** @param state the state of the snapshot, which the transactions change in place */
   constructor(state: StoredState) {
     this.#state = state;
   }
 
-  /** @param reader is after the header. @throws WireError */
+  /** Applies one transaction.
+   * @param reader positioned after the transaction's header
+   * @throws WireError */
   apply(header: TransactionHeader, reader: JuteReader): void {
     const { nodes, sessions } = this.#state;
     const { code, zxid } = header;
