@@ -26,7 +26,7 @@ import { idOf, listedMembers } from './listed-members.js';
  * A step without a result yields null. The first step freezes the state. */
 export type Steps<T> = Generator<T | null, void>;
 
-/** Presents the replicated state as etcd would store it, for the calls Snapshot, Hash and HashKV. */
+/** Presents the replicated state as etcd would store it, for Snapshot, Hash and HashKV. */
 export interface EtcdStorage {
   /** Yields the parts of an etcd snapshot file, each with the number of bytes that follow it. The
    * last part is the SHA-256 of all other parts, and does not count in `remaining`. */

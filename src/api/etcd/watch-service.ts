@@ -105,7 +105,8 @@ class SharedByCalls {
     this.#context = context;
   }
 
-  /** The response for a whole revision. Watches with the same id get the same object. */
+  /** Builds the response for a whole revision. Watches of different streams share its events, and
+   * share the whole response if their ids are equal. */
   responseOf(watch_id: number, revision: number, rows: readonly WatchRow[]) {
     const last = this.#responses.get(rows);
     if (last?.watch_id === watch_id) return last;

@@ -512,8 +512,7 @@ export class Connection implements Reader, Renewed {
    * After an error it closes the connection, so that the client tries another server. */
   #checked(then: () => void): (error: ErrorInfo | null) => void {
     return (error) => {
-      // Continue after this turn of the event loop: the state machine may be applying an entry now,
-      // and no write may be proposed meanwhile.
+      // Wait for the next turn: no write may be proposed while the state machine applies an entry.
       this.host.deps.clock.afterTurn(() => {
         this.#isChecking = false;
         if (error !== null) return this.close(error.message);

@@ -221,7 +221,7 @@ export class JuteWriter {
   }
 
   string(text: string): void {
-    // One UTF-16 unit takes at most three bytes.
+    // Reserve for the worst case: one UTF-16 unit takes at most three bytes in UTF-8.
     const at = this.#step(4 + 3 * text.length);
     this.#at = encodeUtf8(text, this.#bytes, at + 4);
     this.#view.setInt32(at, this.#at - at - 4);

@@ -67,7 +67,7 @@ export class BoltReader {
     return this.#buckets.has(name);
   }
 
-  /** The entries of a bucket in the order of the file; none if it does not exist. */
+  /** The entries of a bucket in the order of the file; none if the bucket does not exist. */
   entries(name: string): Iterable<BoltEntry> {
     const bucket = this.#buckets.get(name);
     if (bucket === undefined) return [];

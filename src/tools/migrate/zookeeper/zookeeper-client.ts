@@ -36,7 +36,7 @@ export interface ZooKeeperOptions {
   readonly isPrivate: boolean;
 }
 
-/** ZooKeeper's `Stat` of a node, with ZooKeeper's field names. Times are milliseconds since 1970. */
+/** ZooKeeper's `Stat` of a node, with the same field names. Times are milliseconds since 1970. */
 export type Stat = ReturnType<typeof readStat>;
 
 /** A client with one ZooKeeper session. Calls throw ZnodeError, or QuorateError if there is no
@@ -73,7 +73,7 @@ export class ZooKeeperClient {
     this.#socket.setNoDelay().on('data', (bytes) => this.#received(bytes));
   }
 
-  /** Tries the targets in order, and returns a client for the first server that grants a session. */
+  /** Tries the targets in order, and connects to the first server that grants a session. */
   static async connect(options: ZooKeeperOptions): Promise<ZooKeeperClient> {
     const { targets, timeoutMillis } = options;
     const errors: string[] = [];
@@ -197,7 +197,7 @@ export class ZooKeeperClient {
     this.#socket.write(out.take());
   }
 
-  /** Waits for the next reply, and decodes it with `read` while it is the reader's current frame. */
+  /** Waits for the next reply, and decodes it with `read` while it is the current frame. */
   #reply<T>(timeoutMillis: number, read: (reply: JuteReader) => T): Promise<T> {
     const late = () => this.#socket.destroy(new Error(`no answer within ${timeoutMillis} ms`));
     const timer = setTimeout(late, timeoutMillis);
