@@ -212,16 +212,17 @@ function dueAt(ttlMillis: number): number {
 function checkKey(key: Uint8Array): void {
   if (key.length <= keyBytesMax) return;
   throw new CommandError(
-    `key ${printable(`${Buffer.from(key.subarray(0, 200))}`)}… has ${key.length} bytes, and Quorate allows ` +
-      `${keyBytesMax}: delete it in etcd, then repeat the command with --overwrite`,
+    `key ${printable(`${Buffer.from(key.subarray(0, 200))}`)}… has ${key.length} bytes, and ` +
+      `Quorate allows ${keyBytesMax}: delete it in etcd, then repeat the command with --overwrite`,
   );
 }
 
 function tooLarge(batch: readonly Change[]): CommandError {
   const { key, value } = batch.reduce((a, b) => (b.value.length > a.value.length ? b : a));
   return new CommandError(
-    `the value of key ${printable(`${Buffer.from(key)}`)} has ${value.length} bytes: increase record-bytes-max on ` +
-      'the servers or delete the key in etcd, then repeat the command with --overwrite',
+    `the value of key ${printable(`${Buffer.from(key)}`)} has ${value.length} bytes: increase ` +
+      'record-bytes-max on the servers or delete the key in etcd, then repeat the command with ' +
+      '--overwrite',
   );
 }
 
