@@ -74,11 +74,8 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
   ]);
   const read = readConfig({ flags: {}, environment: {}, options: settings, secret: own.secret });
   if (!read.ok) throw new QuorateError('BAD_REQUEST', read.errors.join('; '));
-  const surroundings = { log: own.log, fatal: own.onFatal ?? crash };
-  return startServer(
-    withAbsolutePaths(read.config),
-    own.signal ? { ...surroundings, giveUp: own.signal } : surroundings,
-  );
+  const surroundings = { log: own.log, fatal: own.onFatal ?? crash, giveUp: own.signal };
+  return startServer(withAbsolutePaths(read.config), surroundings);
 }
 
 function crash(reason: string): void {

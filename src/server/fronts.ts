@@ -2,6 +2,9 @@
  * Creates the front ends of a server from its configuration. They outlast its runs.
  */
 
+import { mkdtemp, open, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { ClientMemory } from '../api/admission/client-memory.js';
 import { Audit } from '../api/auth/audit.js';
 import type { Front } from '../api/common/front.js';
@@ -13,14 +16,14 @@ import type { Log } from '../base/log.js';
 import type { Meters } from '../base/metrics/meters.js';
 import type { Usage } from '../base/metrics/usage.js';
 import { nodeClock } from '../base/node-clock.js';
-import { ConsoleFront } from '../console/backend/console-front.js';
+import { type BackupFile, ConsoleFront } from '../console/backend/console-front.js';
+import type { PageFile } from '../console/backend/responses.js';
 import type { Timeline } from '../console/backend/timeline.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import { streamsFitting } from '../transport/libp2p/transport-options.js';
 import { nodeLogins } from './auth/node-logins.js';
 import type { Security } from './auth/security.js';
 import type { ServerConfig } from './settings/config.js';
-import { pageFiles, temporaryBackup } from './settings/console-settings.js';
 import { apisOf, hostNamesOf, metricsTlsOf, usesTls } from './settings/http-settings.js';
 import { memoryBudget, memoryUsages } from './settings/memory-budget.js';
 import { adminServerOf, createZooKeeperFront } from './settings/zookeeper-settings.js';
@@ -98,4 +101,36 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   // The console ends its streams before their connections are closed.
   const all: readonly Front[] = [http, page, grpc, zooKeeper];
   return { http, grpc, zooKeeper, all, meters, memory };
+}
+
+let files: ReadonlyMap<string, PageFile> | null = null;
+
+/** The files of the page, by path. They are loaded when a browser first asks. */
+async function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
+  const { consoleFiles } = await import('./console-files.js');
+  files ??= new Map(
+    Object.entries(consoleFiles()).map(([path, file]) => [
+      path,
+      { ...file, gzip: Buffer.from(file.gzip, 'base64') },
+    ]),
+  );
+  return files;
+}
+
+/** Makes a backup in the temporary directory, opens it, and deletes its name.
+ * @param save writes a backup to this file */
+async function temporaryBackup(
+  cluster: string,
+  save: (file: string) => Promise<void>,
+): Promise<BackupFile> {
+  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
+  const name = `${cluster}-${time}.backup`;
+  const directory = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
+  try {
+    await save(join(directory, name));
+    const file = await open(join(directory, name));
+    return { name, bytes: (await file.stat()).size, content: file.createReadStream() };
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
 }

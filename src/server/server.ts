@@ -4,16 +4,18 @@
  * and a copied data directory.
  */
 
-import { randomInt } from 'node:crypto';
+import { randomInt, randomUUID } from 'node:crypto';
 import { EtcdUpkeep } from '../api/etcd/etcd-upkeep.js';
 import { serveStream } from '../api/quorate/stream-call.js';
 import { type Address, hostOf, portOf } from '../base/encoding/addresses.js';
+import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { Meters } from '../base/metrics/meters.js';
 import type { Usage } from '../base/metrics/usage.js';
 import { backgroundClock, nodeClock } from '../base/node-clock.js';
 import { Rng } from '../base/rng.js';
 import type { Signer } from '../base/signer.js';
+import { createClientDialer } from '../client/connection/client-dialer.js';
 import { Replica, type ReplicaDeps, type ReplicaOptions } from '../cluster/wiring/replica.js';
 import { Timeline } from '../console/backend/timeline.js';
 import type { ClusterStatus } from '../proto/client/client-messages.js';
@@ -24,6 +26,7 @@ import { promised } from '../storage/disk/disk-errors.js';
 import { createTransport } from '../transport/libp2p/connections/libp2p-transport.js';
 import { peerIdOfKey } from '../transport/libp2p/peer-key.js';
 import { createSigner } from '../transport/libp2p/signer.js';
+import { localStreams } from '../transport/network/local-stream.js';
 import type { ClientDialer, ClientStream } from '../transport/transport.js';
 import { type Security, securityOf } from './auth/security.js';
 import { continuousBackups } from './backup/backups.js';
@@ -38,7 +41,6 @@ import { repairDirectory, seedsOf } from './data-directory/repair.js';
 import { RestoredDirectory } from './data-directory/restored-directory.js';
 import { createFronts, type Fronts } from './fronts.js';
 import { detectHostId } from './host-id.js';
-import { localDialer } from './local-dialer.js';
 import { warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
 import { socketsMax } from './process/open-files.js';
@@ -74,7 +76,7 @@ export interface ServerSurroundings {
    * nothing more may be written. */
   readonly fatal: (reason: string) => void;
   /** Ends a start that waits for others, as that of a damaged member does. @default none */
-  readonly giveUp?: AbortSignal;
+  readonly giveUp?: AbortSignal | undefined;
 }
 
 /** A running server. */
@@ -174,23 +176,22 @@ export async function startServer(
     serveMetrics: (address: Address | null) => security.moveMetrics(fronts.http, address),
     useSecretFile: (path: string | null) => {
       secretFile = path;
-      backups?.restartAgent();
+      backups?.stopAgent();
     },
   });
 }
 
 function serverOf(supervisor: Supervisor, deps: RunDeps, stop: () => Promise<void>): Server {
-  const { config, directory, log } = deps;
   return {
     // It changes when a damaged server starts over with a new key.
     get peerId() {
-      return peerIdOfKey(directory.identity.privateKey);
+      return peerIdOfKey(deps.directory.identity.privateKey);
     },
     get addresses() {
       return supervisor.run.addresses;
     },
     status: () => supervisor.run.status(),
-    dialer: () => localDialer(supervisor, config.secret, log),
+    dialer: () => localDialer(supervisor, deps),
     stop,
     ended: supervisor.ended,
     [Symbol.asyncDispose]: stop,
@@ -392,7 +393,7 @@ class RunningServer implements ServerRun {
       clock: nodeClock,
       log: this.#log,
       status: () => this.#replica.api.status(),
-      ask: (address, giveUp) => statusOf(this.#config, address, giveUp),
+      ask: (address) => statusOf(this.#config, address),
       stop: (reason) => this.#stopAsCopy(reason),
     });
   }
@@ -565,4 +566,22 @@ function bootstrapsTogether({ expect, leader, restoreFrom }: ServerConfig): bool
   // An empty cluster must not take the place of the restored one.
   if (restoreFrom !== null) return false;
   return expect === 'srv' ? !leader : (expect ?? 1) > 1;
+}
+
+/** The network of one such client, across all runs of the server. */
+function localDialer(server: Supervisor, { config: { secret }, log }: RunDeps): ClientDialer {
+  const clientId = randomUUID();
+  const network = createClientDialer({ secret }, { clock: backgroundClock });
+  return {
+    dial: async (address, signal, accepted) => {
+      if (!server.run.addresses.includes(address)) return network.dial(address, signal, accepted);
+      if (server.isStopping) {
+        throw new QuorateError('STOPPING', `${address}: the server of this process has stopped`);
+      }
+      const [near, far] = localStreams(guardedClock(backgroundClock, log), clientId);
+      server.run.accept(far);
+      return near;
+    },
+    stop: () => network.stop(),
+  };
 }

@@ -126,15 +126,10 @@ export function writeClientFiles(
     throw new QuorateError('BAD_REQUEST', `${existing} exists: move it away, or use --dir`);
   }
   for (const part of ['key', 'cert', 'ca'] as const) {
-    try {
-      const mode = part === 'key' ? 0o600 : 0o644;
-      fs.writeFileSync(paths[part], texts[part], { mode, flag: 'wx', flush: true });
-    } catch (error) {
-      throw new QuorateError(
-        'BAD_REQUEST',
-        `cannot write ${paths[part]}: ${(error as Error).message}`,
-      );
-    }
+    const mode = part === 'key' ? 0o600 : 0o644;
+    checked(`cannot write ${paths[part]}`, () =>
+      fs.writeFileSync(paths[part], texts[part], { mode, flag: 'wx', flush: true }),
+    );
   }
   const validUntil = new Date(untilMillis).toISOString().replace(/\.\d+/, '');
   return { ...paths, validUntil, serial: new X509Certificate(issued.cert).serialNumber };

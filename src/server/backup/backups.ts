@@ -130,19 +130,21 @@ export class Backups {
 
   stop(): void {
     this.#timer?.cancel();
-    this.#endTurn();
+    this.stopAgent();
   }
 
   /** Ends the agent. The next one gets the present options. */
-  restartAgent(): void {
-    this.#endTurn();
+  stopAgent(): void {
+    this.#turn?.end.abort();
+    this.#turn = null;
+    this.#alarm = null;
   }
 
   #look(): void {
     const { clock, status } = this.#deps;
     const { backup, self, clusterId } = status();
     const place = backup?.shippers.indexOf(self.name) ?? -1;
-    if (place === -1 || clusterId !== this.#turn?.clusterId) this.#endTurn();
+    if (place === -1 || clusterId !== this.#turn?.clusterId) this.stopAgent();
     if (place === -1) return;
     const now = clock.monotonicMillis();
     const end = new AbortController();
@@ -191,12 +193,6 @@ export class Backups {
     this.#alarm = alarm;
     if (reason === null) log.info({}, 'backups work again');
     else log.error({ reason }, 'backups fail');
-  }
-
-  #endTurn(): void {
-    this.#turn?.end.abort();
-    this.#turn = null;
-    this.#alarm = null;
   }
 }
 

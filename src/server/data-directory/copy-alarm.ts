@@ -17,9 +17,6 @@ import type { Log } from '../../base/log.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import type { CopyNotice, PeerId } from '../../transport/transport.js';
 
-/** Time limit for an answer, milliseconds. */
-const answerMillisMax = 2000;
-
 /** Time until an address with a copy, or without an answer, is asked again, milliseconds. */
 const againMillis = 10_000;
 
@@ -33,7 +30,7 @@ export interface CopyAlarmDeps {
   /** The status of this process. */
   readonly status: () => ClusterStatus;
   /** The status of the server at an address. Rejects when it does not answer. */
-  readonly ask: (address: string, giveUp: AbortSignal) => Promise<ClusterStatus>;
+  readonly ask: (address: string) => Promise<ClusterStatus>;
   /** Must end the process at once, and prevent further use of the directory (copy-mark.ts). */
   readonly stop: (reason: string) => void;
 }
@@ -70,20 +67,15 @@ export class CopyAlarm {
     const { clock } = this.#deps;
     if (clock.monotonicMillis() < (this.#notBefore.get(address) ?? 0)) return;
     this.#notBefore.set(address, Number.POSITIVE_INFINITY);
-    const giveUp = new AbortController();
-    const timer = clock.after(answerMillisMax, () => giveUp.abort());
     const askAgain = (): void => {
       this.#notBefore.set(address, clock.monotonicMillis() + againMillis);
     };
-    this.#deps
-      .ask(address, giveUp.signal)
-      .then((other) => {
-        if (this.#isCopy(other)) {
-          askAgain();
-          this.#found(address, other);
-        }
-      }, askAgain)
-      .finally(() => timer.cancel());
+    this.#deps.ask(address).then((other) => {
+      if (this.#isCopy(other)) {
+        askAgain();
+        this.#found(address, other);
+      }
+    }, askAgain);
   }
 
   #isCopy({ self: { peerId, run } }: ClusterStatus): boolean {

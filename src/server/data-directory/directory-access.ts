@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { type ErrorCode, QuorateError } from '../../base/errors.js';
+import { type ErrorCode, hasCode, QuorateError } from '../../base/errors.js';
 import {
   type DirectoryLock,
   type DirectoryLockOptions,
@@ -92,7 +92,7 @@ async function locked(
   advice: string,
 ): Promise<DirectoryLock> {
   const lock = await lockDirectory(path, options).catch((error: unknown) => {
-    if (!(error instanceof QuorateError) || error.code !== 'CONFLICT') throw error;
+    if (!hasCode(error, 'CONFLICT')) throw error;
     throw new QuorateError(code, `${error.message}: ${advice}`);
   });
   try {

@@ -5,9 +5,8 @@
 
 import { statfsSync } from 'node:fs';
 import { QuorateError } from '../../base/errors.js';
+import { mebibyte } from '../../base/text/units.js';
 import { segmentBytesMaxDefault } from '../../storage/log/log-store.js';
-
-const mebibyte = 1024 * 1024;
 
 /** Disks of 2 GiB and more get segments of 64 MiB. The minimum suffices for elections on a full
  * disk. */

@@ -7,17 +7,11 @@ import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
 import type { Log } from '../../base/log.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { NetworkSecret } from '../../transport/network/network-secret.js';
+import type { SettingValues } from '../settings/settings.js';
 
-interface Exposed {
+interface Exposed extends Omit<SettingValues, 'listen'> {
   readonly host: string;
   readonly secret: NetworkSecret | null;
-  readonly open: boolean;
-  readonly etcdListen: readonly string[];
-  readonly zookeeperListen: readonly string[];
-  readonly zookeeperOpen: boolean;
-  readonly metricsListen: { readonly host: string } | null;
-  readonly metricsTls: boolean;
-  readonly trustedCaFile: string | null;
 }
 
 /** What an unauthenticated client could do at the address of each setting. */

@@ -13,7 +13,7 @@ import { needOfWord } from '../../api/zookeeper/monitoring.js';
 import { ZooKeeperFront } from '../../api/zookeeper/zookeeper-front.js';
 import type { ZooKeeperDeps } from '../../api/zookeeper/zookeeper-ports.js';
 import { portOf } from '../../base/encoding/addresses.js';
-import { QuorateError } from '../../base/errors.js';
+import { checked } from '../auth/certificate-files.js';
 import { openFiles } from '../process/open-files.js';
 import type { ServerConfig } from './config.js';
 
@@ -90,13 +90,11 @@ function processFigures(): Readonly<Record<string, number>> {
 /** Reads the users of SASL; null: there is no file. @throws QuorateError if it cannot be used */
 export function readSaslUsers({ zookeeperJaasFile: path }: ServerConfig): Given['saslUsers'] {
   if (path === null) return null;
-  try {
+  return checked('zookeeper-jaas-file', () => {
     const users = usersOf(readFileSync(path, 'utf8'));
     if (users.size > 0) return users;
     throw new Error(`${path} has no line user_NAME="PASSWORD" in a section Server { … }`);
-  } catch (error) {
-    throw new QuorateError('BAD_REQUEST', `zookeeper-jaas-file: ${(error as Error).message}`);
-  }
+  });
 }
 
 /** Finds the users in the section `Server` of a JAAS file, as ZooKeeper does. */

@@ -44,10 +44,9 @@ const unlimited = Number.MAX_SAFE_INTEGER;
 const backlog = 4096;
 
 /** Parts that the node uses. */
-export interface ServerNodeParts extends Pick<InboundGate, 'gater'> {
+export interface ServerNodeParts {
   readonly acceptor: ClientAcceptor;
-  /** Called for a dialler that does not have the secret. */
-  readonly unknownPeer: InboundGate['unknownPeerOn'];
+  readonly gate: InboundGate;
   readonly log: Log;
   readonly gossip: GossipTopicInit;
   /** Null: mDNS is off. */
@@ -68,7 +67,7 @@ interface Inside {
 export async function createServerNode(
   options: CompleteOptions,
   host: string,
-  { acceptor, gater, unknownPeer, log, gossip, discovery }: ServerNodeParts,
+  { acceptor, gate, log, gossip, discovery }: ServerNodeParts,
 ): Promise<Libp2p<{ gossip: GossipTopic }>> {
   const { handshakeMillisMax, stopMillisMax } = options;
   assertMuxerCanBeBounded();
@@ -76,7 +75,7 @@ export async function createServerNode(
   const guard = new NegotiationGuard({
     reported: (peer, reason) =>
       log.debug({ peer, reason }, 'a connection ended in its negotiation'),
-    unknownPeer,
+    unknownPeer: (remote, reason) => gate.unknownPeer(remote, reason),
     secret: options.secret,
   });
   return createLibp2p({
@@ -107,7 +106,7 @@ export async function createServerNode(
       identify: identify({ runOnConnectionOpen: false, maxInboundStreams: 1 }),
       ...gossipServices(gossip),
     },
-    connectionGater: gater,
+    connectionGater: gate.gater,
     connectionMonitor: { enabled: false },
     connectionManager: {
       maxConnections: unlimited,

@@ -158,10 +158,8 @@ export class Sightings {
     if (before?.addresses === joined && atMillis - before.atMillis < repeatMillis) return;
     this.#reported.delete(peer);
     this.#reported.set(peer, { addresses: joined, atMillis });
-    if (this.#reported.size > peersMax) {
-      const oldest = this.#reported.keys().next();
-      if (oldest.done !== true) this.#reported.delete(oldest.value);
-    }
+    const [oldest = peer] = this.#reported.keys();
+    if (this.#reported.size > peersMax) this.#reported.delete(oldest);
     this.#init.discovered(peer, addresses);
   }
 }

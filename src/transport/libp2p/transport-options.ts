@@ -23,8 +23,6 @@ const transportDefaults = {
   mdnsIntervalMillis: 10_000,
   /** UDP port of mDNS. */
   mdnsPort: 5353,
-  /** Joins the socket writes of a turn (cork.ts). */
-  cork: true,
   /** Bytes that may wait for each peer, where they differ from `channelRules`. */
   queuedBytesMax: {} as Partial<Record<Channel, number>>,
   /** Inbound sockets of all kinds. The limits for connections and handshakes are lowered to fit. */

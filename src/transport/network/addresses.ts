@@ -34,13 +34,9 @@ export async function resolveHost(host: string): Promise<readonly string[]> {
     const found = await lookUp(host);
     return [...new Set(found.map((entry) => entry.address))];
   } catch (error) {
-    throw unresolved(host, error);
+    const code = (error as NodeJS.ErrnoException).code ?? 'unknown';
+    throw new QuorateError('NOT_FOUND', `the name "${host}" does not resolve (${code})`);
   }
-}
-
-function unresolved(host: string, error: unknown): QuorateError {
-  const code = (error as NodeJS.ErrnoException).code ?? 'unknown';
-  return new QuorateError('NOT_FOUND', `the name "${host}" does not resolve (${code})`);
 }
 
 /**

@@ -92,11 +92,10 @@ export class OwnAddresses {
     this.#readInterfaces();
     const known = [...this.#used, ...this.#routed].filter((host) => this.#hosts.includes(host));
     const hosts = [...new Set([...known, ...this.#hosts])];
-    const isNear = (host: string): boolean => isLoopbackHost(host);
-    const far = hosts.filter((host) => !isNear(host));
+    const far = hosts.filter((host) => !isLoopbackHost(host));
     return [
       ...far.slice(0, addressesMax - reachedMax - loopbackMax),
-      ...hosts.filter(isNear).slice(0, loopbackMax),
+      ...hosts.filter(isLoopbackHost).slice(0, loopbackMax),
     ];
   }
 

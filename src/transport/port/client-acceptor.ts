@@ -124,7 +124,6 @@ export class ClientAcceptor {
       deps.keyed(socket);
       this.#acceptKeyed(socket);
     });
-    this.#tls.on('tlsClientError', (_error, socket) => socket.destroy());
     const { certificates, handshakeMillisMax: handshakeTimeout } = deps;
     // A proxy offers both versions of HTTP, and passes gRPC on by the one that we choose.
     const forHttp = { handshakeTimeout, ALPNProtocols: [batchProtocol, 'h2', 'http/1.1'] };
@@ -134,8 +133,8 @@ export class ClientAcceptor {
     for (const server of [this.#tls, this.#https]) {
       server?.on('secureConnection', (socket) => this.#floods.watch(socket, messageBytesMin.inTls));
       server?.prependListener('secureConnection', keepWritesShort);
+      server?.on('tlsClientError', (_error, socket) => socket.destroy());
     }
-    this.#https?.on('tlsClientError', (_error, socket) => socket.destroy());
     this.#https?.on('secureConnection', (socket) => {
       this.#handshakes.get(remoteAddressOf(socket))?.();
       if (socket.alpnProtocol) this.#acceptHttp(socket);

@@ -15,7 +15,7 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Clock, Timer } from '../../../base/clock.js';
-import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
+import { hostOf, isLoopbackHost, portOf } from '../../../base/encoding/addresses.js';
 import { lengthOf } from '../../../base/encoding/join-bytes.js';
 import { QuorateError } from '../../../base/errors.js';
 import type { Log } from '../../../base/log.js';
@@ -24,21 +24,22 @@ import type { Usage, UsageSource } from '../../../base/metrics/usage.js';
 import { Rng } from '../../../base/rng.js';
 import { addressesForRemote } from '../../../proto/client/remote-view.js';
 import { fromMultiaddr, resolveAddresses, resolveHost } from '../../network/addresses.js';
-import { dialError } from '../../network/dial-error.js';
+import { asDialError, dialError, probeCode } from '../../network/dial-error.js';
 import { hiddenListener, listenError } from '../../network/listen-error.js';
 import { OwnAddresses, routedHosts } from '../../network/own-addresses.js';
 import { isOnThisHost, ownHostOf } from '../../network/socket-path.js';
 import { ClientAcceptor } from '../../port/client-acceptor.js';
 import type { HttpHandler } from '../../port/http-access.js';
 import type { ZooKeeperService } from '../../port/zookeeper-access.js';
-import type {
-  Channel,
-  GossipSent,
-  Handshake,
-  LinkPath,
-  PeerId,
-  Transport,
-  TransportHandlers,
+import {
+  type Channel,
+  type GossipSent,
+  type Handshake,
+  HandshakeRejectedError,
+  type LinkPath,
+  type PeerId,
+  type Transport,
+  type TransportHandlers,
 } from '../../transport.js';
 import type { GossipTopic, GossipTopicInit } from '../gossip-topic.js';
 import { InboundGate } from '../guards/inbound-gate.js';
@@ -59,7 +60,6 @@ import { Dialler } from './dialler.js';
 import { dialHappyEyeballs } from './happy-eyeballs.js';
 import { PeerConnection, type PeerConnectionDeps } from './peer-connection.js';
 import { PeerLink } from './peer-link.js';
-import { probe } from './probe.js';
 
 /** Dependencies of the transport besides the network. */
 export interface TransportDeps {
@@ -164,8 +164,7 @@ class LibP2pTransport implements Transport, UsageSource {
     const { host, port } = this.#options;
     const hosts = await resolveHost(host);
     const numericHost = hosts.find((each) => !isLoopbackHost(each)) ?? (hosts[0] as string);
-    const { gater, unknownPeerOn: unknownPeer } = this.#gate;
-    const parts = { acceptor: this.#acceptor, gater, unknownPeer, log: this.#log };
+    const parts = { acceptor: this.#acceptor, gate: this.#gate, log: this.#log };
     const services = { gossip: this.#gossipInit(), discovery: await this.#discovery() };
     const node = await createServerNode(this.#options, numericHost, { ...parts, ...services });
     this.#node = node;
@@ -184,9 +183,8 @@ class LibP2pTransport implements Transport, UsageSource {
       throw listenError(error, host, port);
     }
     const listening = node.getMultiaddrs().map(fromMultiaddr)[0] ?? '';
-    const actualPort = Number(listening.slice(listening.lastIndexOf(':') + 1));
     this.#addresses = new OwnAddresses({
-      listener: { host: numericHost, port: actualPort },
+      listener: { host: numericHost, port: portOf(listening) },
       advertise: this.#options.advertise,
       interfaces: networkInterfaces,
       routed: routedHosts,
@@ -221,10 +219,35 @@ class LibP2pTransport implements Transport, UsageSource {
     this.#tidy(peer);
   }
 
-  probe(address: string, signal: AbortSignal): Promise<{ peer: PeerId; handshake: Handshake }> {
-    return probe(address, signal, async (targets) =>
-      this.#adopt(await this.#dialHappyEyeballs(targets, null, signal)),
-    );
+  /** The probe ends with the signal, even while a name is being resolved. */
+  probe(address: string, signal: AbortSignal): ReturnType<Transport['probe']> {
+    return new Promise((resolve, reject) => {
+      const abort = (): void => reject(probeFailure(address, 'no answer in time'));
+      if (signal.aborted) return abort();
+      signal.addEventListener('abort', abort);
+      this.#shakeHands(address, signal)
+        .then(resolve, reject)
+        .finally(() => signal.removeEventListener('abort', abort));
+    });
+  }
+
+  async #shakeHands(address: string, signal: AbortSignal): ReturnType<Transport['probe']> {
+    const connection = await this.#dialHappyEyeballs(
+      await resolveAddresses([address]),
+      null,
+      signal,
+    )
+      .then((opened) => this.#adopt(opened))
+      .catch((error) => {
+        throw new QuorateError(probeCode(error), asDialError(address, error).message);
+      });
+    if (connection === null) throw probeFailure(address, 'the connection closed');
+    const reason = await connection.handshakeEnded;
+    const { peer, remoteHandshake: handshake } = connection;
+    if (reason === null) return { peer, handshake: handshake as Handshake };
+    const error = probeFailure(address, reason);
+    if (error.code !== 'WRONG_CLUSTER' || handshake === null) throw error;
+    throw new HandshakeRejectedError(error.message, peer, handshake);
   }
 
   async resolve(address: string): Promise<readonly string[]> {
@@ -498,7 +521,7 @@ class LibP2pTransport implements Transport, UsageSource {
       return this.#onClose(connection);
     }
     this.#gate.opened(connection);
-    if (this.#options.cork) corkConnection(connection);
+    corkConnection(connection);
   }
 
   #onClose(connection: Connection): void {
@@ -562,4 +585,10 @@ class LibP2pTransport implements Transport, UsageSource {
       this.#armTick();
     });
   }
+}
+
+function probeFailure(address: string, reason: string): QuorateError {
+  // One side rejected the handshake (peer-connection.ts).
+  const code = /^(?:we )?rejected/.test(reason) ? 'WRONG_CLUSTER' : 'DISCONNECTED';
+  return new QuorateError(code, `${address}: ${reason}`);
 }

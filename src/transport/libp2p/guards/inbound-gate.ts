@@ -9,17 +9,12 @@
  * Otherwise it rejects them before. Outbound connections are never rejected.
  */
 
-import type {
-  Connection,
-  ConnectionGater,
-  MessageStream,
-  MultiaddrConnection,
-} from '@libp2p/interface';
+import type { Connection, ConnectionGater, MultiaddrConnection } from '@libp2p/interface';
 import type { Log } from '../../../base/log.js';
 import type { Usage } from '../../../base/metrics/usage.js';
 import { KeyedTokenBucket, type Rate } from '../../../base/token-bucket.js';
 import { fromMultiaddr } from '../../network/addresses.js';
-import type { PeerId } from '../../transport.js';
+import type { Dialler } from '../connections/dialler.js';
 import type { CompleteOptions } from '../transport-options.js';
 
 /** Log messages are at least this far apart, milliseconds. */
@@ -29,13 +24,7 @@ const logEveryMillis = 10_000;
 const burstSeconds = 5;
 
 /** Peers that always get a place. */
-interface KeptPeers {
-  keeps(peer: PeerId): boolean;
-  /** One of them has no connection. */
-  readonly isMissingOne: boolean;
-  /** One of them has no connection and may be at this host. */
-  misses(host: string): boolean;
-}
+type KeptPeers = Pick<Dialler, 'keeps' | 'isMissingOne' | 'misses'>;
 
 export class InboundGate {
   readonly #options: CompleteOptions;
@@ -80,12 +69,6 @@ export class InboundGate {
       this.#rejected += 1;
       return true;
     },
-  };
-
-  /** A libp2p connection was refused because its dialler does not have the secret. */
-  readonly unknownPeerOn = (connection: MessageStream, reason: string): void => {
-    const { remoteAddr } = connection as MultiaddrConnection;
-    this.unknownPeer(fromMultiaddr(remoteAddr) ?? 'unknown', reason);
   };
 
   /** A server or a client was rejected because it does not have the secret. */

@@ -18,6 +18,7 @@ import type {
   ConnectionEncrypter,
   ConnectionProtector,
   MessageStream,
+  MultiaddrConnection,
   SecuredConnection,
   Stream,
   StreamMuxer,
@@ -26,15 +27,13 @@ import type {
 } from '@libp2p/interface';
 import type { Uint8ArrayList } from 'uint8arraylist';
 import { assert } from '../../../base/assert.js';
+import { fromMultiaddr } from '../../network/addresses.js';
 import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
 import { holdWindowUpdates } from '../patches/window-updates.js';
 import { NegotiationReader, opensAgreement } from './negotiation-reader.js';
 import { admit, enter, nonceBytes, prologueOf, UnknownPeerError } from './private-network.js';
-
-/** Called for an error after the key was proved. The gate and the dial report earlier ones. */
-type Reported = (peer: string, reason: string) => void;
 
 /** The components of libp2p that the guard uses. */
 interface UpgraderComponent {
@@ -47,33 +46,30 @@ interface RegistrarComponent {
 
 /** Options of a guard. */
 interface GuardInit {
-  readonly reported: Reported;
+  /** Called for an error after the key was proved. The gate and the dial report earlier ones. */
+  readonly reported: (peer: string, reason: string) => void;
   /** Called for a dialler that lacks the secret. */
-  readonly unknownPeer: (connection: MessageStream, reason: string) => void;
+  readonly unknownPeer: (remote: string, reason: string) => void;
   /** Null: the cluster is open. */
   readonly secret: NetworkSecret | null;
 }
 
 /** Guards one node; its methods are for the options of `createLibp2p`. */
 export class NegotiationGuard {
-  readonly #reported: Reported;
-  readonly #unknownPeer: GuardInit['unknownPeer'];
-  readonly #secret: NetworkSecret | null;
+  readonly #init: GuardInit;
   readonly #peers = new WeakMap<MessageStream, string>();
   /** The key of the secret that each raw connection uses. */
   readonly #keys = new WeakMap<MessageStream, Uint8Array>();
 
-  constructor({ reported, unknownPeer, secret }: GuardInit) {
-    this.#reported = reported;
-    this.#unknownPeer = unknownPeer;
-    this.#secret = secret;
+  constructor(init: GuardInit) {
+    this.#init = init;
   }
 
   /** Gets every raw connection first, in both directions. Protects it with the secret, if any. */
   readonly protector = (components: UpgraderComponent): ConnectionProtector => ({
     protect: async (connection, options) => {
-      await this.#close(connection, options?.signal);
-      const mayLackSecret = this.#secret === null && connection.direction === 'outbound';
+      await this.#close(connection as MultiaddrConnection, options?.signal);
+      const mayLackSecret = this.#init.secret === null && connection.direction === 'outbound';
       const accepted = [...components.upgrader.getConnectionEncrypters().keys()];
       const violated = (error: Error): void => connection.abort(error);
       const early = guard(connection, accepted, violated, mayLackSecret);
@@ -84,16 +80,17 @@ export class NegotiationGuard {
   });
 
   /** Requires the secret, if there is one. */
-  async #close(connection: MessageStream, signal: AbortSignal | undefined): Promise<void> {
-    if (this.#secret === null) return;
+  async #close(connection: MultiaddrConnection, signal: AbortSignal | undefined): Promise<void> {
+    if (this.#init.secret === null) return;
     try {
       const key =
         connection.direction === 'outbound'
-          ? enter(connection, this.#secret)
-          : await admit(connection, this.#secret, signal);
+          ? enter(connection, this.#init.secret)
+          : await admit(connection, this.#init.secret, signal);
       this.#keys.set(connection, key);
     } catch (error) {
-      if (error instanceof UnknownPeerError) this.#unknownPeer(connection, error.message);
+      const remote = fromMultiaddr(connection.remoteAddr) ?? 'unknown';
+      if (error instanceof UnknownPeerError) this.#init.unknownPeer(remote, error.message);
       throw error;
     }
   }
@@ -107,7 +104,7 @@ export class NegotiationGuard {
       const encrypterOf = (connection: MessageStream): ConnectionEncrypter<E> => {
         const key = this.#keys.get(connection);
         assert(
-          key !== undefined || this.#secret === null,
+          key !== undefined || this.#init.secret === null,
           'a closed cluster has no open handshake',
         );
         return make(key && { prologueBytes: prologueOf(key) })(components);
@@ -164,7 +161,7 @@ export class NegotiationGuard {
   }
 
   #report(connection: MessageStream, error: Error): void {
-    this.#reported(this.#peers.get(connection) ?? 'unknown', error.message);
+    this.#init.reported(this.#peers.get(connection) ?? 'unknown', error.message);
   }
 }
 

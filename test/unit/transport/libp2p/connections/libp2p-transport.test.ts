@@ -18,7 +18,7 @@ const test = suite('the transport over libp2p');
 
 const queueBytesMax = 512 * 1024;
 
-function createWorld(cork: boolean): ContractWorld {
+function createWorld(): ContractWorld {
   const options = new Map<string, TransportOptions>();
   const transports: Transport[] = [];
   const create = (of: TransportOptions): Transport => {
@@ -37,7 +37,6 @@ function createWorld(cork: boolean): ContractWorld {
         port: await freePort(),
         mdns: false,
         clusterName: 'test',
-        cork,
         unkeptMillisMax: 1000,
         queuedBytesMax: {
           consensus: queueBytesMax,
@@ -55,23 +54,13 @@ function createWorld(cork: boolean): ContractWorld {
   };
 }
 
-for (const cork of [true, false]) {
-  transportContract(
-    // Twice the same names: uvu takes them, the suite's name says which.
-    Object.assign(
-      (name: string, body: () => Promise<void>) =>
-        test(`${cork ? 'corked' : 'uncorked'}: ${name}`, body),
-      test,
-    ),
-    (body) => async () => {
-      const world = createWorld(cork);
-      try {
-        await body(world);
-      } finally {
-        await world.end();
-      }
-    },
-  );
-}
+transportContract(test, (body) => async () => {
+  const world = createWorld();
+  try {
+    await body(world);
+  } finally {
+    await world.end();
+  }
+});
 
 test.run();
