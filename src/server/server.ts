@@ -111,12 +111,12 @@ export interface StartedServer extends Server {
  */
 export async function startServer(
   config: ServerConfig,
-  around: ServerSurroundings,
+  surroundings: ServerSurroundings,
 ): Promise<StartedServer> {
   const timeline = new Timeline(nodeClock);
-  const log = timeline.tee(around.log);
-  const { fatal } = around;
-  await restoreAtStart(config, log, around.giveUp);
+  const log = timeline.tee(surroundings.log);
+  const { fatal } = surroundings;
+  await restoreAtStart(config, log, surroundings.giveUp);
   const security = await securityOf(config, log);
   const traces = await tracesOf(config, log);
   const meters = new Meters(nodeClock, traces?.tracer);
@@ -165,7 +165,7 @@ export async function startServer(
     await close();
     throw error;
   });
-  await supervisor.start(around.giveUp);
+  await supervisor.start(surroundings.giveUp);
   backups?.start();
   security.warn();
   const stop = async (): Promise<void> => {
@@ -332,7 +332,7 @@ class RunningServer implements ServerRun {
 
   #network(
     { sockets: socketsMax, security: { certificates, expiry } }: RunDeps,
-    chance: { readonly seed: number; readonly run: string },
+    randomValues: { readonly seed: number; readonly run: string },
   ) {
     const { host, port, advertise, mdns, secret } = this.#config;
     const clusterName = this.#clusterName;
@@ -363,7 +363,7 @@ class RunningServer implements ServerRun {
             this.#fronts.zooKeeper.accept(socket, client);
           },
         },
-        ...chance,
+        ...randomValues,
       },
     );
   }

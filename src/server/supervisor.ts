@@ -116,15 +116,15 @@ export class Supervisor {
   async #begin(run: ServerRun, giveUp: AbortSignal): Promise<void> {
     let next = run;
     try {
-      await begun(next);
+      await startOrAbandon(next);
     } catch (error) {
       this.#error = textOf(error);
-      const isMended = await this.#deps.repaired(error, giveUp).finally(() => {
+      const isRepaired = await this.#deps.repaired(error, giveUp).finally(() => {
         this.#error = null;
       });
-      if (!isMended) throw error;
+      if (!isRepaired) throw error;
       next = this.#deps.build({ others: [] });
-      await begun(next);
+      await startOrAbandon(next);
     }
     this.#run = next;
     next.ended
@@ -149,21 +149,21 @@ export class Supervisor {
 
   async #runEnded({ reason, message, ...hints }: ServerRunEnd): Promise<void> {
     const { signal } = this.#stop;
-    if (reason === 'stopped' || reason === 'removed') return this.#over({ reason, message });
+    if (reason === 'stopped' || reason === 'removed') return this.#finish({ reason, message });
     if (reason === 'evicted') await this.#deps.setAside();
     try {
       if (reason === 'gaveUp') await this.#deps.reset(signal);
-      if (signal.aborted) return this.#over({ reason: 'stopped', message });
+      if (signal.aborted) return this.#finish({ reason: 'stopped', message });
       await this.#begin(this.#deps.build(hints), signal);
     } catch (error) {
       if (!signal.aborted) throw error;
-      return this.#over({ reason: 'stopped', message: 'stopped' });
+      return this.#finish({ reason: 'stopped', message: 'stopped' });
     }
     // A stop request in the meantime reached the previous run, which had already ended.
     if (signal.aborted) await this.#run.stop();
   }
 
-  async #over(end: ServerEnd): Promise<void> {
+  async #finish(end: ServerEnd): Promise<void> {
     this.#stop.abort();
     await this.#deps.close();
     this.#end(end);
@@ -171,7 +171,7 @@ export class Supervisor {
 }
 
 /** Starts a run. If that fails, releases its resources and rejects. */
-async function begun(run: ServerRun): Promise<void> {
+async function startOrAbandon(run: ServerRun): Promise<void> {
   try {
     await run.start();
   } catch (error) {

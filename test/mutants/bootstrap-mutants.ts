@@ -229,8 +229,8 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'one-of-two-that-spoke-is-kept',
     file: 'src/transport/libp2p/connections/copy-detector.ts',
-    from: '    if (second.wasLinked) this.#reject(first, reason);\n    else if (isNews)',
-    to: '    if (isNews)',
+    from: '    if (second.wasLinked) this.#reject(first, reason);\n    else if (isFirstDetection)',
+    to: '    if (isFirstDetection)',
     killer: {
       file: 'unit/transport/libp2p/connections/copy-detector.test.ts',
       test: 'someone listened neither',

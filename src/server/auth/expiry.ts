@@ -12,7 +12,7 @@ import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/cer
 import { type Certificates, certificateOf } from '../../transport/port/http-access.js';
 
 /** The files are read at most this often for a status, milliseconds. */
-const lookMillis = 5000;
+const cacheMillis = 5000;
 
 /** A client counts this long after its last connection, milliseconds. So a daily job counts. */
 const rememberedMillis = 25 * 3_600_000;
@@ -35,7 +35,7 @@ export class Expiry {
   readonly #log: Log;
   /** By the subject of their certificates. */
   readonly #clients = new Map<string, Client>();
-  #known: { readonly at: number; readonly ends: readonly CertificateExpiry[] } | null = null;
+  #cached: { readonly at: number; readonly ends: readonly CertificateExpiry[] } | null = null;
 
   constructor(
     certificates: Certificates,
@@ -57,7 +57,7 @@ export class Expiry {
     const until = Date.parse(validTo);
     const client = this.#clients.get(subject) ?? { until: 0, connections: 0, leftAt: 0 };
     if (client.until === 0 && this.#clients.size >= clientsMax) return;
-    if (client.until !== until) this.#known = null;
+    if (client.until !== until) this.#cached = null;
     if (client.until !== until && until - this.#clock.wallMillis() < expirySoonMillis) {
       this.#log.warn({ subject, validTo }, 'the certificate of a client expires soon');
     }
@@ -73,7 +73,7 @@ export class Expiry {
   /** For each kind of certificate, the one that ends first. */
   ends(): readonly CertificateExpiry[] {
     const now = this.#clock.monotonicMillis();
-    if (this.#known !== null && now - this.#known.at < lookMillis) return this.#known.ends;
+    if (this.#cached !== null && now - this.#cached.at < cacheMillis) return this.#cached.ends;
     for (const [subject, { connections, leftAt }] of this.#clients) {
       if (connections === 0 && now - leftAt > rememberedMillis) this.#clients.delete(subject);
     }
@@ -86,7 +86,7 @@ export class Expiry {
     const ends = all.flatMap(([of, times]) =>
       times.length === 0 ? [] : [{ of, validUntil: Math.max(0, Math.min(...times)) }],
     );
-    this.#known = { at: now, ends };
+    this.#cached = { at: now, ends };
     return ends;
   }
 }

@@ -140,10 +140,11 @@ export class Passwords {
   #isBlocked(host: string, user: string): boolean {
     const now = this.#deps.clock.monotonicMillis();
     const millisLeft = (name: string): number => (this.#failedUntil.get(name) ?? now) - now;
-    const isClosed = (name: string, { burst, perSecond }: Rate): boolean =>
+    const isExhausted = (name: string, { burst, perSecond }: Rate): boolean =>
       (millisLeft(name) * perSecond) / 1000 > burst - 1;
     return (
-      isClosed(host, hostRate) || (isClosed(user, userRate) && millisLeft(`${host} ${user}`) > 0)
+      isExhausted(host, hostRate) ||
+      (isExhausted(user, userRate) && millisLeft(`${host} ${user}`) > 0)
     );
   }
 

@@ -31,12 +31,12 @@ export function readSecretFile(path: string): string {
     }
   } catch (error) {
     if (error instanceof QuorateError) throw error;
-    throw errorInfo(`${path}: ${systemErrorText(error as NodeJS.ErrnoException, path)}`);
+    throw badRequest(`${path}: ${systemErrorText(error as NodeJS.ErrnoException, path)}`);
   }
   try {
     parseSecret(text);
   } catch (error) {
-    throw errorInfo(`${path}: ${(error as Error).message}`);
+    throw badRequest(`${path}: ${(error as Error).message}`);
   }
   return text;
 }
@@ -50,8 +50,8 @@ export function writeNewSecret(path: string): void {
     fs.writeFileSync(path, newSecretText(), { mode: 0o600, flag: 'wx', flush: true });
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    if (code === 'EEXIST') throw errorInfo(`${path} is there already and is left as it is`);
-    throw errorInfo(`${path} cannot be written: ${code ?? message}`);
+    if (code === 'EEXIST') throw badRequest(`${path} is there already and is left as it is`);
+    throw badRequest(`${path} cannot be written: ${code ?? message}`);
   }
 }
 
@@ -64,7 +64,7 @@ function rejectOpenToOthers(path: string, { mode, uid }: fs.Stats): void {
   const isOurs = process.getuid !== undefined && process.getuid() === uid;
   if (!isOurs || (mode & othersMask) === 0) return;
   const shown = (mode & 0o777).toString(8).padStart(4, '0');
-  throw errorInfo(`${path}: others may read it (mode ${shown}): chmod 600 ${path}`);
+  throw badRequest(`${path}: others may read it (mode ${shown}): chmod 600 ${path}`);
 }
 
 /** Reads a file or a pipe, whose size is not known beforehand. */
@@ -76,7 +76,7 @@ function readBounded(path: string, file: number): string {
     if (count === 0) return bytes.toString('utf8', 0, length);
     length += count;
   }
-  throw errorInfo(`${path}: it is too long for a secret`);
+  throw badRequest(`${path}: it is too long for a secret`);
 }
 
 function systemErrorText({ code, message }: NodeJS.ErrnoException, path: string): string {
@@ -85,6 +85,6 @@ function systemErrorText({ code, message }: NodeJS.ErrnoException, path: string)
   return `it cannot be read (${code ?? message})`;
 }
 
-function errorInfo(message: string): QuorateError {
+function badRequest(message: string): QuorateError {
   return new QuorateError('BAD_REQUEST', message);
 }

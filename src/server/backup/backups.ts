@@ -29,7 +29,7 @@ import {
 export const unshippedMillisMax = 300_000;
 
 /** How often a server checks whose turn it is, milliseconds. */
-const lookMillis = 250;
+const pollMillis = 250;
 
 /** The alarm is raised after this time without success, milliseconds: several rounds of the agent. */
 const lateMillis = 10_000;
@@ -59,14 +59,14 @@ export interface BackupsDeps {
 }
 
 /** One time in which it is this server's turn. Times are monotonic milliseconds. */
-interface Turn {
+interface Duty {
   readonly clusterId: string | null;
   readonly beganAt: number;
   readonly end: AbortController;
   /** When the next agent may start; null: one runs. */
   startAt: number | null;
   /** The last success, or the end of the wait for another member. */
-  goodAt: number;
+  succeededAt: number;
   /** The last error since then. */
   error: string | null;
 }
@@ -74,7 +74,7 @@ interface Turn {
 /** The continuous backups of one server. */
 export class Backups {
   readonly #deps: BackupsDeps;
-  #turn: Turn | null = null;
+  #duty: Duty | null = null;
   #fullAt = 0;
   #alarm: string | null = null;
   #timer: Timer | null = null;
@@ -93,8 +93,8 @@ export class Backups {
   }
 
   start(): void {
-    this.#timer = this.#deps.clock.after(lookMillis, () => {
-      this.#look();
+    this.#timer = this.#deps.clock.after(pollMillis, () => {
+      this.#poll();
       this.start();
     });
   }
@@ -110,9 +110,9 @@ export class Backups {
     const { clock, log, status } = this.#deps;
     // The turn must not end now, because the other servers stop too.
     this.#timer?.cancel();
-    if (this.#turn === null) return;
+    if (this.#duty === null) return;
     const { appliedIndex } = status();
-    const mayWork = this.#alarm === null && this.#turn.startAt === null;
+    const mayWork = this.#alarm === null && this.#duty.startAt === null;
     const isShipped = await new Promise<boolean>((resolve) => {
       if (!mayWork) return resolve(false);
       const late = clock.after(finishMillisMax, () => resolve(false));
@@ -135,30 +135,30 @@ export class Backups {
 
   /** Ends the agent. The next one gets the present options. */
   stopAgent(): void {
-    this.#turn?.end.abort();
-    this.#turn = null;
+    this.#duty?.end.abort();
+    this.#duty = null;
     this.#alarm = null;
   }
 
-  #look(): void {
+  #poll(): void {
     const { clock, status } = this.#deps;
     const { backup, self, clusterId } = status();
-    const place = backup?.shippers.indexOf(self.name) ?? -1;
-    if (place === -1 || clusterId !== this.#turn?.clusterId) this.stopAgent();
-    if (place === -1) return;
+    const rank = backup?.shippers.indexOf(self.name) ?? -1;
+    if (rank === -1 || clusterId !== this.#duty?.clusterId) this.stopAgent();
+    if (rank === -1) return;
     const now = clock.monotonicMillis();
     const end = new AbortController();
-    this.#turn ??= { clusterId, beganAt: now, end, startAt: now, goodAt: now, error: null };
-    const turn = this.#turn;
-    if (place > 0 && now < turn.beganAt + substituteMillis) turn.goodAt = now;
-    else if (turn.startAt !== null && now >= turn.startAt) this.#startAgent(turn);
-    const isLate = now > turn.goodAt + lateMillis;
-    this.#setAlarm(isLate ? (turn.error ?? 'the store is too slow, or does not answer') : null);
+    this.#duty ??= { clusterId, beganAt: now, end, startAt: now, succeededAt: now, error: null };
+    const duty = this.#duty;
+    if (rank > 0 && now < duty.beganAt + substituteMillis) duty.succeededAt = now;
+    else if (duty.startAt !== null && now >= duty.startAt) this.#startAgent(duty);
+    const isLate = now > duty.succeededAt + lateMillis;
+    this.#setAlarm(isLate ? (duty.error ?? 'the store is too slow, or does not answer') : null);
   }
 
-  #startAgent(turn: Turn): void {
+  #startAgent(duty: Duty): void {
     const { clock, log, runAgent } = this.#deps;
-    turn.startAt = null;
+    duty.startAt = null;
     const printed = (report: AgentReport): void => {
       if ('notDeleted' in report) {
         return log.warn({ reason: report.notDeleted }, 'old backups could not be deleted');
@@ -166,8 +166,8 @@ export class Backups {
       if ('filesLost' in report) return log.error({}, 'backups have disappeared from the store');
       const { fullAt, error, index } = report;
       if (index !== undefined) this.#shipped(index);
-      turn.error = error;
-      if (error === null) turn.goodAt = clock.monotonicMillis();
+      duty.error = error;
+      if (error === null) duty.succeededAt = clock.monotonicMillis();
       if (fullAt === 0 || fullAt === this.#fullAt) return;
       this.#fullAt = fullAt;
       log.info({ takenAt: new Date(fullAt).toISOString() }, 'the store has a full backup');
@@ -175,14 +175,14 @@ export class Backups {
     const started = (hurry: () => void): void => {
       this.#hurry = hurry;
     };
-    runAgent(printed, turn.end.signal, started).then(
+    runAgent(printed, duty.end.signal, started).then(
       () => ended('the agent has ended'),
       (error: Error) => ended(error.message),
     );
     const ended = (reason: string): void => {
-      if (turn === this.#turn) this.#shipped(null);
-      turn.error = reason;
-      turn.startAt = clock.monotonicMillis() + (this.#alarm === null ? restartMillis : lateMillis);
+      if (duty === this.#duty) this.#shipped(null);
+      duty.error = reason;
+      duty.startAt = clock.monotonicMillis() + (this.#alarm === null ? restartMillis : lateMillis);
     };
   }
 

@@ -92,8 +92,8 @@ export class CopyAlarm {
     // unknown whose writes count.
     const mayGoOn = self.run?.hasServed === true && other.self.run?.hasServed !== true;
     // Other members can decide better: they are connected to both.
-    const isValidated = members.length > 1;
-    if (self.memberId === null || isValidated || mayGoOn) {
+    const hasOtherMembers = members.length > 1;
+    if (self.memberId === null || hasOtherMembers || mayGoOn) {
       const todo = 'stop that one, and start it with an empty data directory';
       log.error({ address, todo }, reason);
     } else stop(reason);

@@ -300,8 +300,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     assert(membership !== null, 'only a member is sent a snapshot');
     const { directory: logDirectory, segmentBytesMax } = this.#walOptions(membership);
     const directory = this.#files;
-    const order = { directory, logDirectory, owner: membership, segmentBytesMax };
-    openIncoming({ ...order, signal }, offer, done);
+    const target = { directory, logDirectory, owner: membership, segmentBytesMax };
+    openIncoming({ ...target, signal }, offer, done);
   }
 
   installIncoming(
@@ -334,8 +334,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     const { clock, log } = this.#deps;
     const name = asideName(this.#options.path, memberId, clock.wallMillis());
     const former = { clusterName, clusterId, memberId, log: name };
-    const young = { privateKey, incarnation: randomHex(), membership: null, former };
-    const change = ({ restored }: Identity) => ({ ...young, ...(restored && { restored }) });
+    const fresh = { privateKey, incarnation: randomHex(), membership: null, former };
+    const change = ({ restored }: Identity) => ({ ...fresh, ...(restored && { restored }) });
     await promised((done) => this.#saveIdentity(change, done));
     setLogAside(this.#options.path, former, log);
   }

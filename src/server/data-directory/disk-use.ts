@@ -6,7 +6,7 @@
 import { type StatsFs, statfs } from 'node:fs';
 import type { DiskSpace } from '../../replica/part-deps.js';
 
-const lookMillis = 1000;
+const refreshMillis = 1000;
 
 /** Gossip sends each new percentage to all members, so it changes once a minute at most. */
 const percentMillis = 60_000;
@@ -15,18 +15,18 @@ const percentMillis = 60_000;
 export class DiskUse {
   readonly #path: string;
   #stats: StatsFs | null = null;
-  #lookAt = 0;
+  #refreshAt = 0;
   #percent: number | null = null;
   #percentAt = 0;
 
   constructor(path: string) {
     this.#path = path;
-    this.#look();
+    this.#refresh();
   }
 
   /** Null: unknown. Some network file systems do not report their size. */
   space(): DiskSpace | null {
-    this.#look();
+    this.#refresh();
     if (this.#stats === null || this.#stats.blocks === 0) return null;
     const { blocks, bavail, bsize } = this.#stats;
     return { totalBytes: blocks * bsize, freeBytes: bavail * bsize };
@@ -34,7 +34,7 @@ export class DiskUse {
 
   /** The used share, in whole percent as `df` shows it; null: unknown. */
   percent(): number | null {
-    this.#look();
+    this.#refresh();
     if (this.#stats === null || performance.now() < this.#percentAt) return this.#percent;
     this.#percentAt = performance.now() + percentMillis;
     const used = this.#stats.blocks - this.#stats.bfree;
@@ -42,11 +42,11 @@ export class DiskUse {
     return this.#percent;
   }
 
-  #look(): void {
-    if (performance.now() < this.#lookAt) return;
-    this.#lookAt = Number.POSITIVE_INFINITY;
+  #refresh(): void {
+    if (performance.now() < this.#refreshAt) return;
+    this.#refreshAt = Number.POSITIVE_INFINITY;
     statfs(this.#path, (error, stats) => {
-      this.#lookAt = performance.now() + lookMillis;
+      this.#refreshAt = performance.now() + refreshMillis;
       if (error === null) this.#stats = stats;
     });
   }

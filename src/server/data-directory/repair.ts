@@ -57,7 +57,7 @@ interface Answer {
  * @param giveUp ends the wait
  * @returns false: nothing was changed, and the error remains
  */
-export async function beginsAnew(
+export async function setAsideIfClusterWorks(
   error: unknown,
   membership: Membership | null,
   deps: RepairDeps,
@@ -168,7 +168,7 @@ export async function repairDirectory(
       if (membership !== null) await directory.setAside(membership, await generatePeerKey());
     },
   };
-  return await beginsAnew(error, membership, deps, giveUp).finally(() => seeds.stop());
+  return await setAsideIfClusterWorks(error, membership, deps, giveUp).finally(() => seeds.stop());
 }
 
 /** Where an evicted server looks for its cluster: it may have been started without PEERS. */

@@ -47,7 +47,7 @@ function openFilesMax(): number {
   }
 }
 
-function limitOf(said: number | string | undefined): number {
-  const limit = Number(said);
+function limitOf(value: number | string | undefined): number {
+  const limit = Number(value);
   return Number.isNaN(limit) ? Number.POSITIVE_INFINITY : limit;
 }

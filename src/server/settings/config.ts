@@ -73,7 +73,7 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   const config = { ...rest, host: listen.host, port: listen.port, data, secret };
   errors.push(...validateCombinations(config));
   if (errors.length > 0) return { ok: false, errors: errors, readable: config };
-  return { ok: true, config: Object.freeze(timed(config)) };
+  return { ok: true, config: Object.freeze(withMissedHeartbeats(config)) };
 }
 
 /** The same settings, for a program that may change its working directory. */
@@ -219,8 +219,8 @@ function validateCombinations(config: ServerConfig): string[] {
     );
   }
   const { host, port, metricsListen } = config;
-  const meets = ['0.0.0.0', '::', metricsListen?.host].includes(host);
-  if (port > 0 && metricsListen?.port === port && meets) {
+  const sharesHost = ['0.0.0.0', '::', metricsListen?.host].includes(host);
+  if (port > 0 && metricsListen?.port === port && sharesHost) {
     errors.push(`metrics-listen: port ${port} is that of listen: choose another`);
   }
   const exposed = validateExposure(config);
@@ -256,7 +256,7 @@ function validateCombinations(config: ServerConfig): string[] {
 }
 
 /** Applies MAX_MISSED_HEARTBEATS to the election timeout. */
-function timed(config: ServerConfig): ServerConfig {
+function withMissedHeartbeats(config: ServerConfig): ServerConfig {
   const least = config.heartbeatInterval * config.maxMissedHeartbeats;
   if (least <= config.electionTimeoutMin) return config;
   const spread = config.electionTimeoutMax - config.electionTimeoutMin;

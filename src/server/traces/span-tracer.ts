@@ -20,7 +20,7 @@ const tracesPerSecond = 100;
 const entriesKept = 16_384;
 
 /** The errors that are an error of the server. For gRPC, the conventions list them. */
-const errors: Readonly<Record<MethodName['protocol'], RegExp>> = {
+const serverErrors: Readonly<Record<MethodName['protocol'], RegExp>> = {
   grpc: /^(UNKNOWN|DEADLINE_EXCEEDED|UNIMPLEMENTED|INTERNAL|UNAVAILABLE|DATA_LOSS)$/,
   batch: /^(TIMEOUT|NO_LEADER|LEADER_CHANGED|DISCONNECTED|BEHIND|STOPPING|DISK_FAILED)$/,
   zookeeper: /^(UNIMPLEMENTED|NOT_READ_ONLY)$/,
@@ -188,6 +188,6 @@ function setResult(span: otel.Span, protocol: MethodName['protocol'], error: str
   const name = error === 'Canceled' ? 'Cancelled' : (error ?? 'OK');
   const code = name.replace(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase();
   span.setAttribute('rpc.response.status_code', code);
-  if (!errors[protocol].test(code)) return;
+  if (!serverErrors[protocol].test(code)) return;
   span.setAttribute('error.type', code).setStatus({ code: otel.SpanStatusCode.ERROR });
 }

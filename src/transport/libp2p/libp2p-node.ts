@@ -35,7 +35,7 @@ const listenOpts: object = { ipv6Only: false, pauseOnConnect: true, highWaterMar
 const dialOpts: object = { writableHighWaterMark: socketBytesMax };
 
 /** Additional sockets for kept peers when all others are taken. */
-const peersBeyond = 16;
+const reservedSockets = 16;
 
 /** Means no limit in libp2p. */
 const unlimited = Number.MAX_SAFE_INTEGER;
@@ -90,7 +90,7 @@ export async function createServerNode(
       sharePort(
         tcp({
           backlog,
-          maxConnections: options.socketsMax + peersBeyond,
+          maxConnections: options.socketsMax + reservedSockets,
           listenOpts,
           dialOpts,
           inboundSocketInactivityTimeout: 0,

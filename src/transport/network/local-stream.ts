@@ -34,8 +34,7 @@ class LocalStream implements ClientStream {
   #onClose: (reason: string) => void = () => {};
   /** Frames from before `onFrames`. */
   #early: Uint8Array[] = [];
-  #isClosing = false;
-  #isClosed = false;
+  #state: 'open' | 'closing' | 'closed' = 'open';
 
   constructor(clock: Clock, clientId: string) {
     this.#clock = clock;
@@ -43,7 +42,7 @@ class LocalStream implements ClientStream {
   }
 
   send(frames: readonly Uint8Array[]): boolean {
-    if (this.#isClosing || this.#isClosed) return false;
+    if (this.#state !== 'open') return false;
     this.#clock.afterTurn(() => this.other?.take(frames));
     return true;
   }
@@ -53,7 +52,7 @@ class LocalStream implements ClientStream {
     this.#clock.afterTurn(() => {
       const early = this.#early;
       this.#early = [];
-      if (early.length > 0 && !this.#isClosed) handler(early);
+      if (early.length > 0 && this.#state !== 'closed') handler(early);
     });
   }
 
@@ -64,8 +63,8 @@ class LocalStream implements ClientStream {
   }
 
   close(): void {
-    if (this.#isClosing) return;
-    this.#isClosing = true;
+    if (this.#state !== 'open') return;
+    this.#state = 'closing';
     // After all sent frames.
     this.#clock.afterTurn(() => {
       this.end('the stream was closed here');
@@ -74,7 +73,7 @@ class LocalStream implements ClientStream {
   }
 
   take(sent: readonly Uint8Array[]): void {
-    if (this.#isClosed) return;
+    if (this.#state === 'closed') return;
     const frames = this.isClient ? sent.map(asBuffer) : sent;
     // After the early frames, if they still wait.
     if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...frames);
@@ -82,8 +81,8 @@ class LocalStream implements ClientStream {
   }
 
   end(reason: string): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
+    if (this.#state === 'closed') return;
+    this.#state = 'closed';
     this.#onClose(reason);
   }
 }

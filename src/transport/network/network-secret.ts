@@ -72,12 +72,12 @@ export function parseSecret(text: string): NetworkSecret {
   const expected = [formatLine, baseLine, null];
   let at = 0;
   lines.forEach((line, index) => {
-    const said = line.trim();
-    if (said === '') return;
+    const trimmed = line.trim();
+    if (trimmed === '') return;
     const wanted = expected[at % expected.length] as string | null;
     at += 1;
-    if (wanted === null) keys.push(readKey(said, index + 1));
-    else if (said !== wanted) throw error(`line ${index + 1} should be ${wanted}`);
+    if (wanted === null) keys.push(readKey(trimmed, index + 1));
+    else if (trimmed !== wanted) throw error(`line ${index + 1} should be ${wanted}`);
   });
   if (at === 0) throw error('it is empty');
   if (at % expected.length !== 0) throw error('it ends within a key: each has three lines');

@@ -27,7 +27,7 @@ const reachedMax = 2;
 const loopbackMax = 2;
 
 /** Interval of reading the interfaces, milliseconds: a laptop changes its network. */
-const lookMillis = 5000;
+const refreshMillis = 5000;
 
 /** Sources of the list. */
 export interface OwnAddressesInit {
@@ -50,7 +50,7 @@ export class OwnAddresses {
   /** One host of each interface, then a second of each, and so on; those of loopback come last. */
   #hosts: readonly string[] = [];
   #routed: readonly string[] = [];
-  #lookedAt = Number.NEGATIVE_INFINITY;
+  #refreshedAt = Number.NEGATIVE_INFINITY;
 
   constructor(init: OwnAddressesInit) {
     this.#init = init;
@@ -101,8 +101,8 @@ export class OwnAddresses {
 
   #readInterfaces(): void {
     const now = this.#init.monotonicMillis();
-    if (now - this.#lookedAt < lookMillis) return;
-    this.#lookedAt = now;
+    if (now - this.#refreshedAt < refreshMillis) return;
+    this.#refreshedAt = now;
     const isIpv4Only = this.#init.listener.host === '0.0.0.0';
     const found = Object.values(this.#init.interfaces()).flatMap((entries) =>
       (entries ?? [])
@@ -114,9 +114,9 @@ export class OwnAddresses {
     // An address on the loopback interface may be a service address that every machine has.
     found.sort((a, b) => Number(a.internal) - Number(b.internal) || a.position - b.position);
     const hosts = found.map(({ address }) => address);
-    const isNews = this.#hosts.length > 0 && hosts.join() !== this.#hosts.join();
+    const hasChanged = this.#hosts.length > 0 && hosts.join() !== this.#hosts.join();
     this.#hosts = hosts;
-    if (isNews) void this.findRoutes();
+    if (hasChanged) void this.findRoutes();
   }
 }
 

@@ -167,7 +167,7 @@ export class ClientAcceptor {
   }
 
   /** Takes a new connection, which is paused. @param leave takes it if it is not from a client */
-  connected(socket: Socket, leave: (socket: Socket) => void): void {
+  connected(socket: Socket, passToLibp2p: (socket: Socket) => void): void {
     if (this.#isClosed) {
       socket.destroy();
       return;
@@ -193,7 +193,7 @@ export class ClientAcceptor {
       else if (protocol === 'zookeeper') this.#acceptZooKeeper(connection.release());
       else {
         stopWatching();
-        leave(connection.release());
+        passToLibp2p(connection.release());
       }
     });
     const stopWatching = this.#floods.watch(socket, messageBytesMin.plain);

@@ -66,7 +66,7 @@ export class NewConnection {
 const httpStarts = ['PRI * HTTP/2', 'GET /', 'POST /', 'PUT /', 'HEAD /', 'DELETE /', 'OPTIONS /'];
 
 /** ZooKeeper's four-letter words. */
-const args =
+const adminWords =
   'conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs';
 
 /** First bytes of ZooKeeper's `connect`: its length, which depends on that of the password and on
@@ -75,7 +75,7 @@ const connectStarts = [28, 29, 44, 45].map((bytes) => String.fromCharCode(0, 0, 
 
 const starts = [
   ...httpStarts.map((start) => [start, 'http'] as const),
-  ...[...connectStarts, ...args.split(' ')].map((start) => [start, 'zookeeper'] as const),
+  ...[...connectStarts, ...adminWords.split(' ')].map((start) => [start, 'zookeeper'] as const),
 ];
 
 /**

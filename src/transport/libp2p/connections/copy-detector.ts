@@ -91,9 +91,9 @@ export class CopyDetector {
   arrived(connection: RunConnection): boolean {
     const run = runOf(connection);
     if (run === null) return true;
-    const error = this.#rejected.get(run.id);
-    if (error !== undefined) {
-      connection.rejectAsCopy(error.reason);
+    const rejection = this.#rejected.get(run.id);
+    if (rejection !== undefined) {
+      connection.rejectAsCopy(rejection.reason);
       return false;
     }
     if (this.#rivals(connection).length === 0) {
@@ -133,9 +133,9 @@ export class CopyDetector {
 
   /** Called at each tick of the transport. */
   tick(elapsedMillis: number): void {
-    for (const [id, error] of this.#rejected) {
-      error.millisLeft -= elapsedMillis;
-      if (error.millisLeft <= 0) this.#rejected.delete(id);
+    for (const [id, rejection] of this.#rejected) {
+      rejection.millisLeft -= elapsedMillis;
+      if (rejection.millisLeft <= 0) this.#rejected.delete(id);
     }
   }
 
@@ -172,20 +172,20 @@ export class CopyDetector {
   #proved(rival: RunConnection, newer: RunConnection): void {
     const [first, second] = [runOf(rival), runOf(newer)];
     if (first === null || second === null) return;
-    const isNews = !this.isRejecting;
+    const isFirstDetection = !this.isRejecting;
     const reason = reasonOf(rival, newer);
-    if (isNews) this.#events.proved(reason);
+    if (isFirstDetection) this.#events.proved(reason);
     this.#reject(second, reason);
     if (second.wasLinked) this.#reject(first, reason);
-    else if (isNews) rival.warnOfCopy(reason);
+    else if (isFirstDetection) rival.warnOfCopy(reason);
   }
 
   #reject({ id }: ServerRun, reason: string): void {
     this.#rejected.set(id, { reason, millisLeft: rejectedMillis });
-    const isOne = (connection: RunConnection): boolean => runOf(connection)?.id === id;
+    const isOfRun = (connection: RunConnection): boolean => runOf(connection)?.id === id;
     const waiting = this.#waiting.map(({ connection }) => connection);
-    this.#waiting = this.#waiting.filter(({ connection }) => !isOne(connection));
-    for (const connection of [...this.#admitted, ...waiting].filter(isOne)) {
+    this.#waiting = this.#waiting.filter(({ connection }) => !isOfRun(connection));
+    for (const connection of [...this.#admitted, ...waiting].filter(isOfRun)) {
       this.#admitted.delete(connection);
       connection.rejectAsCopy(reason);
     }

@@ -25,14 +25,14 @@ export interface DiallerDeps {
   /** There is a connection to the peer, up or in its handshake: no dial is needed now. */
   isConnected(peer: PeerId): boolean;
   /** The peer is connected, and its second connection is not missing. */
-  isWhole(peer: PeerId): boolean;
+  isFullyConnected(peer: PeerId): boolean;
   /** Dials the peer once. Resolves when a connection is open, rejects with one line. */
   dial(peer: PeerId, addresses: readonly string[]): Promise<void>;
   /** A dial failed: for the log. */
   failed(peer: PeerId, reason: string, nextMillis: number): void;
 }
 
-interface Kept {
+interface KeptPeer {
   addresses: readonly string[];
   /** The pause after the next failure, milliseconds. */
   pauseMillis: number;
@@ -44,7 +44,7 @@ interface Kept {
 
 export class Dialler {
   readonly #deps: DiallerDeps;
-  readonly #kept = new Map<PeerId, Kept>();
+  readonly #kept = new Map<PeerId, KeptPeer>();
 
   constructor(deps: DiallerDeps) {
     this.#deps = deps;
@@ -77,15 +77,15 @@ export class Dialler {
   }
 
   /** A kept peer lacks a connection. */
-  get isMissingOne(): boolean {
-    for (const peer of this.#kept.keys()) if (!this.#deps.isWhole(peer)) return true;
+  get isAnyMissing(): boolean {
+    for (const peer of this.#kept.keys()) if (!this.#deps.isFullyConnected(peer)) return true;
     return false;
   }
 
   /** A kept peer lacks a connection, and has an address at this host. */
   misses(host: string): boolean {
     for (const [peer, { addresses }] of this.#kept) {
-      if (this.#deps.isWhole(peer)) continue;
+      if (this.#deps.isFullyConnected(peer)) continue;
       const isThere = (one: string): boolean => one.slice(0, one.lastIndexOf(':')) === host;
       if (addresses.some(isThere)) return true;
     }
@@ -111,8 +111,8 @@ export class Dialler {
       return;
     }
     kept.pauseMillis = this.#deps.redialMillisMin;
-    const behind = this.#deps.self < peer ? 0 : headStartMillis;
-    this.#arm(peer, kept, behind + this.#deps.rng.below(headStartMillis));
+    const yieldMillis = this.#deps.self < peer ? 0 : headStartMillis;
+    this.#arm(peer, kept, yieldMillis + this.#deps.rng.below(headStartMillis));
   }
 
   stop(): void {
@@ -120,7 +120,7 @@ export class Dialler {
     this.#kept.clear();
   }
 
-  #arm(peer: PeerId, kept: Kept, delayMillis: number): void {
+  #arm(peer: PeerId, kept: KeptPeer, delayMillis: number): void {
     kept.timer?.cancel();
     kept.timer = this.#deps.clock.after(delayMillis, () => {
       kept.timer = null;
@@ -128,7 +128,7 @@ export class Dialler {
     });
   }
 
-  #dial(peer: PeerId, kept: Kept): void {
+  #dial(peer: PeerId, kept: KeptPeer): void {
     if (this.#deps.isConnected(peer)) return;
     kept.dialling = true;
     this.#deps.dial(peer, kept.addresses).then(
@@ -143,7 +143,7 @@ export class Dialler {
     );
   }
 
-  #armAfterFailure(peer: PeerId, kept: Kept, reason: string): void {
+  #armAfterFailure(peer: PeerId, kept: KeptPeer, reason: string): void {
     // Between half and all of the pause, so that servers do not dial a lost peer in step.
     const half = Math.ceil(kept.pauseMillis / 2);
     const delayMillis = half + this.#deps.rng.below(half + 1);

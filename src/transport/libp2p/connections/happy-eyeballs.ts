@@ -42,40 +42,40 @@ export function dialHappyEyeballs(
     const others = new AbortController();
     const errors: unknown[] = [];
     let begun = 0;
-    let isClosed = false;
+    let isSettled = false;
     let timer: Timer | null = null;
     const begin = (): void => {
       timer?.cancel();
       const target = targets[begun];
-      if (target === undefined || isClosed) return;
+      if (target === undefined || isSettled) return;
       begun += 1;
-      const own = deps.clock.after(headStartMillis, () => {
+      const headStart = deps.clock.after(headStartMillis, () => {
         if (deps.node.getDialQueue().length < parallelDialsMax) begin();
       });
-      timer = own;
+      timer = headStart;
       const options = {
         signal: AbortSignal.any([signal, others.signal]),
         onProgress: ({ type }: { readonly type: string }): void => {
-          if (type === acceptedEvent) own.cancel();
+          if (type === acceptedEvent) headStart.cancel();
         },
       };
       deps.node.dial(target, options).then(opened, failed);
     };
     const opened = (connection: Connection): void => {
       const isRight = peer === null || connection.remotePeer.toString() === peer;
-      if (isClosed || !isRight) deps.unwanted(connection);
+      if (isSettled || !isRight) deps.unwanted(connection);
       if (!isRight) failed(new Error('another server answers there'));
-      if (isClosed || !isRight) return;
-      isClosed = true;
+      if (isSettled || !isRight) return;
+      isSettled = true;
       timer?.cancel();
       resolve(connection);
       others.abort();
     };
     const failed = (error: unknown): void => {
-      if (isClosed) return;
+      if (isSettled) return;
       errors.push(error);
       if (errors.length < targets.length) return begin();
-      isClosed = true;
+      isSettled = true;
       timer?.cancel();
       reject(errors.length === 1 ? error : new AggregateError(errors, 'no address answered'));
     };

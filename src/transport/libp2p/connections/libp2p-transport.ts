@@ -104,7 +104,7 @@ class LibP2pTransport implements Transport, UsageSource {
   /** Peer connections by libp2p connection. */
   readonly #connections = new Map<Connection, PeerConnection>();
   /** Peer connections by their second libp2p connection. */
-  readonly #seconds = new Map<Connection, PeerConnection>();
+  readonly #byBulk = new Map<Connection, PeerConnection>();
   readonly #acceptor: ClientAcceptor;
   readonly #runId: string | undefined;
   #wasLinked = false;
@@ -133,7 +133,7 @@ class LibP2pTransport implements Transport, UsageSource {
       redialMillisMin: options.redialMillisMin,
       redialMillisMax: options.redialMillisMax,
       isConnected: (peer) => (this.#links.get(peer)?.connections.length ?? 0) > 0,
-      isWhole: (peer) => {
+      isFullyConnected: (peer) => {
         const connections = this.#links.get(peer)?.connections ?? [];
         return connections.length > 0 && !connections.some((one) => one.awaitsBulk);
       },
@@ -216,7 +216,7 @@ class LibP2pTransport implements Transport, UsageSource {
   release(peer: PeerId): void {
     this.#dialler.release(peer);
     this.#links.get(peer)?.setKeeps(false);
-    this.#tidy(peer);
+    this.#removeIfUnused(peer);
   }
 
   /** The probe ends with the signal, even while a name is being resolved. */
@@ -333,13 +333,13 @@ class LibP2pTransport implements Transport, UsageSource {
   #drain(): Promise<void> {
     const deadline = this.#clock.monotonicMillis() + this.#options.stopMillisMax;
     return new Promise((resolve) => {
-      const look = (): void => {
+      const poll = (): void => {
         const idle = [...this.#connections.values()].every((connection) => connection.isIdle);
         if (idle || this.#clock.monotonicMillis() >= deadline) resolve();
-        else this.#clock.after(5, look);
+        else this.#clock.after(5, poll);
       };
       // Frames of this turn are written first.
-      this.#clock.afterTurn(look);
+      this.#clock.afterTurn(poll);
     });
   }
 
@@ -382,7 +382,7 @@ class LibP2pTransport implements Transport, UsageSource {
 
   /** Finds or makes the peer connection of a libp2p connection. */
   #adopt(connection: Connection): PeerConnection | null {
-    const known = this.#connections.get(connection) ?? this.#seconds.get(connection);
+    const known = this.#connections.get(connection) ?? this.#byBulk.get(connection);
     if (known !== undefined) return known;
     if (this.#stopping || connection.status !== 'open') return null;
     this.#gate.used(connection);
@@ -423,7 +423,7 @@ class LibP2pTransport implements Transport, UsageSource {
   }
 
   /** Removes the link to a peer if it has no state left. */
-  #tidy(peer: PeerId): void {
+  #removeIfUnused(peer: PeerId): void {
     if (this.#links.get(peer)?.isForgettable !== true) return;
     this.#links.delete(peer);
     this.#forget(peer);
@@ -441,7 +441,7 @@ class LibP2pTransport implements Transport, UsageSource {
     const signal = AbortSignal.timeout(this.#options.dialMillisMax);
     const connection = await node.dial(first.remoteAddr, { signal, force: true });
     // libp2p merges dials: this may be a connection that another caller asked for.
-    const isTaken = this.#connections.has(connection) || this.#seconds.has(connection);
+    const isTaken = this.#connections.has(connection) || this.#byBulk.has(connection);
     if (isTaken) throw new Error('it belongs to another link');
     const owner = this.#connections.get(first);
     if (owner === undefined || !connection.remotePeer.equals(first.remotePeer)) {
@@ -449,7 +449,7 @@ class LibP2pTransport implements Transport, UsageSource {
       throw new Error('the first connection ended, or another server answered');
     }
     // Claim it before another caller of the same dial does.
-    this.#seconds.set(connection, owner);
+    this.#byBulk.set(connection, owner);
     return connection;
   }
 
@@ -479,7 +479,7 @@ class LibP2pTransport implements Transport, UsageSource {
         this.#gossip?.opened(connection);
       },
       joined: (second) => {
-        this.#seconds.set(second, adopted());
+        this.#byBulk.set(second, adopted());
         this.#gate.used(second);
       },
       changed: () => link.choose(),
@@ -489,7 +489,7 @@ class LibP2pTransport implements Transport, UsageSource {
         this.#gossip?.ended(connection);
         this.#log.debug({ peer, reason }, 'connection ended');
         link.remove(ended);
-        this.#tidy(peer);
+        this.#removeIfUnused(peer);
         this.#dialler.lost(peer);
       },
     };
@@ -526,7 +526,7 @@ class LibP2pTransport implements Transport, UsageSource {
 
   #onClose(connection: Connection): void {
     this.#gate.closed(connection);
-    this.#seconds.delete(connection);
+    this.#byBulk.delete(connection);
     const peer = connection.remotePeer.toString();
     if (!this.#links.has(peer)) this.#forget(peer);
   }
@@ -543,7 +543,7 @@ class LibP2pTransport implements Transport, UsageSource {
   /** The peer connection to which a second connection may belong; it checks that itself. */
   #firstOf(second: Connection): PeerConnection | undefined {
     const links = this.#links.get(second.remotePeer.toString());
-    return this.#seconds.get(second) ?? links?.connections.findLast((one) => one.awaitsBulk);
+    return this.#byBulk.get(second) ?? links?.connections.findLast((one) => one.awaitsBulk);
   }
 
   #gossipInit(): GossipTopicInit {
@@ -578,7 +578,7 @@ class LibP2pTransport implements Transport, UsageSource {
       this.#tickedAtMillis = now;
       for (const link of [...this.#links.values()]) {
         link.tick(elapsedMillis);
-        this.#tidy(link.peer);
+        this.#removeIfUnused(link.peer);
       }
       this.#gate.tick(elapsedMillis);
       this.#gossip?.tick(elapsedMillis);

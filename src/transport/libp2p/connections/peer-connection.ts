@@ -111,7 +111,7 @@ export class PeerConnection implements RunConnection {
   readonly #receivedAt = { first: tickMillis, second: Number.POSITIVE_INFINITY };
   #keepaliveAt = 0;
   /** How long it has been up without its second connection. */
-  #halfMillis = 0;
+  #withoutBulkMillis = 0;
   #remoteHandshake: Handshake | null = null;
   /** False: its handshakes wait for `admit`. */
   #isAdmitted = false;
@@ -121,7 +121,7 @@ export class PeerConnection implements RunConnection {
   #weRetired = false;
   #theyRetired = false;
   /** Why we rejected the other side. Once this is sent, the connection closes. */
-  #error: string | null = null;
+  #rejectReason: string | null = null;
   #ended = false;
 
   constructor(connection: Connection, origin: LinkPath, deps: PeerConnectionDeps) {
@@ -221,7 +221,7 @@ export class PeerConnection implements RunConnection {
   }
 
   /** Reports to the other side whether we keep the link. */
-  sayKeeping(keeps: boolean): void {
+  sendKeeping(keeps: boolean): void {
     if (this.isUp) this.#signal({ $case: 'keeping', value: keeps });
   }
 
@@ -264,11 +264,11 @@ export class PeerConnection implements RunConnection {
     const age = this.#ageMillis;
     if (!this.isUp && age >= handshakeMillisMax) return this.end('no handshake came in time');
     // Heartbeats would hide that no entry arrives on this link.
-    if (this.isUp && this.#bulk === null) this.#halfMillis += elapsedMillis;
-    if (this.#halfMillis >= dialMillisMax) {
+    if (this.isUp && this.#bulk === null) this.#withoutBulkMillis += elapsedMillis;
+    if (this.#withoutBulkMillis >= dialMillisMax) {
       return this.end('its second connection did not open in time');
     }
-    this.#showLife();
+    this.#sendDueKeepalives();
     const silenceMillisMax =
       Math.max(silenceMillisMin, electionTimeoutMillis) + roundTripsLost * this.#roundTrip.millis;
     const isSilent =
@@ -290,7 +290,7 @@ export class PeerConnection implements RunConnection {
     for (const connection of this.#all) {
       connection
         .close({ signal: AbortSignal.timeout(this.#deps.options.stopMillisMax) })
-        .catch((error: Error) => cut(connection, error.message));
+        .catch((error: Error) => abort(connection, error.message));
     }
   }
 
@@ -298,7 +298,7 @@ export class PeerConnection implements RunConnection {
   end(reason: string): void {
     if (this.#ended) return;
     this.#markEnded(reason);
-    for (const connection of this.#all) cut(connection, reason);
+    for (const connection of this.#all) abort(connection, reason);
   }
 
   get #all(): readonly Connection[] {
@@ -314,7 +314,7 @@ export class PeerConnection implements RunConnection {
 
   /** Only a stall of most of a second may make this process look dead. Heartbeats and their replies
    * are signs of life too, but only keepalives measure the round trip. */
-  #showLife(): void {
+  #sendDueKeepalives(): void {
     const isDue = this.#ageMillis >= this.#keepaliveAt;
     if (isDue) this.#keepaliveAt = this.#ageMillis + keepaliveMillis;
     if (isDue && this.#bulk !== null) this.#sendKeepalive('forward');
@@ -352,7 +352,7 @@ export class PeerConnection implements RunConnection {
   /** Uses `connection` as the second one. */
   #joinBulk(connection: Connection): void {
     if (connection.status !== 'open') return this.end('its second connection closed');
-    if (this.#ended) return cut(connection, 'the first connection ended');
+    if (this.#ended) return abort(connection, 'the first connection ended');
     this.#bulk = connection;
     this.#receivedAt.second = this.#ageMillis + tickMillis;
     this.#deps.joined(connection);
@@ -367,7 +367,7 @@ export class PeerConnection implements RunConnection {
   /** Checks the token of a connection that claims to be the second one. */
   #onToken(token: Uint8Array, connection: Connection): void {
     if (this.#token === null || Buffer.compare(token, this.#token) !== 0) {
-      cut(connection, 'it belongs to another link');
+      abort(connection, 'it belongs to another link');
     } else if (this.#bulk === null) this.#joinBulk(connection);
   }
 
@@ -398,9 +398,9 @@ export class PeerConnection implements RunConnection {
     }
     stream.addEventListener('close', () => this.end(`${channel} was closed`));
     // The token bypasses the queue, which may drop its oldest frames.
-    const isToShow = bulkChannels.has(channel) && this.origin.isDialledHere;
+    const sendsToken = bulkChannels.has(channel) && this.origin.isDialledHere;
     const token = { $case: 'token', value: this.#token as Uint8Array } as const;
-    this.writers[channel].attach(stream, isToShow ? token : null);
+    this.writers[channel].attach(stream, sendsToken ? token : null);
     if (channel === 'control') this.#closeIfRejected();
   }
 
@@ -514,16 +514,16 @@ export class PeerConnection implements RunConnection {
   /** Sends the reason, then closes. */
   #reject(reason: string, signal: Signal = { $case: 'rejected', value: reason }): void {
     this.#weAccepted = false;
-    this.#error = reason;
+    this.#rejectReason = reason;
     this.#signal(signal);
     this.#closeIfRejected();
   }
 
   /** If our stream is still in negotiation, this is called again once it is open. */
   #closeIfRejected(): void {
-    if (this.#error === null) return;
+    if (this.#rejectReason === null) return;
     this.writers.control.flush();
-    if (this.writers.control.isIdle) this.close(`we rejected it: ${this.#error}`);
+    if (this.writers.control.isIdle) this.close(`we rejected it: ${this.#rejectReason}`);
   }
 
   #maybeUp(): void {
@@ -544,7 +544,7 @@ export class PeerConnection implements RunConnection {
   #onClose(): void {
     if (this.#ended) return;
     this.#markEnded('the connection closed');
-    if (this.#bulk !== null) cut(this.#bulk, 'the first connection closed');
+    if (this.#bulk !== null) abort(this.#bulk, 'the first connection closed');
   }
 }
 
@@ -554,7 +554,7 @@ function printable(reason: string): string {
 }
 
 /** Ends a connection at once. */
-function cut(connection: Connection, reason: string): void {
+function abort(connection: Connection, reason: string): void {
   try {
     connection.abort(new Error(reason));
   } catch {

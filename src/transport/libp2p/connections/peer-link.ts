@@ -40,7 +40,7 @@ export class PeerLink {
   readonly #retired = new Map<PeerConnection, number>();
   #keeps = false;
   #unkeptMillis = 0;
-  #reported = false;
+  #isReportedUp = false;
 
   constructor(peer: PeerId, deps: PeerLinkDeps) {
     this.peer = peer;
@@ -70,7 +70,7 @@ export class PeerLink {
     if (this.#keeps === keeps) return;
     this.#keeps = keeps;
     this.#unkeptMillis = 0;
-    for (const connection of this.#connections) connection.sayKeeping(keeps);
+    for (const connection of this.#connections) connection.sendKeeping(keeps);
   }
 
   add(connection: PeerConnection): void {
@@ -79,10 +79,10 @@ export class PeerLink {
 
   /** A connection is up. Reports the link to the owner if it is the first. */
   up(connection: PeerConnection): void {
-    connection.sayKeeping(this.#keeps);
+    connection.sendKeeping(this.#keeps);
     this.choose();
-    if (this.#reported) return;
-    this.#reported = true;
+    if (this.#isReportedUp) return;
+    this.#isReportedUp = true;
     this.#deps.linkUp(this.peer);
   }
 
@@ -91,8 +91,8 @@ export class PeerLink {
     this.#connections = this.#connections.filter((other) => other !== connection);
     this.#retired.delete(connection);
     this.choose();
-    if (this.#reported && !this.#connections.some((other) => other.isUp)) {
-      this.#reported = false;
+    if (this.#isReportedUp && !this.#connections.some((other) => other.isUp)) {
+      this.#isReportedUp = false;
       this.#deps.linkDown(this.peer);
     }
     // After `linkDown`: the owner must see the end of one run before the start of the next.
@@ -124,8 +124,8 @@ export class PeerLink {
     this.copies.tick(elapsedMillis);
     for (const [connection, millis] of this.#retired) {
       this.#retired.set(connection, millis + elapsedMillis);
-      const wayMillis = retireRoundTrips * connection.roundTripMillis;
-      if (millis + elapsedMillis < retireMillis + wayMillis) continue;
+      const inFlightMillis = retireRoundTrips * connection.roundTripMillis;
+      if (millis + elapsedMillis < retireMillis + inFlightMillis) continue;
       connection.close('another connection is used');
     }
     const current = this.#current;

@@ -24,7 +24,7 @@ const logEveryMillis = 10_000;
 const burstSeconds = 5;
 
 /** Peers that always get a place. */
-type KeptPeers = Pick<Dialler, 'keeps' | 'isMissingOne' | 'misses'>;
+type KeptPeers = Pick<Dialler, 'keeps' | 'isAnyMissing' | 'misses'>;
 
 export class InboundGate {
   readonly #options: CompleteOptions;
@@ -150,7 +150,7 @@ export class InboundGate {
     // No number of other hosts can keep out a member that this server misses.
     const isMissed = this.#kept.misses(host);
     const isCrowded =
-      this.#handshakeCount >= handshakesMax || (this.#isFull && !this.#kept.isMissingOne);
+      this.#handshakeCount >= handshakesMax || (this.#isFull && !this.#kept.isAnyMissing);
     if (
       ofHost >= handshakesPerHostMax ||
       (isCrowded && !isMissed) ||

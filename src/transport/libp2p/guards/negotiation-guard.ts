@@ -32,8 +32,14 @@ import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
 import { holdWindowUpdates } from '../patches/window-updates.js';
-import { NegotiationReader, opensAgreement } from './negotiation-reader.js';
-import { admit, enter, nonceBytes, prologueOf, UnknownPeerError } from './private-network.js';
+import { NegotiationReader, startsNegotiation } from './negotiation-reader.js';
+import {
+  nonceBytes,
+  prologueOf,
+  protectInbound,
+  protectOutbound,
+  UnknownPeerError,
+} from './private-network.js';
 
 /** The components of libp2p that the guard uses. */
 interface UpgraderComponent {
@@ -68,7 +74,7 @@ export class NegotiationGuard {
   /** Gets every raw connection first, in both directions. Protects it with the secret, if any. */
   readonly protector = (components: UpgraderComponent): ConnectionProtector => ({
     protect: async (connection, options) => {
-      await this.#close(connection as MultiaddrConnection, options?.signal);
+      await this.#checkSecret(connection, options?.signal);
       const mayLackSecret = this.#init.secret === null && connection.direction === 'outbound';
       const accepted = [...components.upgrader.getConnectionEncrypters().keys()];
       const violated = (error: Error): void => connection.abort(error);
@@ -80,16 +86,16 @@ export class NegotiationGuard {
   });
 
   /** Requires the secret, if there is one. */
-  async #close(connection: MultiaddrConnection, signal: AbortSignal | undefined): Promise<void> {
+  async #checkSecret(connection: MessageStream, signal: AbortSignal | undefined): Promise<void> {
     if (this.#init.secret === null) return;
     try {
       const key =
         connection.direction === 'outbound'
-          ? enter(connection, this.#init.secret)
-          : await admit(connection, this.#init.secret, signal);
+          ? protectOutbound(connection, this.#init.secret)
+          : await protectInbound(connection, this.#init.secret, signal);
       this.#keys.set(connection, key);
     } catch (error) {
-      const remote = fromMultiaddr(connection.remoteAddr) ?? 'unknown';
+      const remote = fromMultiaddr((connection as MultiaddrConnection).remoteAddr) ?? 'unknown';
       if (error instanceof UnknownPeerError) this.#init.unknownPeer(remote, error.message);
       throw error;
     }
@@ -203,7 +209,7 @@ interface Inside {
 
 /** A closed cluster answers a dial with a nonce and nothing else. */
 function isNonce(bytes: Uint8Array): boolean {
-  return bytes.length === nonceBytes && !opensAgreement(bytes) && !isText(bytes);
+  return bytes.length === nonceBytes && !startsNegotiation(bytes) && !isText(bytes);
 }
 
 /** Many other services greet with a line of text. */

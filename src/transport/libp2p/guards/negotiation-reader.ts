@@ -15,11 +15,11 @@ const textBytesMax = 1024;
 const textsMax = 16;
 
 /** The first bytes that each side sends in a negotiation. */
-export const agreementOpening: Uint8Array = new TextEncoder().encode('\x13/multistream/1.0.0\n');
+export const multistreamHeader: Uint8Array = new TextEncoder().encode('\x13/multistream/1.0.0\n');
 
 /** Whether `bytes`, the first of a connection, begin like this, as far as they go. */
-export function opensAgreement(bytes: Uint8Array): boolean {
-  const head = agreementOpening.subarray(0, bytes.length);
+export function startsNegotiation(bytes: Uint8Array): boolean {
+  const head = multistreamHeader.subarray(0, bytes.length);
   return head.every((byte, i) => byte === bytes[i]);
 }
 

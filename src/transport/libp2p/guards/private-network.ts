@@ -16,7 +16,7 @@ import type { MessageStream } from '@libp2p/interface';
 import { Uint8ArrayList } from 'uint8arraylist';
 import { secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
-import { agreementOpening, opensAgreement } from './negotiation-reader.js';
+import { multistreamHeader, startsNegotiation } from './negotiation-reader.js';
 
 /** Length of a nonce, bytes. Each side of each connection has its own random one. */
 export const nonceBytes = 24;
@@ -47,7 +47,7 @@ export function tagOf(key: Uint8Array, side: Side, nonce: Uint8Array): Uint8Arra
 }
 
 /** Protects an inbound connection. Resolves with the key that the dialler uses. */
-export function admit(
+export function protectInbound(
   connection: MessageStream,
   secret: NetworkSecret,
   signal: AbortSignal | undefined,
@@ -93,7 +93,7 @@ export class UnknownPeerError extends Error {
 }
 
 /** Protects an outbound connection. Data may be sent on it at once. @returns its key */
-export function enter(connection: MessageStream, secret: NetworkSecret): Uint8Array {
+export function protectOutbound(connection: MessageStream, secret: NetworkSecret): Uint8Array {
   const inside = insideOf(connection);
   const nonce = randomBytes(nonceBytes);
   const { abort, onTransportClosed } = inside;
@@ -141,15 +141,15 @@ function receive(
 ): void {
   const { onData } = inside;
   const before = new Uint8ArrayList();
-  let isClosed = false;
+  let isDecided = false;
   inside.onData = (data) => {
-    if (isClosed) return;
+    if (isDecided) return;
     before.append(data);
     reception.received?.(data.byteLength);
     const opening = before.subarray(0, Math.min(before.byteLength, openingBytes));
-    const isPlain = opening.length >= agreementOpening.length && opensAgreement(opening);
+    const isPlain = opening.length >= multistreamHeader.length && startsNegotiation(opening);
     if (opening.length < openingBytes && !isPlain) return;
-    isClosed = true;
+    isDecided = true;
     const [nonce, tag] = [opening.subarray(0, nonceBytes), opening.subarray(nonceBytes)];
     const fits = (key: Uint8Array): boolean => timingSafeEqual(tag, tagOf(key, side, nonce));
     const key = isPlain ? undefined : keys.find(fits);

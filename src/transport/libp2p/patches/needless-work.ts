@@ -28,7 +28,7 @@ export function skipNeedlessWork(): void {
   if (isApplied) return;
   isApplied = true;
   skipLengthErrors();
-  skipUnheardEvents();
+  skipEventsWithoutListeners();
 }
 
 function skipLengthErrors(): void {
@@ -45,10 +45,10 @@ function skipLengthErrors(): void {
   };
 }
 
-function skipUnheardEvents(): void {
+function skipEventsWithoutListeners(): void {
   const { prototype } = AbstractMessageStream;
   const dispatch = prototype.safeDispatchEvent;
-  prototype.safeDispatchEvent = function dispatchIfHeard(type, detail): boolean {
+  prototype.safeDispatchEvent = function dispatchIfListened(type, detail): boolean {
     return this.listenerCount(type) === 0 || dispatch.call(this, type, detail);
   };
 }

@@ -25,7 +25,7 @@ export function sharePort<Components>(
       const { server } = listener as unknown as { readonly server: unknown };
       const [accept] = server instanceof Server ? server.listeners('connection') : [];
       assert(server instanceof Server && accept !== undefined, 'an unknown listener of libp2p');
-      const leave = (socket: Socket): void => {
+      const passToLibp2p = (socket: Socket): void => {
         // Accepted before the listener closed. libp2p would throw.
         if (!server.listening) {
           socket.destroy();
@@ -35,7 +35,7 @@ export function sharePort<Components>(
         socket.resume();
       };
       server.removeAllListeners('connection');
-      server.on('connection', (socket) => acceptor.connected(socket, leave));
+      server.on('connection', (socket) => acceptor.connected(socket, passToLibp2p));
       return listener;
     };
     return transport;

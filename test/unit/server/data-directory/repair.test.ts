@@ -9,7 +9,7 @@ import { QuorateError } from '../../../../src/base/errors.js';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
 import type { Membership } from '../../../../src/raft/types.js';
-import { beginsAnew } from '../../../../src/server/data-directory/repair.js';
+import { setAsideIfClusterWorks } from '../../../../src/server/data-directory/repair.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 import { ListedSource } from '../../../support/replica/listed-source.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';
@@ -58,7 +58,7 @@ class Stage {
         this.setAside += 1;
       },
     };
-    return beginsAnew(fault, place, deps, this.giveUp.signal);
+    return setAsideIfClusterWorks(fault, place, deps, this.giveUp.signal);
   }
 
   /** Lets so many rounds of questions pass. */

@@ -59,7 +59,7 @@ function world(self = 'a') {
     redialMillisMin: 100,
     redialMillisMax: 5000,
     isConnected: () => state.connected,
-    isWhole: () => state.connected,
+    isFullyConnected: () => state.connected,
     dial: async (_peer, addresses) => {
       dials.push({ at: clock.now, addresses });
       if (!state.works) throw new Error('nobody there');
