@@ -26,33 +26,35 @@ export type PeerId = string;
  */
 export type Channel = 'consensus' | 'entries' | 'forward' | 'control' | 'gossip' | 'snapshot';
 
-/** Gossip that a server has sent since its transport was created, on the channel and as broadcast.
- * A publication counts once for each link on which it is sent. */
+/** How much gossip a server has sent since its transport was created, on the channel `gossip` and
+ * as broadcasts. A broadcast counts once for each link on which it is sent. */
 export interface GossipSent {
   readonly frames: number;
-  /** Without framing and encryption, but with gossipsub's envelope. */
+  /** The size of the messages, without framing and encryption, but with gossipsub's envelope. */
   readonly bytes: number;
 }
 
 /** Reports that another live process uses a copy of this server's data directory. */
 export interface CopyNotice {
-  /** True: this server is rejected. False: only the other one is, which never had a link. */
+  /** True: this server is rejected. False: only the other process is rejected, because it never had
+   * a link to any peer. */
   readonly isRejected: boolean;
-  /** One line: whose directory it is, and where both processes run. */
+  /** One line for people: whose data directory was copied, and where both processes run. */
   readonly reason: string;
 }
 
-/** The path of a link to a peer. */
+/** Describes the connection to a peer: its remote address, who dialled, and whether it leaves this
+ * machine. */
 export interface LinkPath {
   /** Numeric `host:port` of the other end: where it was dialled, or where it dialled from. */
   readonly remoteAddress: string;
   readonly isDialledHere: boolean;
-  /** The connection stays on this machine, so loopback addresses are valid at both ends. */
+  /** True if the connection stays on this machine, so loopback addresses are valid at both ends. */
   readonly isOnThisHost: boolean;
 }
 
-/** Events for the owner of the transport. They come from the event loop, never from within a call
- * of the owner. */
+/** Events for the code that uses the transport. They come from the event loop, never from within a
+ * call that this code makes to the transport. */
 export interface TransportHandlers {
   /** The handshake to send to a peer. */
   handshake(peer: PeerId, path: LinkPath): Handshake;
@@ -66,8 +68,8 @@ export interface TransportHandlers {
   linkDown(peer: PeerId): void;
   /** The other side rejected our handshake, with its reason. */
   rejected(peer: PeerId, address: string | null, reason: string): void;
-  /** `peer` detected another process with this server's key and incarnation. If this one is
-   * rejected, `rejected` follows. */
+  /** `peer` has detected another process with this server's key and incarnation. If this server is
+   * the one that it rejects, the event `rejected` follows. */
   copyDetected(peer: PeerId, notice: CopyNotice): void;
   /** Frames that arrived together, in order. The bytes belong to the receiver. */
   frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void;
@@ -78,26 +80,30 @@ export interface TransportHandlers {
   discovered(peer: PeerId, addresses: readonly string[]): void;
 }
 
-/** A call of Batch between a client and a server: encoded messages both ways, in order. */
+/** One call of the streaming RPC `Batch` between a client and a server: encoded messages in both
+ * directions, in order. */
 export interface ClientStream {
   /** A random id of the client: the same on all its streams. */
   readonly clientId: string;
-  /** The time since anything has arrived, milliseconds. */
+  /** The time since anything last arrived on the stream, milliseconds. */
   readonly silentMillis: number;
-  /** All bytes that have arrived, with those of a frame that is not complete. */
+  /** The number of bytes that have arrived on the stream, including those of an incomplete
+   * frame. */
   readonly receivedBytes: number;
   /** Queues frames. False: the queue is full and has taken nothing; wait for `onDrain`. */
   send(frames: readonly Uint8Array[]): boolean;
   onFrames(handler: (frames: readonly Uint8Array[]) => void): void;
   onDrain(handler: () => void): void;
-  /** Called once. `reason` is one line. */
+  /** Sets the handler that is called once when the stream has closed. `reason` is one line of
+   * text. */
   onClose(handler: (reason: string) => void): void;
   /** Sends what is queued, then closes. */
   close(): void;
 }
 
-/** The error of a probe that reached a server, but one of the two rejected the other's handshake.
- * That server has proved its key and the secret, so what its handshake says can be used. */
+/** The error of `Transport.probe` if a server answered, but one side rejected the other's
+ * handshake. That server has proved its key and the secret, so what its handshake says can be
+ * used. */
 export class HandshakeRejectedError extends QuorateError {
   readonly server: { readonly peer: PeerId; readonly handshake: Handshake };
 
@@ -122,11 +128,11 @@ export interface Transport {
   keep(peer: PeerId, addresses: readonly string[]): void;
   release(peer: PeerId): void;
   /**
-   * Dials an address whose peer id is unknown (PEERS; names are resolved at every dial) and
-   * exchanges handshakes. The link stays open while either side keeps it. Resolves with the peer
-   * that answered. Rejects with one line: NOT_FOUND: the name does not resolve; DISCONNECTED: no
-   * answer; WRONG_CLUSTER: not Quorate, or one side rejected the handshake (then it is a
-   * `HandshakeRejectedError`); BAD_REQUEST: this server itself.
+   * Dials an address whose peer id is unknown (such as one from the setting `peers`; names are
+   * resolved at every dial) and exchanges handshakes. The link stays open while either side keeps
+   * it. Resolves with the peer that answered. Rejects with one line: NOT_FOUND: the name does not
+   * resolve; DISCONNECTED: no answer; WRONG_CLUSTER: not Quorate, or one side rejected the
+   * handshake (then it is a `HandshakeRejectedError`); BAD_REQUEST: this server itself.
    */
   probe(
     address: string,

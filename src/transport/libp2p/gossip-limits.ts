@@ -15,10 +15,11 @@ import type { WireError } from '../../base/encoding/wire-error.js';
 import { type Rate, TokenBucket } from '../../base/token-bucket.js';
 import { type Chunk, LengthPrefixedReader } from './streams/length-prefixed.js';
 
-/** Length of the prefix of each publication, bytes. It makes equal publications distinct. */
+/** Length of the prefix of each published message, bytes. Gossipsub identifies messages by their
+ * hash, so without the prefix it would drop a repeated message as a duplicate. */
 export const gossipNonceBytes = 8;
 
-/** Longest publication, bytes. */
+/** Longest message that a server may broadcast, bytes. */
 export const gossipMessageBytesMax = 32 * 1024;
 
 /** Longest message of gossipsub, bytes: a publication, its envelope, and a reserve. */
@@ -28,25 +29,27 @@ export const gossipFrameBytesMax = 64 * 1024;
 export const pruneSecondsMax = 10;
 
 const rates = {
-  /** The publications of one peer. It publishes about once a second, and forwards others. */
+  /** The rate of the published messages that one peer delivers. A server publishes about once a
+   * second, and forwards the messages of others. */
   peer: {
     messages: { burst: 1000, perSecond: 200 },
     bytes: { burst: 1024 * 1024, perSecond: 256 * 1024 },
   },
-  /** Those of all peers: limits what is stored, and what is forwarded to each peer. */
+  /** The rate of the published messages of all peers together. It limits what gossipsub stores, and
+   * what it forwards to each peer. */
   all: {
     messages: { burst: 4000, perSecond: 1000 },
     bytes: { burst: 4 * 1024 * 1024, perSecond: 1024 * 1024 },
   },
-  /** All streams of one peer: four times the most that a server forwards. Each publication may also
-   * cause a small reply that it is not wanted again. */
+  /** The rate of raw input on all gossipsub streams of one peer: four times the most that a server
+   * forwards. Each published message may also cause a small IDONTWANT reply. */
   streams: {
     messages: { burst: 8000, perSecond: 4000 },
     bytes: { burst: 8 * 1024 * 1024, perSecond: 4 * 1024 * 1024 },
   },
 } satisfies Record<string, Record<string, Rate>>;
 
-/** A budget of messages and bytes. */
+/** A rate limit for gossip: one token bucket for messages, and one for bytes. */
 export class GossipBudget {
   readonly #messages: TokenBucket;
   readonly #bytes: TokenBucket;
@@ -56,7 +59,8 @@ export class GossipBudget {
     this.#bytes = new TokenBucket(rates[of].bytes);
   }
 
-  /** Without arguments: whether it is not in debt. */
+  /** Whether this many messages and bytes are available. Without arguments: whether neither bucket
+   * is overdrawn. */
   has(messages = 0, bytes = 0): boolean {
     return this.#messages.has(messages) && this.#bytes.has(bytes);
   }
@@ -73,8 +77,9 @@ export class GossipBudget {
 }
 
 /**
- * Makes the check of one stream. It returns null for a chunk that may pass, or one line on why the
- * stream must end. The budget is charged first, so opening many streams in turn gains nothing.
+ * Makes a function that checks each chunk of one inbound gossipsub stream. It returns null if the
+ * chunk may pass, or else the reason why the stream must end. The peer's budget is charged first,
+ * so opening many streams one after the other gains nothing.
  */
 export function streamLimit(budget: GossipBudget): (chunk: Chunk) => string | null {
   const reader = new LengthPrefixedReader(gossipFrameBytesMax);

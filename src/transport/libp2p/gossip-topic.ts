@@ -3,7 +3,7 @@
  * handshake. Gossipsub is a service of the node, and `GossipTopic` is a second one that guards it.
  * libp2p would hand gossipsub every peer that it identifies, and every stream. But the node
  * identifies nobody, and the guard checks each stream first. So a peer without a handshake cannot
- * reach gossipsub's code. It dials no peers and discovers none.
+ * reach gossipsub's code. The broadcast dials no peers and discovers none.
  *
  * This file opens all streams in parallel. Gossipsub would open them one after the other, and a
  * slow peer would delay all. Gossipsub does not sign messages: their authors already sign what they
@@ -47,16 +47,18 @@ import type { CompleteOptions } from './transport-options.js';
 /** Protocol id of the broadcast. It tells gossipsub which features the other side supports. */
 const gossipProtocol = '/meshsub/1.2.0';
 
-/** A stream that failed is opened again after this, milliseconds. */
+/** A gossipsub stream that failed is opened again after this time, milliseconds. */
 const reopenMillis = 5000;
 
-/** Bytes that may wait for one peer inside libp2p. Above this, its stream is reset. */
+/** Bytes of gossip that may wait for one peer inside libp2p. Above this, the peer's stream is
+ * reset. */
 const waitingBytesMax = 1024 * 1024;
 
 /** How long duplicates of a message are recognised, milliseconds. */
 const seenMillis = 30_000;
 
-/** Most items of one kind in a gossipsub message. An honest one has one or two. */
+/** Most items of one kind in a gossipsub message. A message from an honest server has one or
+ * two. */
 const listMax = 16;
 
 /** Settings of gossipsub. Its defaults are for networks of thousands of unknown peers. */
@@ -71,13 +73,14 @@ const pubsubSettings = {
   batchPublish: true,
   tagMeshPeers: false,
   doPX: false,
-  // A full mesh of up to five servers. Larger ones have a few paths around a broken link.
+  // These mesh degrees connect up to five servers fully. In larger clusters they leave a few paths
+  // around a broken link.
   D: 4,
   Dlo: 3,
   Dhi: 6,
   Dscore: 0,
   Dout: 1,
-  // No offers of messages: gossip-limits.ts.
+  // Gossipsub must not offer messages (IHAVE), because gossip-limits.ts discards such offers.
   Dlazy: 0,
   gossipFactor: 0,
   mcacheLength: 2,
@@ -85,7 +88,7 @@ const pubsubSettings = {
   seenTTL: seenMillis,
   pruneBackoff: pruneSecondsMax * 1000,
   graftFloodThreshold: 0,
-  // A new stream may open before the old one closes.
+  // Two are allowed, because a peer's new stream may open before its old one has closed.
   maxInboundStreams: 2,
   maxInboundDataLength: gossipFrameBytesMax,
   maxOutboundBufferSize: waitingBytesMax,
@@ -99,8 +102,8 @@ const pubsubSettings = {
     maxIdontwantMessageIDs: listMax,
     maxPeerInfos: listMax,
   },
-  // No scores: many servers share a host in honest clusters, and gossip-limits.ts stops a
-  // flooder before its score would.
+  // Peer scoring is off. It would punish honest clusters in which many servers share a host, and
+  // gossip-limits.ts stops a flooder before its score would.
   scoreParams: {
     IPColocationFactorWeight: 0,
     behaviourPenaltyWeight: 0,
@@ -113,23 +116,24 @@ const pubsubSettings = {
 /** What the broadcast needs of the transport. */
 export interface GossipTopicInit {
   readonly options: CompleteOptions;
-  /** Whether both handshakes were accepted on the connection; null: none was sent. */
+  /** Whether both sides have accepted the handshake on the connection; null: no handshake has begun
+   * on it. */
   isUp(connection: Connection): boolean | null;
   published(bytes: Uint8Array): void;
   readonly clock: Clock;
-  /** Gossipsub has sent a message. */
+  /** Called with the size of each message that gossipsub sends, for the statistics. */
   sent(bytes: number): void;
 }
 
 interface GossipPeer {
   readonly id: LibP2pPeerId;
-  /** Those that are up, the latest last. */
+  /** The connections to this peer that have completed the handshake, the newest last. */
   readonly connections: Connection[];
   readonly streams: GossipBudget;
   readonly budget: GossipBudget;
-  /** The stream on which we send. */
+  /** The gossipsub stream on which we send to this peer, or the state of opening it. */
   outbound: 'none' | 'opening' | Stream;
-  /** Time until the next attempt to open it, milliseconds. */
+  /** Time until the next attempt to open the outbound stream, milliseconds. */
   reopenMillis: number;
 }
 
@@ -139,7 +143,7 @@ interface Inside {
   readonly status: { readonly heartbeatTimeout?: NodeJS.Timeout };
 }
 
-/** The topic of a cluster name. */
+/** The gossipsub topic of the cluster with this name. */
 function topicOf(clusterName: string): string {
   return `quorate-${createHash('sha256').update(clusterName).digest('hex').slice(0, 16)}`;
 }
@@ -166,10 +170,12 @@ export class GossipTopic implements Startable {
   /** Gossipsub's own handler of inbound streams; null: it has not started. */
   #handler: StreamHandler | null = null;
   readonly #gossipPeers = new Map<PeerId, GossipPeer>();
-  /** Inbound streams whose bytes wait inside libp2p until their connection is up. */
+  /** Inbound streams that were opened before their connection completed its handshake. Their bytes
+   * wait inside libp2p until then. */
   readonly #waiting = new Map<Connection, Stream>();
   readonly #budget = new GossipBudget('all');
-  /** Prefix of each publication; it counts up. */
+  /** Prefix of each published message: a counter with a random start. Without it, gossipsub would
+   * drop a repeated message as a duplicate. */
   readonly #nonce = randomBytes(gossipNonceBytes);
   #stopped = true;
 
@@ -195,8 +201,8 @@ export class GossipTopic implements Startable {
     this.#stopped = false;
   }
 
-  /** Puts the guard in front of gossipsub's handler, before the node accepts its first connection.
-   * libp2p's middleware cannot do this (docs/dev/libp2p.md). */
+  /** Puts our check of inbound streams in front of gossipsub's handler, before the node accepts its
+   * first connection. libp2p's middleware cannot do this (docs/dev/libp2p.md). */
   async afterStart(): Promise<void> {
     const { handler, options } = this.#registrar.getHandler(gossipProtocol);
     this.#handler = handler;
@@ -206,7 +212,8 @@ export class GossipTopic implements Startable {
     await this.#registrar.handle(gossipProtocol, accept, { ...options, force: true });
   }
 
-  /** Gossipsub forgets this timer when it stops. It would keep the process alive for a second. */
+  /** Clears gossipsub's heartbeat timer. Gossipsub forgets to do so when it stops, and the timer
+   * would keep the process alive for a second. */
   beforeStop(): void {
     clearTimeout(this.#pubsub.status.heartbeatTimeout);
   }
@@ -220,11 +227,13 @@ export class GossipTopic implements Startable {
     assert(bytes.length <= gossipMessageBytesMax, 'a publication over its limit');
     if (this.#stopped || bytes.length === 0) return;
     this.#nonce.writeUInt32BE((this.#nonce.readUInt32BE() + 1) >>> 0);
-    // It may fail if a stream closes: best effort.
+    // Publishing may fail if a stream closes. The error is ignored, because the broadcast is best
+    // effort.
     this.#pubsub.publish(this.#topic, Buffer.concat([this.#nonce, bytes])).catch(() => undefined);
   }
 
-  /** The other side opened its stream. */
+  /** Handles a gossipsub stream that a peer has opened. Gossipsub gets the stream only after the
+   * peer's handshake, and with a rate limit. */
   #accept(stream: Stream, connection: Connection): void {
     const isUp = this.#init.isUp(connection);
     if (isUp === null) {
@@ -245,14 +254,14 @@ export class GossipTopic implements Startable {
     stream.addEventListener('message', (event) => {
       const error = check(event.data);
       if (error === null) return;
-      // Gossipsub listens too, and must not get this chunk.
+      // Gossipsub listens to the same event, and must not get a chunk that exceeds the limits.
       event.stopImmediatePropagation();
       stream.abort(new Error(error));
     });
     this.#handler?.(stream, facade(connection, null));
   }
 
-  /** A connection is up. */
+  /** Starts to gossip with a peer, after both sides have accepted the handshake on a connection. */
   opened(connection: Connection): void {
     const peer = connection.remotePeer.toString();
     const gossipPeer = this.#gossipPeers.get(peer) ?? newGossipPeer(connection.remotePeer);
@@ -264,7 +273,8 @@ export class GossipTopic implements Startable {
     if (waiting !== undefined) this.#accept(waiting, connection);
   }
 
-  /** A connection has ended. */
+  /** Forgets a connection that has ended. With a peer's last connection, gossipsub forgets the
+   * peer. */
   ended(connection: Connection): void {
     this.#waiting.delete(connection);
     const peer = connection.remotePeer.toString();
@@ -282,7 +292,8 @@ export class GossipTopic implements Startable {
     }
   }
 
-  /** Called at each tick of the transport. */
+  /** Refills the rate limits, and reopens failed streams. Called by the transport's periodic
+   * timer. */
   tick(elapsedMillis: number): void {
     this.#budget.elapsed(elapsedMillis);
     for (const gossipPeer of this.#gossipPeers.values()) {
@@ -294,8 +305,9 @@ export class GossipTopic implements Startable {
     }
   }
 
-  /** Opens the stream in the next turn, as in peer-connection.ts: a microtask of Yamux throws, and
-   * ends the process, if the connection closes in the turn in which a stream opens. */
+  /** Opens our gossipsub stream to a peer in the next turn of the event loop. If a connection
+   * closes in the turn in which a stream opens, a microtask of Yamux throws and ends the
+   * process. */
   #open(gossipPeer: GossipPeer): void {
     if (gossipPeer.outbound !== 'none') return;
     gossipPeer.outbound = 'opening';
@@ -356,8 +368,8 @@ function countingStream(stream: Stream, sent: (bytes: number) => void): Stream {
   return stream;
 }
 
-/** The view of a connection that gossipsub gets: its one outbound stream is already open, or
- * gossipsub may not open any. */
+/** A stand-in for a connection, to give to gossipsub. Its `newStream` returns the stream that we
+ * have already opened, or fails if `stream` is null. */
 function facade(connection: Connection, stream: Stream | null): Connection {
   const newStream = (): Promise<Stream> =>
     stream === null ? Promise.reject(new Error('it is opened elsewhere')) : Promise.resolve(stream);

@@ -29,27 +29,28 @@ import { sharePort } from './patches/shared-port.js';
 import { decodePeerKey } from './peer-key.js';
 import { type CompleteOptions, socketBytesMax } from './transport-options.js';
 
-/** Options of Node that libp2p passes on, but that its types lack. A listener on `::` accepts IPv4
- * too, as people expect. `sharePort` needs paused sockets. */
+/** Socket options that libp2p passes on to Node, although its types lack them. A listener on `::`
+ * accepts IPv4 too, as people expect. `sharePort` needs paused sockets. */
 const listenOpts: object = { ipv6Only: false, pauseOnConnect: true, highWaterMark: socketBytesMax };
 const dialOpts: object = { writableHighWaterMark: socketBytesMax };
 
-/** Additional sockets for kept peers when all others are taken. */
+/** Sockets beyond `socketsMax`, so that wanted peers can still connect when all others are
+ * taken. */
 const reservedSockets = 16;
 
-/** Means no limit in libp2p. */
+/** The value that turns a limit of libp2p off. */
 const unlimited = Number.MAX_SAFE_INTEGER;
 
 /** Connections that may wait in the kernel to be accepted. The kernel may have a lower limit. */
 const backlog = 4096;
 
-/** Parts that the node uses. */
+/** The parts of the transport that are plugged into the libp2p node. */
 export interface ServerNodeParts {
   readonly acceptor: ClientAcceptor;
   readonly gate: InboundGate;
   readonly log: Log;
   readonly gossip: GossipTopicInit;
-  /** Null: mDNS is off. */
+  /** Finds servers on the local network; null: mDNS is off. */
   readonly discovery: LocalDiscovery | null;
 }
 
@@ -61,7 +62,7 @@ interface Inside {
 }
 
 /**
- * Makes a node that is not started.
+ * Makes the libp2p node of a server, without starting it.
  * @param host a numeric address to listen on
  */
 export async function createServerNode(
@@ -110,8 +111,8 @@ export async function createServerNode(
     connectionMonitor: { enabled: false },
     connectionManager: {
       maxConnections: unlimited,
-      // In a queue, good addresses would wait behind silent ones. The callers limit their dials,
-      // and happy-eyeballs.ts limits the sockets for each.
+      // Dials are not queued, because good addresses would wait behind silent ones. The callers
+      // limit their dials, and happy-eyeballs.ts limits the sockets of each dial.
       maxParallelDials: unlimited,
       maxDialQueueLength: unlimited,
       inboundConnectionThreshold: unlimited,

@@ -32,10 +32,11 @@ import type { CompleteOptions } from './transport-options.js';
  * in its first second creates a cluster. RFC 6762 probes for a name at the same pace (8.1). */
 const againMillis: readonly number[] = [250, 500, 750, 1000, 3000];
 
-/** A peer with the same addresses is reported again after this, milliseconds. */
+/** A peer that announces unchanged addresses is reported again after this time, milliseconds. */
 const repeatMillis = 5000;
 
-/** Most peers remembered: limits a flood of false ones. */
+/** Most announced peers that are remembered, so that a flood of false announcements cannot fill the
+ * memory. */
 const peersMax = 1024;
 
 /** The multicast group of mDNS (RFC 6762). */
@@ -47,7 +48,7 @@ export interface LocalDiscoveryInit {
   readonly clock: Clock;
   readonly log: Log;
   readonly self: PeerId;
-  /** Addresses of this server, read for every answer. */
+  /** Returns this server's addresses. It is called anew for every mDNS answer. */
   addresses(): readonly string[];
   discovered(peer: PeerId, addresses: readonly string[]): void;
 }
@@ -59,21 +60,22 @@ export interface LocalDiscovery {
   readonly announceFilter: (listening: Multiaddr[]) => Multiaddr[];
 }
 
-/** The service tag of a cluster name. */
+/** The mDNS service name under which the servers of this cluster announce themselves. */
 export function serviceTag(clusterName: string): string {
   const hash = createHash('sha256').update(clusterName).digest('hex').slice(0, 16);
   return `_quorate-${hash}._udp.local`;
 }
 
-/** Sends and answers queries while the node runs. Without multicast it warns once and finds
- * nothing. */
+/** Makes the mDNS service for a libp2p node, which sends and answers queries while the node runs.
+ * Without multicast it warns once and finds nothing. */
 export function localDiscovery(init: LocalDiscoveryInit): LocalDiscovery {
   boundDnsDecoder();
   return {
     service: (components) => discoveryService(components, init),
     announceFilter: (listening) => {
       const own = announced(init.addresses());
-      // The transport knows its addresses only after it has read the port from this list.
+      // During the start, our own list is still empty, and libp2p's must be returned: the transport
+      // reads its port from this result before it can know its addresses.
       return own.length > 0 ? own.map((one) => one.encapsulate(`/p2p/${init.self}`)) : listening;
     },
   };
@@ -91,14 +93,16 @@ function discoveryService(
   let sender: string | null = null;
   let again: Timer | null = null;
   service.addEventListener('peer', (event) => {
-    // The node listens too, and would store every announced peer, without a limit.
+    // The libp2p node listens to this event too, and would store every announced peer, without a
+    // limit.
     event.stopImmediatePropagation();
     seen.saw(event.detail, sender);
   });
   return Object.assign(service, {
     beforeStart: () => warnWithoutMulticast(init.log),
     afterStart: () => {
-      // The package reports a peer within the same event, but without the address of the sender.
+      // @libp2p/mdns reports a peer without the address of the sender. This listener runs just
+      // before, for the same packet, and notes that address.
       inside.mdns.prependListener('response', (_packet, from) => {
         sender = from.address;
       });
@@ -112,7 +116,7 @@ function discoveryService(
 
 /** Internals of the package's service (docs/dev/internals.md). */
 interface Inside {
-  /** The socket, while it runs. */
+  /** The package's multicast socket, which exists while the service runs. */
   readonly mdns: {
     query(packet: { questions: readonly { readonly name: string; readonly type: 'PTR' }[] }): void;
     prependListener(
@@ -122,7 +126,8 @@ interface Inside {
   };
 }
 
-/** Calls `ask` a few times soon after the start, unless cancelled. */
+/** Calls `ask` a few times in the next three seconds, to repeat mDNS queries that may be lost. The
+ * returned timer cancels the remaining calls. */
 export function askAgain(clock: Clock, ask: () => void): Timer {
   const timers = againMillis.map((millis) => clock.after(millis, ask));
   return {
@@ -132,7 +137,8 @@ export function askAgain(clock: Clock, ask: () => void): Timer {
   };
 }
 
-/** The announced peers, and when they were reported. */
+/** Filters mDNS announcements: it reports a peer that is new or has changed, and limits how often
+ * it reports the same peer again. */
 export class Sightings {
   readonly #init: Pick<LocalDiscoveryInit, 'self' | 'addresses' | 'discovered'>;
   readonly #reported = new Map<PeerId, { addresses: string; atMillis: number }>();
@@ -146,8 +152,8 @@ export class Sightings {
     if (peer === this.#init.self) return;
     const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
     const isHere = own.some(({ address }) => address === sender);
-    // A server that listens only on loopback must not join an unauthenticated client on the same
-    // network.
+    // A server that listens only on loopback ignores announcements from other machines. Nothing
+    // authenticates them, so it could otherwise join a stranger on the same network.
     if (!isHere && addressesForRemote(this.#init.addresses()).length === 0) return;
     const reported = info.multiaddrs.flatMap((address) => fromMultiaddr(address) ?? []);
     const addresses = sightedAddresses(reported, sender, isHere);
@@ -178,7 +184,7 @@ function announced(addresses: readonly string[]): readonly Multiaddr[] {
 /**
  * Where an announced server can be dialled: first at the address from which its announcement came,
  * then at the announced ones. Loopback addresses lead to it only if it is on this machine.
- * @param sender null: unknown
+ * @param sender the IP address from which the announcement came; null: unknown
  */
 export function sightedAddresses(
   reported: readonly string[],
@@ -209,7 +215,7 @@ function warnWithoutMulticast(log: Log): Promise<void> {
       resolve();
     };
     socket.once('error', done);
-    // Port 9 discards it; a TTL of 0 keeps it on this machine.
+    // Port 9 is the discard service, and a TTL of 0 keeps the datagram on this machine.
     socket.bind(0, () => {
       socket.setMulticastTTL(0);
       socket.send(new Uint8Array(0), 9, group, done);

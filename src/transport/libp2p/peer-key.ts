@@ -33,7 +33,7 @@ export function decodePeerKey(keyBytes: Uint8Array): Ed25519PrivateKey {
     const key = privateKeyFromProtobuf(keyBytes);
     if (key.type === 'Ed25519') return key;
   } catch {
-    // Falls through to the one message below: the library's words would not help an operator.
+    // The error below is thrown instead, because the library's message would not help an operator.
   }
   throw new QuorateError(
     'DAMAGED',

@@ -14,13 +14,13 @@ import type { Signer } from '../../base/signer.js';
 import type { PeerId } from '../transport.js';
 import { decodePeerKey, peerIdOfKey } from './peer-key.js';
 
-/** Number of cached public keys. Parsing one costs as much as checking a signature. */
+/** Number of cached public keys. Parsing a key costs as much as checking a signature. */
 const keysMax = 1024;
 
 /** Bytes of an Ed25519 signature. */
 const signatureBytes = 64;
 
-/** Longest peer id in base58; an Ed25519 one has 52 characters. */
+/** Longest peer id that is parsed, characters of base58. The id of an Ed25519 key has 52. */
 const peerIdCharactersMax = 64;
 
 /** DER prefixes of Ed25519 private and public keys (RFC 8410). */
@@ -54,12 +54,13 @@ export function createSigner(privateKey: Uint8Array): Signer {
   };
 }
 
-/** Null: it is not the id of an Ed25519 key. */
+/** The public key that a peer id contains; null: the text is not the id of an Ed25519 key. */
 function publicKeyOf(peerId: PeerId): KeyObject | null {
   if (peerId.length > peerIdCharactersMax) return null;
   try {
     const id = peerIdFromString(peerId);
-    // Another spelling of the same key must not count as a second peer.
+    // Only the canonical spelling of a peer id is accepted. Otherwise one key could count as
+    // several peers.
     if (id.type !== 'Ed25519' || id.toString() !== peerId) return null;
     const key = Buffer.concat([publicPrefix, id.publicKey.raw]);
     return createPublicKey({ key, format: 'der', type: 'spki' });

@@ -15,32 +15,35 @@ const transportDefaults = {
   advertise: [] as readonly string[],
   /** The secret that servers and clients need to connect; null: open to all. */
   secret: null as NetworkSecret | null,
-  /** For HTTP with TLS; null: it is not served. */
+  /** The certificates for clients that use HTTP with TLS; null: such clients are not served. */
   certificates: null as Certificates | null,
-  /** Further addresses to listen on, which serve only HTTP. */
+  /** Additional addresses to listen on, which serve only HTTP and ZooKeeper's protocol. */
   httpListen: [] as readonly Address[],
   /** Interval between mDNS queries, milliseconds. */
   mdnsIntervalMillis: 10_000,
   /** UDP port of mDNS. */
   mdnsPort: 5353,
-  /** Bytes that may wait for each peer, where they differ from `channelRules`. */
+  /** The size of each peer's send queue, bytes, for the channels that differ from
+   * `channelRules`. */
   queuedBytesMax: {} as Partial<Record<Channel, number>>,
-  /** Inbound sockets of all kinds. The limits for connections and handshakes are lowered to fit. */
+  /** Most inbound sockets of all kinds. The limits for connections and handshakes are lowered to
+   * fit. */
   socketsMax: Number.MAX_SAFE_INTEGER,
-  /** libp2p connections that have not proved their key yet, over all hosts. */
+  /** Most inbound libp2p connections that have not proved their key yet, over all hosts. */
   handshakesMax: 512,
-  /** The same, for each remote host. */
+  /** Most inbound libp2p connections from one remote host that have not proved their key yet. */
   handshakesPerHostMax: 128,
   /** New connections per second from one remote host, on average. A handshake costs about 5 ms of
-   * CPU, so one host uses at most a tenth of a core. Hosts of kept peers that lack a connection are
-   * exempt. */
+   * CPU, so one host uses at most a tenth of a core. Hosts of wanted peers (`Transport.keep`) that
+   * lack a connection are exempt. */
   handshakesPerHostPerSecondMax: 20,
-  /** Open libp2p connections of all kinds. Kept peers may exceed the limit. */
+  /** Most open libp2p connections. Peers that this server wants a link to may exceed the limit. */
   connectionsMax: 2500,
-  /** Time limit for proving the key, and again for the handshake, milliseconds. */
+  /** Time limit for libp2p's handshake, which proves the key, and again for Quorate's own
+   * handshake, milliseconds. */
   handshakeMillisMax: 5000,
-  /** Time limit for the first bytes of a connection, milliseconds. With a short one, an attacker
-   * who connects again and again costs more than one who stays. */
+  /** Time limit for the first bytes of a connection, milliseconds. It is long, because an attacker
+   * who has to connect again and again costs the server more than one who stays connected. */
   firstBytesMillisMax: 30_000,
   /** Time limit of a dial over all addresses of a peer, milliseconds. */
   dialMillisMax: 10_000,
@@ -48,12 +51,12 @@ const transportDefaults = {
   dialAddressMillisMax: 3000,
   /** First pause before dialling a lost peer again, milliseconds; it doubles. */
   redialMillisMin: 100,
-  /** Longest pause, milliseconds. */
+  /** Longest pause before dialling a lost peer again, milliseconds. */
   redialMillisMax: 5000,
   /** The shortest election timeout, milliseconds. A peer may pause for so long and keep its link,
    * because the loss of the link to a leader starts an election. */
   electionTimeoutMillis: 0,
-  /** A link that neither side keeps is closed after this, milliseconds. */
+  /** A link that neither side wants to keep open is closed after this time, milliseconds. */
   unkeptMillisMax: 10_000,
   /** Longest time `stop` waits for queues to empty, milliseconds. */
   stopMillisMax: 500,
@@ -83,21 +86,24 @@ export function completeOptions(options: TransportOptions): CompleteOptions {
   return Object.freeze({
     ...all,
     handshakesMax: Math.min(all.handshakesMax, eighth),
-    // One host with unfinished handshakes must leave space for others.
+    // One host gets only half of the limit, so that its unfinished handshakes cannot keep out the
+    // other hosts.
     handshakesPerHostMax: Math.min(all.handshakesPerHostMax, Math.ceil(eighth / 2)),
     connectionsMax: Math.min(all.connectionsMax, connections),
   });
 }
 
-/** How many clients, and how many more operators, can keep a stream open with so many sockets. It
- * leaves space for other servers, and for clients that have sent no request yet. */
+/** Computes how many clients, and how many operators in addition, may keep a stream open on a
+ * server with `socketsMax` sockets. It leaves sockets for other servers, and for clients that have
+ * sent no request yet. */
 export function streamsFitting(socketsMax: number, operatorsWanted: number) {
   const eighth = Math.ceil(socketsMax / 8);
   const [connections, operators] = [socketsMax - eighth, Math.min(operatorsWanted, eighth)];
   return { clients: connections - Math.ceil(connections / 16) - operators, operators };
 }
 
-/** Interval of the transport's ticks, milliseconds. */
+/** Interval of the transport's periodic timer (its "tick"), which drives keepalives and timeouts,
+ * milliseconds. */
 export const tickMillis = 250;
 
 /**
@@ -109,7 +115,7 @@ export const socketBytesMax = 256 * 1024;
 
 const [kibibyte, mebibyte] = [1024, 1024 * 1024];
 
-/** How much a channel may carry (see `Channel`). */
+/** For each channel: its largest frame, the size of its send queue, and what a full queue does. */
 const channelRules: Readonly<Record<Channel, QueueRules>> = {
   consensus: {
     frameBytesMax: 64 * kibibyte,
@@ -117,7 +123,7 @@ const channelRules: Readonly<Record<Channel, QueueRules>> = {
     overflow: 'dropOldest',
   },
   entries: {
-    // An append has a header in addition to its entries.
+    // A Raft append has a header in addition to its entries, so the frame needs extra space.
     frameBytesMax: frameBytesMax + 64 * kibibyte,
     queuedBytesMax: 64 * mebibyte,
     overflow: 'dropOldest',
@@ -128,19 +134,20 @@ const channelRules: Readonly<Record<Channel, QueueRules>> = {
   snapshot: { frameBytesMax, queuedBytesMax: 8 * mebibyte, overflow: 'reject' },
 };
 
-/** All channels. */
+/** The names of all channels, the separate streams between two servers. */
 export const channels = Object.keys(channelRules) as readonly Channel[];
 
-/** Channels with large frames. They have their own connection. */
+/** Channels with large frames. They use a second connection, so that they never delay
+ * heartbeats. */
 export const bulkChannels: ReadonlySet<Channel> = new Set(['entries', 'forward', 'snapshot']);
 
-/** The rules of a channel, with the limit from the options. */
+/** The limits of a channel's send queue, with the size from the options if they have one. */
 export function rulesOf(channel: Channel, { queuedBytesMax }: CompleteOptions): QueueRules {
   const rules = channelRules[channel];
   return { ...rules, queuedBytesMax: queuedBytesMax[channel] ?? rules.queuedBytesMax };
 }
 
-/** The protocol id of a channel. */
+/** The libp2p protocol id of a channel's stream. */
 export function protocolOf(channel: Channel): string {
   return `/quorate/${channel}/1`;
 }

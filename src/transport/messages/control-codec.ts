@@ -52,7 +52,8 @@ export function decodeControl(bytes: Uint8Array): ControlMessage {
   return validated(forReading, { ...body?.value, type: body?.$case, ref }, message.name);
 }
 
-/** A message on the channel `control`, from or for a server on another machine. */
+/** Removes loopback addresses from a control message that comes from or goes to another machine,
+ * where they would lead to the wrong host. */
 export function controlForRemote(message: ControlMessage): ControlMessage {
   switch (message.type) {
     case 'joined':

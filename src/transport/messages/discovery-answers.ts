@@ -3,36 +3,40 @@
  * cluster/bootstrap/rules/first-start.ts decides what the new server then does.
  */
 
-/** What a member reports about the server that asks. If members of one cluster disagree, the
- * earliest of these counts: a member may be behind, or not reach the server's old address. */
+/** What a member can answer to a new server that asks whether it belongs to the member's cluster.
+ * If members of one cluster disagree, the answer that is first in this list counts: a member may be
+ * behind, or may not reach the server's old address. */
 export const clusterRelations = [
-  /** The cluster lost a server of this name, and a member that dialled it reached this one. */
+  /** The cluster has lost a server with the asker's name, and a member that dialled the lost server
+   * reached the asker. */
   'missedHere',
-  /** It lost a server of this name at another address. That proves nothing. */
+  /** The cluster has lost a server with the asker's name, but at another address. That does not
+   * prove that the asker belongs to it. */
   'missedElsewhere',
-  /** One of the server's PEERS is the address of a member. */
+  /** One of the addresses in the asker's setting `peers` is that of a member. */
   'listsPeer',
-  /** A member has this name, so the server is probably meant for another cluster. */
+  /** A member already has the asker's name, so the asker is probably meant for another cluster. */
   'nameTaken',
   'nameFree',
-  /** The server was told to join other servers, or not to search. */
+  /** The asker was told to join other servers, or not to search for a cluster. */
   'unrelated',
 ] as const;
 
 /** What a server without a cluster reports about itself. */
 export const startupStates = [
-  /** It will create a cluster, unless it finds one. */
+  /** The server will create a cluster, unless it finds one. */
   'searching',
-  /** It writes a new cluster to its disk, or is about to start a restored one. */
+  /** The server is writing a new cluster to its disk, or is about to start a restored cluster. */
   'creating',
-  /** It has found a cluster, and asks to be admitted. */
+  /** The server has found a cluster, and asks to be admitted. */
   'joining',
-  /** It waits for its PEERS, for other bootstrap members, or for the operator. */
+  /** The server waits for the servers in its setting `peers`, for the others with which it is to
+   * create a cluster, or for the operator. */
   'waiting',
 ] as const;
 
-/** One of `clusterRelations`. */
+/** How a new server relates to a cluster, as a member of that cluster sees it. */
 export type ClusterRelation = (typeof clusterRelations)[number];
 
-/** One of `startupStates`. */
+/** What a server without a cluster is doing to get one. */
 export type StartupState = (typeof startupStates)[number];

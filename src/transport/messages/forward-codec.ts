@@ -31,5 +31,6 @@ const codec = frameCodec(message, 'a forward message', frameBytesMax);
 /** Writes a message of the channel `forward`. @throws WireError when a field is over its limit. */
 export const encodeForward: (message: ForwardMessage) => Uint8Array = codec.encode;
 
-/** Reads one; a command is a view. @throws WireError when it is not whole. */
+/** Reads a message of the channel `forward`. A command in it is a view of the input, not a copy.
+ * @throws WireError if the message is malformed */
 export const decodeForward = codec.decode;

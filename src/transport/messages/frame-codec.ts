@@ -7,20 +7,23 @@ import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import type { Format } from '../../base/encoding/format.js';
 import { withinSize } from '../../base/encoding/schemas.js';
 
-/** Both functions throw WireError if a message is too long, or not one that a correct peer could
- * send. A decoded message may have views of the bytes, which must not change afterwards. */
+/** Encodes and decodes one kind of message between servers. Both functions throw WireError if a
+ * message is too long, or not one that a correct peer could send. A decoded message may have views
+ * of the bytes, which must not change afterwards. */
 export interface FrameCodec<T> {
-  /** @param bytesExpected its length if that is known, so that a long one is not copied again */
+  /** Encodes a message.
+   * @param bytesExpected its length if known, so that the buffer need not grow and be copied */
   encode(value: T, bytesExpected?: number): Uint8Array;
   decode(bytes: Uint8Array): T;
 }
 
-/** @param name what the message is, for errors */
+/** Makes the codec for messages of a format. @param name what the message is, for errors */
 export function frameCodec<T>(format: Format<T>, name: string, bytesMax: number): FrameCodec<T> {
   const writer = new ByteWriter();
   return {
     encode: (value, bytesExpected = 0) => {
-      // A message that failed half-way may have left its bytes.
+      // The writer is shared, and may still hold the bytes of a message whose encoding failed
+      // half-way.
       writer.discard();
       writer.ensure(bytesExpected);
       format.write(writer, value);

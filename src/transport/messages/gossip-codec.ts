@@ -27,10 +27,11 @@ import { signedRecord } from './record-codec.js';
 /** Largest frame, bytes. */
 const gossipBytesMax = 64 * 1024;
 
-/** Most servers in a digest or a want. */
+/** Most servers in a digest of the gossip table, or in a request for their records (`want`). */
 export const digestRowsMax = 256;
 
-/** Most records in one frame: it also has space for the maximum number of updates. */
+/** Most member records in one gossip frame. With this many, the frame still has space for the
+ * maximum number of updates. */
 export const recordsMax = 8;
 
 const updatesMax = 32;
@@ -75,5 +76,5 @@ const codec = frameCodec(frame, 'a gossip frame', gossipBytesMax);
 /** Writes a frame. @throws WireError when a field or a list is over its limit. */
 export const encodeGossip: (frame: GossipFrame) => Uint8Array = codec.encode;
 
-/** Reads a frame. @throws WireError when it is not whole. */
+/** Reads a gossip frame. @throws WireError if it is malformed or exceeds a limit */
 export const decodeGossip = codec.decode;

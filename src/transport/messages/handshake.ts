@@ -1,56 +1,64 @@
 /**
- * What servers report about themselves first. The type is here and not with the transport, because
- * wire compiles without a network's types; transport/transport.ts exports it again.
+ * The handshake: what a server reports about itself first on each connection. The type is in a file
+ * of its own, so that the codecs need not import the transport's interface. transport/transport.ts
+ * exports it again.
  */
 
-/** One run of a server, from its start to its end. */
+/** Identifies one run of a server: its process, from start to end. */
 export interface ServerRun {
-  /** Random, made at the start, 16 hexadecimal digits. Two handshakes with the same key but
-   * different ids are from two processes. */
+  /** A random id, made when the server starts, 16 hexadecimal digits. Two handshakes with the same
+   * key but different ids are from two processes. */
   readonly id: string;
-  /** Whether a link of this run has been up. Frames are sent only on such links, so a run that
-   * never had one has not voted or acknowledged anything. */
+  /** Whether this process has had a link to any peer. Frames are sent only on such links, so a
+   * process that never had a link has not voted or acknowledged anything. */
   readonly wasLinked: boolean;
 }
 
 /** What a server reports about itself first on every link, and again whenever it changes. */
 export interface Handshake {
-  /** The name of the cluster it wants to be in. */
+  /** The name of the cluster that the sender is in, or wants to join. */
   readonly clusterName: string;
-  /** Hash that identifies the cluster it is in, hex; null while it is in none. */
+  /** The hash that identifies the sender's cluster, hex; null while the sender is in no cluster. */
   readonly clusterId: string | null;
-  /** Its member id there; null while it is in none. */
+  /** The sender's member id; null while it is in no cluster. */
   readonly memberId: number | null;
   readonly incarnation: string;
-  /** SERVER_ID. */
+  /** The sender's name: its setting `id`. */
   readonly name: string;
   /** Version of the program, and of the peer protocol. */
   readonly version: string;
   readonly protocol: number;
-  /** Where it can be dialled. */
+  /** The addresses at which the sender can be dialled, `host:port`. */
   readonly addresses: readonly string[];
-  /** The address at which the sender reached the receiver: `host:port` as numbers.
-   * @default it has not, or the receiver has another address now */
+  /** The address at which the sender reached the receiver: `host:port` with a numeric host.
+   * @default the sender has not reached it, or the receiver has another address now */
   readonly reachedYouAt?: string;
-  /** The run of the sender. The transport adds it. @default copies are not detected */
+  /** Identifies the sender's process, so that peers can detect copies of a data directory. The
+   * transport adds it.
+   * @default copies are not detected */
   readonly run?: ServerRun;
-  /** The cluster that evicted it, while it is in none: it joins no other. @default none */
+  /** The id of the cluster that evicted the sender, until the sender has joined again. It joins no
+   * other cluster.
+   * @default none */
   readonly formerClusterId?: string;
-  /** Its cluster is unused, and it gives that up if it finds another one. @default it keeps it */
+  /** True if the sender's cluster is unused, and the sender abandons it on finding another cluster.
+   * @default the sender keeps its cluster */
   readonly mayGiveUp?: boolean;
-  /** It takes the name of the cluster at its PEERS, so another name is no mistake.
-   * @default it keeps `clusterName` */
+  /** True if the sender adopts the cluster name of the servers in its setting `peers`, so a
+   * different name is no mistake.
+   * @default the sender keeps `clusterName` */
   readonly takesClusterName?: boolean;
-  /** Set from its first start after a restore until it is a member. @default not restored */
+  /** Set if the sender was restored from a backup, from its first start until it is a member.
+   * @default not restored */
   readonly restored?: RestoredReport;
 }
 
-/** The cluster that a restored server holds, and has not started. */
+/** Describes the cluster that a server has restored from a backup, and has not started yet. */
 export interface RestoredReport {
   readonly clusterId: string;
-  /** The index at which its log begins. */
+  /** The index at which the restored log begins. */
   readonly index: number;
-  /** The names of the restored servers that it has heard of, sorted, with its own. Empty until it
-   * has reached all servers that it waits for. */
+  /** The sorted names of all restored servers that the sender knows of, including its own. Empty
+   * until the sender has reached all servers that it waits for. */
   readonly group: readonly string[];
 }

@@ -6,17 +6,19 @@
 import type { DiskFitness, Problem } from '../../proto/client/problems.js';
 import type { Index } from '../../raft/types.js';
 
-/** What a server may be. A `follower` votes, but gives the leadership away at once. A `replica`
- * never votes. */
+/** The values of the setting `role`. A `follower` votes, but gives the leadership away at once. A
+ * `replica` never votes. With `any`, a server may vote and lead. */
 export const serverRoles = ['any', 'follower', 'replica'] as const;
 
-/** One of `serverRoles`. */
+/** Whether a server may vote and lead: the value of its setting `role`. */
 export type ServerRole = (typeof serverRoles)[number];
 
-/** The worst local health; 0 is the best. As in Lifeguard. */
+/** The worst value of a server's local health score, as in Lifeguard (an extension of SWIM). 0 is
+ * the best. */
 export const localHealthMax = 8;
 
-/** The learners that are standbys, as a leader reports them. */
+/** The standbys (learners that have caught up and can replace a voter), as a leader reports
+ * them. */
 export interface Standbys {
   /** The leader's term. */
   readonly term: number;
@@ -24,71 +26,81 @@ export interface Standbys {
   readonly ids: readonly number[];
 }
 
-/** The most standbys in one record, and the most unhealthy members. */
+/** The most standbys that a leader lists in its gossip record, and also the most unhealthy
+ * members. */
 export const standbysMax = 64;
 
 /** The hash of a server's state at one log entry (replica/health/state-check). */
 export interface StateHash {
   readonly index: Index;
-  /** 32 hexadecimal digits. */
+  /** The hash of the state, as 32 hexadecimal digits. */
   readonly hash: string;
 }
 
-/** What a server reports about itself. */
+/** What a server reports about itself to all others, by gossip. */
 export interface MemberRecord {
   readonly peerId: string;
   readonly incarnation: string;
-  /** Higher is newer. Begins at the wall clock's milliseconds, so that a restart is newer. */
+  /** The version of this record: higher is newer. It begins at the wall clock's milliseconds, so
+   * that records after a restart are newer than those before. */
   readonly sequence: number;
   readonly clusterName: string;
-  /** Null while it is in no cluster. */
+  /** The id of the server's cluster; null while it is in no cluster. */
   readonly clusterId: string | null;
   readonly memberId: number | null;
   readonly name: string;
   readonly version: string;
-  /** The newest version of the state machine that it supports (state/versions). */
+  /** The newest version of the state machine that the server supports (state/versions.ts). */
   readonly machineVersion: number;
-  /** Its addresses, `host:port`. */
+  /** The addresses at which the server can be dialled, `host:port`. */
   readonly addresses: readonly string[];
   /** The zone that the operator configured; null: none. */
   readonly zone: string | null;
-  /** The same for all servers on one machine; null: unknown. */
+  /** An id of the server's machine, equal for all servers on that machine; null: unknown. */
   readonly host: string | null;
   readonly role: ServerRole;
-  /** When this run began by its own clock. Only a change of it matters: that is a restart. */
+  /** When the server's process started, by its own clock. Only a change of the value matters: it
+   * shows a restart. */
   readonly startedAt: number;
-  /** Roughly how long a write to its log takes; 0: a few milliseconds. */
+  /** Roughly how long a write to the server's log takes, milliseconds; 0: a few milliseconds. */
   readonly writeMillis: number;
-  /** Roughly its round trip to a majority. @default it does not vote, or has not measured yet */
+  /** Roughly the server's round-trip time to a majority of the voters, milliseconds.
+   * @default the server does not vote, or has not measured yet */
   readonly majorityMillis?: number | undefined;
-  /** The number of voters to which it has no link. */
+  /** The number of voters to which the server has no link. */
   readonly unlinkedVoters: number;
-  /** The delay of its event loop. */
+  /** How late the server's event loop runs, milliseconds. */
   readonly loopDelayMillis: number;
-  /** 0 (healthy) … `localHealthMax`. */
+  /** The server's estimate of its own health, as in Lifeguard: from 0 (healthy) to
+   * `localHealthMax`. */
   readonly localHealth: number;
   readonly disk: DiskFitness;
-  /** How full the disk is, for operators. @default it is not known */
+  /** How full the server's disk is, in percent, for operators. @default not known */
   readonly diskPercent?: number;
-  /** Null when it does not lead, or when there is no standby. */
+  /** The learners that are ready to replace a voter; null if the server does not lead, or has no
+   * such learner. */
   readonly standbys: Standbys | null;
-  /** Empty unless it leads. */
+  /** The members that the server, as leader, considers unhealthy, and why. Empty unless it
+   * leads. */
   readonly unhealthy: readonly { readonly id: number; readonly problem: Problem }[];
-  /** Null when its state was not hashed since it started. */
+  /** The latest hash of the server's state, to compare with other members; null: none was computed
+   * since the server started. */
   readonly stateHash: StateHash | null;
-  /** Time of the newest full backup that it knows, milliseconds since 1970; 0: none yet.
-   * @default it takes no backups */
+  /** Time of the newest full backup that the server knows, milliseconds since 1970; 0: none yet.
+   * @default the server takes no backups */
   readonly backupAt?: number;
-  /** Why it fails to ship backups, one line. @default it does not fail, or does not try */
+  /** Why the server fails to ship backups, in one line.
+   * @default it does not fail, or does not try */
   readonly backupError?: string | undefined;
-  /** Its settings for backups and security that are not the default, as words `name` or
-   * `name=hash`. @default not reported yet */
+  /** The server's settings for backups and security that differ from the default, as words `name`
+   * or `name=hash`, so that servers can compare them.
+   * @default not reported yet */
   readonly settings?: string | undefined;
-  /** It is shutting down normally. */
+  /** True if the server is shutting down normally. */
   readonly leaving: boolean;
 }
 
-/** A record as it is sent: `payload` has exactly the bytes that were signed. */
+/** A member record as gossip sends it. `payload` has exactly the bytes that were signed. */
 export interface SignedRecord {
   readonly record: MemberRecord;
   readonly payload: Uint8Array;
@@ -98,15 +110,15 @@ export interface SignedRecord {
 /** A report that a member is suspect or dead. */
 export interface MembershipUpdate {
   readonly kind: 'suspect' | 'dead';
-  /** Peer id of that member; `reporter` is a peer id too. */
+  /** The peer id of the member that is suspect or dead. `reporter` is a peer id too. */
   readonly subject: string;
-  /** Sequence of the record that it contradicts. */
+  /** The sequence number of the subject's own record that this report contradicts. */
   readonly sequence: number;
   readonly reporter: string;
 }
 
-/** What servers reported about themselves. */
+/** Gives access to the records that servers have gossiped about themselves. */
 export interface RecordSource {
-  /** The last record of a server, or of this one; null: none was received. */
+  /** The latest record of a server, which may be this server itself; null: none was received. */
   record(peerId: string): MemberRecord | null;
 }

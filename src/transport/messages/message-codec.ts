@@ -20,7 +20,8 @@ export const appendEntriesMax = 16_384;
 
 const appendCode = 3;
 
-/** Type, from, to, term; then of an append sequence, prevIndex, prevTerm, commit and count. */
+/** Length of the header of every Raft message, bytes: type, from, to and term. An append adds
+ * sequence, prevIndex, prevTerm, commit and the number of entries. */
 const headBytes = 25;
 const appendHeadBytes = headBytes + 36;
 
@@ -74,7 +75,8 @@ export function encodeMessage(value: Message): Uint8Array {
  */
 export const decodeMessage = codec.decode;
 
-/** The length of an append, bytes. @throws WireError when that is more than a frame. */
+/** The encoded length of an append with these entries, bytes.
+ * @throws WireError if it exceeds a frame */
 function appendBytes(entries: readonly Entry[]): number {
   const count = entries.length;
   if (count > appendEntriesMax) throw new WireError(`an append of ${count} entries`);

@@ -13,7 +13,8 @@ import {
 } from '../../proto/client/operator-methods.js';
 import { decode, encode, type MessageType } from '../../proto/protobuf.js';
 
-/** Writes a request without its `type`, which the control message has as its method. */
+/** Writes an operator's request. Its `type` is left out, because the control message around it
+ * names the method. */
 export function encodeRequest<Method extends LeaderMethod>(
   request: OperatorRequest<Method>,
 ): Uint8Array {

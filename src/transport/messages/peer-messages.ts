@@ -27,10 +27,12 @@ import type { Index, LogBase, Term } from '../../raft/types.js';
 import type { Reply } from '../../state/commands/commands.js';
 import { clusterRelations, startupStates } from './discovery-answers.js';
 
-/** Channel `forward`. `ref` is the sender's own number, which no other open request of it has. */
+/** A write that a follower forwards to the leader, or the leader's answer. The follower chooses
+ * `ref`, which is unique among its open requests, and the answer repeats it. */
 export type ForwardMessage =
   | { readonly type: 'execute'; readonly ref: number; readonly command: Uint8Array }
-  /** `index` and `term` are those of the entry that gave this reply when it was applied. */
+  /** The leader has applied the command. `index` and `term` identify the log entry that gave this
+   * reply. */
   | {
       readonly type: 'executed';
       readonly ref: number;
@@ -40,10 +42,12 @@ export type ForwardMessage =
     }
   | { readonly type: 'notExecuted'; readonly ref: number; readonly error: ErrorInfo };
 
-/** Channel `control`. */
+/** A message on the channel `control`: about discovery, creating or joining a cluster, removals,
+ * addresses, or a request of an operator. */
 export type ControlMessage = Readonly<v.InferOutput<ReturnType<typeof controlSchema>>>;
 
-/** Between servers that create a cluster together (cluster/bootstrap/rules/bootstrap.ts). */
+/** A message between servers that create a cluster together
+ * (cluster/bootstrap/rules/bootstrap.ts). */
 export type BootstrapMessage = Extract<
   ControlMessage,
   { type: 'sighting' | 'bootstrapOffer' | 'bootstrapRejected' }
@@ -52,19 +56,21 @@ export type BootstrapMessage = Extract<
 /** The answer to a server that looks for a cluster. */
 export type DiscoveryReply = Extract<ControlMessage, { type: 'discoveryReply' }>;
 
-/** Most servers in one address list. */
+/** Most servers whose addresses one control message may list. */
 export const peersMax = 256;
 
-/** Most seeds in a discovery query. */
+/** Most seeds (addresses from the setting `peers`) in a discovery query. */
 export const seedsMax = 64;
 
-/** Most servers in a sighting. */
+/** Most servers that a `sighting` message may list as seen by its sender. */
 const seenMax = 128;
 
-/** Only the size of the whole message limits them. */
+/** A field of raw bytes. It has no limit of its own: only the size of the whole message limits
+ * it. */
 const bytes = v.custom<Uint8Array>((value) => value instanceof Uint8Array);
 
-/** What happens to a text or a list that is too long. */
+/** The schemas for texts and lists with a limit. When a message is written they cut what is too
+ * long; when it is read they reject it. */
 interface Limits {
   readonly line: typeof line;
   readonly list: typeof list;
@@ -89,28 +95,35 @@ export function controlSchema({ line, list }: Limits, base: Schema<LogBase>) {
     expected: v.exactOptional(counter),
   });
   return v.variant('type', [
-    // What a server that was started with EXPECT reports about itself.
+    // A server that is to create a cluster with others (setting `expect`) reports its state, and
+    // which other servers it sees.
     of('sighting', {
       expect: positive,
-      /** It was started with PEERS, so an operator named the receiver. */
+      /** True if the sender was started with the setting `peers`, so an operator named the
+       * receiver. */
       hasPeers: v.boolean(),
       sawCluster: v.boolean(),
       isSigned: v.boolean(),
-      /** Servers without a cluster. */
+      /** The servers without a cluster that the sender sees. */
       sees: list(v.object({ peerId, incarnation: hexId, addresses }), seenMax),
     }),
-    // A record, with the signatures that the sender has. The receiver may sign it or take them.
+    // A proposed bootstrap record (the founding members of a new cluster), with the signatures that
+    // the sender has. The receiver may sign the record, or take the signatures.
     of('bootstrapOffer', { bootstrap: signedBootstrap as Schema<SignedBootstrap> }),
-    // The sender does not sign the record with this hash: not now, or never.
+    // The sender refuses to sign the bootstrap record with this hash: for now, or with `never` for
+    // good.
     of('bootstrapRejected', { recordId: hexId, never: v.boolean(), reason: text }),
-    // A server without a cluster asks one that it has found. `seeds` are its PEERS; a loopback
-    // address there stands for the sender's machine.
+    // A server without a cluster asks a server that it has found whether to join it. `seeds` is the
+    // sender's setting `peers`; a loopback address there stands for the sender's machine.
     of('discoveryQuery', { ref, seeds: list(line(addressBytesMax), seedsMax) }),
-    // From a member, or a server without a cluster (cluster/bootstrap/rules/first-start.ts).
+    // The answer to `discoveryQuery`, from a member or from a server without a cluster
+    // (cluster/bootstrap/rules/first-start.ts).
     of('discoveryReply', { ref, answer: v.picklist([...clusterRelations, ...startupStates]) }),
-    // A server without a cluster asks to be admitted, with the newest machine version it supports.
+    // A server without a cluster asks to be admitted, and names the newest version of the state
+    // machine that it supports.
     of('join', { ref, member: server, machineVersion: positive }),
-    // It is a learner now. Its log starts from `base`, and has to catch up to `lastIndex`.
+    // The answer to `join`: the receiver is a learner now. Its log starts from `base`, and has to
+    // catch up to `lastIndex`.
     of('joined', { ref, clusterId: hexId, memberId: positive, base, lastIndex: counter, peers }),
     // An operator's request, on its way to the leader (operator-codec.ts).
     of('leaderRequest', { ref, method: v.picklist(leaderMethods), request: bytes }),
@@ -120,10 +133,11 @@ export function controlSchema({ line, list }: Limits, base: Schema<LogBase>) {
     of('response', { ref, response: bytes }),
     // A request of any kind has failed.
     of('rejected', { ref, error }),
-    // Known addresses: candidates to dial, never members.
+    // The addresses of servers that the sender knows. They are only candidates to dial, and never
+    // make a server a member.
     of('peers', { peers }),
-    // For a removed server that connects again: its removal is committed at this index.
-    // `mayRejoin`: the planner evicted it, and it may ask to join again.
+    // Tells a removed server that connects again that its removal is committed at this index.
+    // `mayRejoin`: the leader evicted it, not an operator, so it may ask to join again.
     of('removed', { memberId: positive, index: positive, mayRejoin: v.boolean() }),
   ]);
 }

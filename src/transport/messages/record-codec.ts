@@ -45,7 +45,7 @@ import {
   standbysMax,
 } from './member-record.js';
 
-/** Largest payload, bytes. */
+/** Largest encoded member record, without its signature, bytes. */
 export const recordBytesMax = 4096;
 
 /** Largest signature, bytes: Ed25519 has 64. */
@@ -56,10 +56,12 @@ const hashDigits = 32;
 
 const loopDelayMillisMax = 3_600_000;
 
-/** Above it, there is little space to raise a sequence. No clock gets there for 280,000 years. */
+/** The highest sequence number that a member record may have. Above it, there would be little space
+ * to raise the number. Sequences start at the clock, which will not get there for 280,000 years. */
 const sequenceMax = Number.MAX_SAFE_INTEGER - 2 ** 32;
 
-/** Precedes the payload when it is signed, so that no other signature of the key is valid. */
+/** Precedes a member record's bytes when they are signed, so that a signature which the key made
+ * for another purpose is never valid for a record. */
 const signedPrefix = utf8Bytes('quorate member record 1\n');
 
 const message = { type: proto.MemberRecord, name: 'record', bytesMax: recordBytesMax };
@@ -97,10 +99,12 @@ const schema: Schema<MemberRecord> = v.object({
   leaving: v.boolean(),
 });
 
-/** Writes the payload, which is then signed. @throws WireError if a peer would reject it */
+/** Encodes a member record into the payload that its author then signs.
+ * @throws WireError if a peer would reject it */
 export function encodeRecord(record: MemberRecord): Uint8Array {
   let cut = withAddressList(record);
-  // Very long addresses may not all fit beside a leader's longest lists of members.
+  // Very long addresses may not all fit beside a leader's lists of members. Dropping the last
+  // addresses keeps the record within the size that peers accept.
   while (cut.addresses.length > 1 && encode(message.type, cut).length > recordBytesMax) {
     cut = { ...cut, addresses: cut.addresses.slice(0, -1) };
   }
@@ -109,7 +113,8 @@ export function encodeRecord(record: MemberRecord): Uint8Array {
   return payload;
 }
 
-/** Reads a payload. @throws WireError if it is malformed or exceeds a limit */
+/** Decodes the payload of a member record.
+ * @throws WireError if it is malformed or exceeds a limit */
 export function decodeRecord(payload: Uint8Array): MemberRecord {
   return validated(schema, decodeRare(message, payload), message.name);
 }
@@ -119,7 +124,8 @@ export function signedBytes(payload: Uint8Array): Uint8Array {
   return joinBytes([signedPrefix, payload]);
 }
 
-/** The payload, then the signature. What is read is a copy, so it can outlive its frame. */
+/** The binary format of a signed member record: the payload, then the signature. Reading copies
+ * both, so that the record can outlive the frame in which it came. */
 export const signedRecord: Format<SignedRecord> = {
   write: (into, { payload, signature }) => {
     into.bytes(payload, recordBytesMax, 'a record');
@@ -134,8 +140,8 @@ export const signedRecord: Format<SignedRecord> = {
 
 const codec = frameCodec(signedRecord, 'a record', 2 * recordBytesMax);
 
-/** Writes a record for publication. */
+/** Encodes a signed member record for the broadcast. */
 export const encodeSignedRecord: (signed: SignedRecord) => Uint8Array = codec.encode;
 
-/** Reads a published record. @throws WireError when it is not whole. */
+/** Decodes a signed member record from the broadcast. @throws WireError if it is malformed */
 export const decodeSignedRecord = codec.decode;

@@ -7,7 +7,8 @@ import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
 import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.js';
 import { handshakeBytesMax } from './handshake-codec.js';
 
-/** One signal. Its texts come from an untrusted peer, and may contain anything. */
+/** A message between the transports of two servers, such as a handshake or a keepalive. Its texts
+ * come from an untrusted peer, and may contain anything. */
 export type Signal = NonNullable<proto.Signal['body']>;
 
 const message = { type: proto.Signal, name: 'signal', bytesMax: 2 * handshakeBytesMax };

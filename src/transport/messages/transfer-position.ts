@@ -1,24 +1,26 @@
 /**
- * Positions in a snapshot transfer, for both ends: first the entries with its records, in the order
- * of the log, then its file.
+ * Positions in a snapshot transfer, for the sender and the receiver. A transfer has two parts:
+ * first the log entries that hold stream records, in the order of the log, and then the snapshot's
+ * file.
  */
 
 import type { Index } from '../../raft/types.js';
 import type { TransferMessage } from './transfer-messages.js';
 
-/** A position: everything before it is there. */
+/** A position in a snapshot transfer: everything before it has been transferred. */
 export interface TransferPosition {
-  /** The index of the last entry. */
+  /** The log index up to which the entries have been transferred. */
   readonly entriesAfter: Index;
-  /** The number of bytes of the file. */
+  /** How many bytes of the snapshot's file have been transferred. */
   readonly fileOffset: number;
 }
 
 /** A message that carries a part of the snapshot. */
 export type TransferPart = Extract<TransferMessage, { type: 'entries' | 'piece' }>;
 
-/** The position after a part; null: the part does not begin at this one.
- * @param index the last entry of the snapshot */
+/** The position of a transfer after it has taken `part`; null: the part does not begin at the given
+ * position.
+ * @param index the last log entry that the snapshot covers */
 export function positionAfter(
   part: TransferPart,
   { entriesAfter, fileOffset }: TransferPosition,

@@ -1,6 +1,6 @@
 /**
- * The values that a program gets have the class of the frame in which they came. It must be Buffer,
- * whose `toString` returns text.
+ * Converts received frames to Buffers. The byte values that the client library gives to a program
+ * are views of their frame, and have its class. That must be Buffer, whose `toString` returns text.
  */
 
 /** The same memory as a Buffer. */

@@ -16,34 +16,39 @@ export const clientTls = {
   minVersion: 'TLSv1.3',
   maxVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
-  // By default Node 20 chooses P-384, which takes several times as long.
+  // By default Node 20 chooses the curve P-384, which takes several times as long as X25519.
   ecdhCurve: 'X25519',
-  // Prevents resuming a session after its key was removed.
+  // Session tickets are off. Otherwise a client could resume a session after its key was removed
+  // from the secret.
   secureOptions: constants.SSL_OP_NO_TICKET,
 } as const;
 
-/** For ALPN. Its offer tells the server to use a pre-shared key. If the server also chooses it, the
- * protocol inside TLS is HTTP/2. */
+/** The ALPN name of Quorate's own clients. By offering it, a client tells the server to use a
+ * pre-shared key. If the server also selects this name, the protocol inside TLS is HTTP/2. */
 export const clientProtocol = 'quorate/1';
 
-/** The name of the key of an open cluster. Other keys have the id of their secret. */
+/** The TLS identity of the publicly known key that clients without a secret use. The identity of
+ * any other key is that key's id in the secret. */
 const openName = 'open';
 const openKey = derive(new Uint8Array(0));
 
-/** The key that a client offers. The identity is sent unencrypted. */
+/** The pre-shared key that a client offers in its TLS handshake. The identity is sent
+ * unencrypted. */
 export interface Offer {
   readonly identity: string;
   readonly psk: Uint8Array;
 }
 
-/** The offer of a client. @param secret null: the cluster is open */
+/** The pre-shared key that a client with this secret offers.
+ * @param secret null: the client has none, and offers the publicly known key */
 export function offerOf(secret: NetworkSecret | null): Offer {
   if (secret === null) return { identity: openName, psk: openKey };
   return { identity: secret.ids[0] as string, psk: derive(secret.spoken) };
 }
 
-/** Reads the identity that a client sent. `key`: null if the server does not have it. The open key
- * is returned also in a closed cluster. */
+/** Finds the pre-shared key for the TLS identity that a client has sent. In the result, `hasSecret`
+ * says whether the client claims a secret, and `key` is null if the server does not have that key.
+ * The publicly known key is returned even if the cluster has a secret. */
 export function readIdentity(
   name: string,
   secret: NetworkSecret | null,
@@ -54,7 +59,8 @@ export function readIdentity(
   return { hasSecret, key: known === undefined ? null : derive(known) };
 }
 
-/** The key of the secret itself is used by libp2p connections. */
+/** Derives the pre-shared key for TLS from a key of the secret. That key is not used directly,
+ * because libp2p connections use it already. */
 function derive(key: Uint8Array): Uint8Array {
   return new Uint8Array(hkdfSync('sha256', key, '', 'quorate client connection', 32));
 }

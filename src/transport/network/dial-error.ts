@@ -54,8 +54,8 @@ export function dialError(error: unknown): string {
   return tlsAdvice(error) ?? (message.split('\n')[0] ?? name).slice(0, 200);
 }
 
-/** The error code of a failed probe: WRONG_CLUSTER if another program answered, BAD_REQUEST if this
- * server itself did, DISCONNECTED if there was no answer. */
+/** The error code for a failed dial of an address whose peer is unknown: WRONG_CLUSTER if another
+ * program answered, BAD_REQUEST if this server itself did, DISCONNECTED if there was no answer. */
 export function probeCode(error: unknown): ErrorCode {
   const problem = dialError(error);
   if (problem === ownAnswer) return 'BAD_REQUEST';
@@ -73,7 +73,7 @@ export function asDialError(address: string, error: unknown): QuorateError {
  * certificate, or its key differs. */
 const keyAlert = /SSL alert number (?:40|47|51)\b/;
 
-/** What a client is told whose key a server has rejected. */
+/** The messages for a client whose pre-shared key a server has rejected. */
 const keyErrors = {
   wrong: 'the secret is wrong: the server has another one, or none (--secret-file)',
   missing:

@@ -5,7 +5,8 @@
 import { portOf } from '../../base/encoding/addresses.js';
 import { QuorateError } from '../../base/errors.js';
 
-/** Why `start` failed. @param error from libp2p; its text contains the system's error code */
+/** The error for a port that cannot be opened, with advice.
+ * @param error from libp2p or Node; its text contains the system's error code */
 export function listenError(error: unknown, host: string, port: number): QuorateError {
   const text = error instanceof Error ? error.message : String(error);
   const where = `${host.includes(':') ? `[${host}]` : host}:${port}`;
@@ -19,8 +20,9 @@ export function listenError(error: unknown, host: string, port: number): Quorate
   return new QuorateError('BAD_REQUEST', `cannot listen on ${where}: ${why}`);
 }
 
-/** A warning that other machines cannot reach this server. @param address where it listens
- * @param why this is probably unintended */
+/** The warning that other machines cannot reach this server.
+ * @param address where the server listens
+ * @param why the reason to believe that the operator did not intend that */
 export function hiddenListener(address: string, why: string): string {
   return (
     `no other machine can reach this server: it listens on ${address} only, and ${why}; ` +

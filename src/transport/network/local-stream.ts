@@ -25,14 +25,15 @@ export function localStreams(
 class LocalStream implements ClientStream {
   readonly clientId: string;
   readonly silentMillis = 0;
-  /** Data never waits on this stream, so its progress does not matter. */
+  /** Always 0. The count only shows that a slow frame is making progress, and frames on an
+   * in-process stream arrive whole. */
   readonly receivedBytes = 0;
   other: LocalStream | null = null;
   isClient = false;
   readonly #clock: Clock;
   #onFrames: ((frames: readonly Uint8Array[]) => void) | null = null;
   #onClose: (reason: string) => void = () => {};
-  /** Frames from before `onFrames`. */
+  /** Frames that arrived before `onFrames` set a handler. */
   #early: Uint8Array[] = [];
   #state: 'open' | 'closing' | 'closed' = 'open';
 
@@ -65,7 +66,8 @@ class LocalStream implements ClientStream {
   close(): void {
     if (this.#state !== 'open') return;
     this.#state = 'closing';
-    // After all sent frames.
+    // The close is deferred like each `send`, so that it cannot overtake frames that were already
+    // sent.
     this.#clock.afterTurn(() => {
       this.end('the stream was closed here');
       this.other?.end('the other side closed the stream');
@@ -75,7 +77,8 @@ class LocalStream implements ClientStream {
   take(sent: readonly Uint8Array[]): void {
     if (this.#state === 'closed') return;
     const frames = this.isClient ? sent.map(asBuffer) : sent;
-    // After the early frames, if they still wait.
+    // While earlier frames still wait for the handler, new frames queue behind them to keep the
+    // order.
     if (this.#onFrames === null || this.#early.length > 0) this.#early.push(...frames);
     else this.#onFrames(frames);
   }

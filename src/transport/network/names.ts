@@ -1,21 +1,22 @@
 /**
- * Asks the system for the addresses of names. If the first nameserver is dead, each answer takes
- * five seconds, which is longer than a dial waits. So the next dial uses the same question, or its
- * answer. Questions cannot be cancelled, and would otherwise also queue up for Node's few threads.
- * An answer that came in time is not kept.
+ * Resolves host names with the system's resolver. If the first nameserver is dead, each lookup
+ * takes five seconds, which is longer than a dial waits. So the next dial shares the pending
+ * lookup, or uses its late answer. Lookups cannot be cancelled, and would otherwise also queue up
+ * for Node's few threads. An answer that came in time is not cached.
  */
 
 import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import type { LookupFunction } from 'node:net';
 
-/** An answer that took longer may have come after its dial had ended, milliseconds. */
+/** A DNS answer that took longer than this is cached, because its dial may have timed out already,
+ * milliseconds. */
 const slowMillis = 1000;
 
-/** How long a slow answer is kept, milliseconds: longer than the pauses between dials. */
+/** How long a slow DNS answer is cached, milliseconds: longer than the pauses between dials. */
 const keptMillis = 10_000;
 
-/** Questions that are not answered yet, and slow answers. */
+/** Pending DNS lookups, and the cached answers of slow ones, by host name. */
 const lookups = new Map<string, Promise<LookupAddress[]>>();
 
 /** The IPv4 and IPv6 addresses of a name, in the resolver's order. */
@@ -33,7 +34,8 @@ export function lookUp(host: string): Promise<LookupAddress[]> {
   return asked;
 }
 
-/** The same for the option `lookup` of a socket that tries all addresses (`autoSelectFamily`). */
+/** `lookUp` in the form of the option `lookup` of a socket that tries all addresses
+ * (`autoSelectFamily`). */
 export const socketLookup: LookupFunction = (host, _options, done) => {
   lookUp(host).then(
     (addresses) => done(null, addresses),

@@ -14,7 +14,8 @@ import { QuorateError } from '../../base/errors.js';
 /** Bytes of a key. */
 const keyBytes = 32;
 
-/** Two are enough to change a key. Each is tried on every inbound connection. */
+/** Most keys in a secret. Two are enough to rotate a key, and each key is tried on every inbound
+ * connection. */
 const keysMax = 4;
 
 const idDigits = 16;
@@ -45,7 +46,7 @@ export class NetworkSecret {
     return this.#keys;
   }
 
-  /** Public ids of the keys, in the same order. */
+  /** Public ids of the keys (hashes that do not reveal them), in the order of the keys. */
   get ids(): readonly string[] {
     return this.#keys.map((key) =>
       createHash('sha256')

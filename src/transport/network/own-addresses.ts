@@ -20,23 +20,25 @@ import {
   isWildcardHost,
 } from '../../base/encoding/addresses.js';
 
-/** Most addresses accepted from reports of others: wrong reports must leave space for the rest. */
+/** Most addresses that are taken from other members' reports of where they reached this server.
+ * Wrong reports must leave space in the list for the detected addresses. */
 const reachedMax = 2;
 
-/** 127.0.0.1 and ::1. */
+/** Most loopback addresses in the list: 127.0.0.1 and ::1. */
 const loopbackMax = 2;
 
-/** Interval of reading the interfaces, milliseconds: a laptop changes its network. */
+/** The network interfaces are read again after this time, milliseconds, because a laptop may change
+ * its network. */
 const refreshMillis = 5000;
 
-/** Sources of the list. */
+/** The sources from which `OwnAddresses` builds the list of this server's addresses. */
 export interface OwnAddressesInit {
   /** Where the server listens: a numeric host, or a wildcard for all interfaces. */
   readonly listener: Address;
   /** Addresses that the operator wants others to dial. Port 0 means the listener's port. */
   readonly advertise: readonly string[];
   readonly interfaces: typeof networkInterfaces;
-  /** See `routedHosts`. */
+  /** Finds the IP addresses from which this machine reaches the network, as `routedHosts` does. */
   readonly routed: () => Promise<readonly string[]>;
   readonly monotonicMillis: () => number;
 }
@@ -45,9 +47,10 @@ export class OwnAddresses {
   readonly #init: OwnAddressesInit;
   readonly #advertised: readonly string[];
   #reached: readonly string[] = [];
-  /** Own hosts that connections have used, in the order of their first use. */
+  /** This machine's IP addresses that connections have used, in the order of their first use. */
   readonly #used = new Set<string>();
-  /** One host of each interface, then a second of each, and so on; those of loopback come last. */
+  /** The IP addresses of this machine: the first of each interface, then the second of each, and so
+   * on. Addresses of the loopback interface come last. */
   #hosts: readonly string[] = [];
   #routed: readonly string[] = [];
   #refreshedAt = Number.NEGATIVE_INFINITY;
@@ -58,29 +61,34 @@ export class OwnAddresses {
     this.#advertised = init.advertise.map((address) => address.replace(/:0$/, `:${port}`));
   }
 
-  /** Finds the hosts on the machine's routes. Call it once before the first list. */
+  /** Finds the IP addresses from which this machine reaches the network. Call it once before the
+   * first call of `list`. */
   async findRoutes(): Promise<void> {
     if (isWildcardHost(this.#init.listener.host)) this.#routed = await this.#init.routed();
   }
 
-  /** A connection uses this host of ours. */
+  /** Records that a connection uses this IP address of ours, which moves the address forward in the
+   * list. */
   used(host: string): void {
     this.#used.add(host);
   }
 
-  /** Members reached this server at these addresses, the best first. True: the list has changed. */
+  /** Records the addresses at which members have reached this server, the best first.
+   * @returns whether the list of own addresses has changed */
   reachedAt(addresses: readonly string[]): boolean {
     const before = this.list().join();
     this.#reached = addresses.slice(0, reachedMax);
     return this.list().join() !== before;
   }
 
-  /** `host:port`, the best first; at most `addressesMax`. */
+  /** This server's addresses as `host:port`, the best first; at most `addressesMax`. The setting
+   * `advertise` replaces the detected ones. */
   list(): readonly string[] {
     return this.#advertised.length > 0 ? this.#advertised : this.found();
   }
 
-  /** The same, but without the operator's list. */
+  /** The detected addresses of this server as `host:port`, the best first, regardless of the
+   * setting `advertise`. */
   found(): readonly string[] {
     const { host, port } = this.#init.listener;
     const hosts = isWildcardHost(host) ? this.#chosenHosts() : [host];
@@ -111,7 +119,8 @@ export class OwnAddresses {
         .filter(({ address }) => !address.toLowerCase().startsWith('fe80:'))
         .map(({ address, internal }, position) => ({ address, internal, position })),
     );
-    // An address on the loopback interface may be a service address that every machine has.
+    // Addresses of the loopback interface go last, because such an address may be a service address
+    // that every machine has.
     found.sort((a, b) => Number(a.internal) - Number(b.internal) || a.position - b.position);
     const hosts = found.map(({ address }) => address);
     const hasChanged = this.#hosts.length > 0 && hosts.join() !== this.#hosts.join();
@@ -120,7 +129,8 @@ export class OwnAddresses {
   }
 }
 
-/** Two addresses that nobody uses (RFC 5737 and 3849), and the group of mDNS. */
+/** Destinations for which the system is asked its route: two addresses that nobody uses (RFC 5737
+ * and 3849), and the multicast group of mDNS. */
 const targets: readonly (readonly [SocketType, string])[] = [
   ['udp4', '198.51.100.1'],
   ['udp6', '2001:db8::1'],
@@ -144,7 +154,7 @@ function sourceOf(type: SocketType, target: string): Promise<string> {
       resolve(host);
       socket.close();
     };
-    // A machine without IPv6, for instance.
+    // The socket fails on a machine without IPv6, for instance. The wildcard stands for "no route".
     socket.once('error', () => end('::'));
     socket.connect(9, target, () => end(socket.address().address));
   });

@@ -16,7 +16,7 @@ export function plainHost(host: string): string {
   return bits.flatMap((each) => [each >> 8, each & 255]).join('.');
 }
 
-/** The address of this machine that a socket uses; null: it is closed. */
+/** The local IP address of a socket; null: the socket is closed. */
 export function ownHostOf(socket: Socket | null): string | null {
   const host = socket?.localAddress;
   return host === undefined ? null : plainHost(host);

@@ -2,7 +2,7 @@
  * Replaces the errors of OpenSSL, which few people can read, by one line that says what to do.
  */
 
-/** By a pattern for Node's `code` of an error. The first one that matches counts. */
+/** The advice for each pattern of a TLS error's `code`. The first pattern that matches counts. */
 const advice: readonly (readonly [RegExp, string])[] = [
   [
     /ALERT_CERTIFICATE_REQUIRED/,

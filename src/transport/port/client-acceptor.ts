@@ -38,51 +38,57 @@ import {
   zooKeeperPathOf,
 } from './zookeeper-access.js';
 
-/** Clients in the queue. Each takes a socket and a few kilobytes. */
+/** Most clients that wait for their TLS handshake. Each takes a socket and a few kilobytes. */
 const waitingMax = 4096;
 
-/** Connections that have not sent anything. Clients send at once, so the oldest is closed first. It
- * costs less to keep one than to accept it again. */
+/** Most connections that have not sent anything yet. Real clients send at once, so at the limit the
+ * oldest is closed. The limit is high, because keeping a connection costs less than accepting it
+ * again. */
 const silentMax = 16_384;
 
 /** Most silent connections that are closed in a second because of their age. Their clients may
  * connect again at once, which costs more than keeping them. */
 const expiredPerSecondMax = 32;
 
-/** The shortest messages, bytes. */
+/** The length of the shortest valid message, without TLS and inside TLS, bytes. A connection with
+ * many shorter reads counts as a flood. */
 const messageBytesMin = { plain: 8, inTls: 4 };
 
-/** While clients keep arriving, this many turns may pass without a new handshake. */
+/** While clients keep arriving, this many turns of the event loop in a row may only accept them,
+ * without starting a TLS handshake. */
 const skippedMax = 7;
 
-/** Handshakes in progress. One that takes longer than a second is not counted any more: its client
- * is slow, or does not mean to finish it. */
+/** Most TLS handshakes in progress. A handshake that takes longer than `countedMillis` no longer
+ * counts: its client is slow, or does not mean to finish. */
 const handshakesMax = 256;
 const countedMillis = 1000;
 
-/** How long a client may send nothing after its handshake, milliseconds. Pools connect early. */
+/** How long a client may send nothing after its TLS handshake, milliseconds. It is long, because
+ * connection pools connect before they have a request. */
 const silentInTlsMillisMax = 30_000;
 
 /** What the acceptor needs of the transport. */
 export interface ClientAcceptorDeps {
   readonly clock: Clock;
   readonly secret: NetworkSecret | null;
-  /** Most open connections, of all kinds. At the limit, waiting ones are closed for new ones. */
+  /** Most open connections, of all kinds. At the limit, a connection that is silent or waits for
+   * its handshake is closed to make space for a new one. */
   readonly socketsMax: number;
-  /** Limit for the first bytes of a connection, and that for its handshake, milliseconds. */
+  /** The time limits for the first bytes of a connection, and for its TLS handshake,
+   * milliseconds. */
   readonly firstBytesMillisMax: number;
   readonly handshakeMillisMax: number;
-  /** A client has completed a handshake with a pre-shared key. */
+  /** Called when a client has completed a TLS handshake with a pre-shared key. */
   readonly keyed: (socket: TLSSocket) => void;
   /** Serves a connection that uses HTTP. @default it is closed */
   readonly http?: HttpHandler | undefined;
   /** Whether authentication is on, or may be. @default it is off */
   readonly hasUsers?: (() => boolean) | undefined;
-  /** For HTTP with TLS. @default it is not served */
+  /** The certificates for clients that use HTTP with TLS. @default such clients are not served */
   readonly certificates?: Certificates | null;
   /** Serves connections that use ZooKeeper's protocol. @default they are closed */
   readonly zooKeeper?: ZooKeeperService | undefined;
-  /** A client was rejected because it does not have the secret. */
+  /** Called when a client is rejected because it lacks the secret, a certificate or a login. */
   readonly unknownPeer: (remote: string, reason: string) => void;
 }
 
@@ -90,22 +96,25 @@ export class ClientAcceptor {
   readonly #deps: ClientAcceptorDeps;
   readonly #tls: Server;
   readonly #https: Server | null;
-  /** Further ports, which serve only HTTP and ZooKeeper's protocol, and their connections. */
+  /** The listeners on additional ports, which serve only HTTP and ZooKeeper's protocol. `#onlyHttp`
+   * has their connections. */
   readonly #listeners: Listener[] = [];
   readonly #onlyHttp = new WeakSet<Socket>();
-  /** Connections that have not shown their protocol, with their deadlines; the oldest is first. */
+  /** Connections that have not shown their protocol yet, each with its deadline in monotonic
+   * milliseconds; the oldest is first. */
   readonly #silent = new Map<Socket, number>();
   #expiry: Timer | null = null;
   readonly #waiting = new FairQueue<NewConnection>(waitingMax);
-  /** Handshakes in progress: a function that stops counting each, by the address of the client. */
+  /** The TLS handshakes in progress, by the client's address. Each value is a function that stops
+   * counting the handshake. */
   readonly #handshakes = new Map<string, () => void>();
   readonly #open = new Set<Socket>();
   readonly #floods: Floods;
   #isClosed = false;
-  /** Handshakes in which the client has offered the secret, not the open key. */
+  /** Sockets whose client has offered a key of the secret, not the publicly known key. */
   readonly #withSecret = new WeakSet<TLSSocket>();
   #isScheduled = false;
-  /** A client was added to the queue since the last turn. */
+  /** True if a client was added to the handshake queue since the last turn of the event loop. */
   #hasArrival = false;
   #skipped = 0;
   #rejected = 0;
@@ -125,7 +134,8 @@ export class ClientAcceptor {
       this.#acceptKeyed(socket);
     });
     const { certificates, handshakeMillisMax: handshakeTimeout } = deps;
-    // A proxy offers both versions of HTTP, and passes gRPC on by the one that we choose.
+    // HTTP/2 comes before HTTP/1.1: a proxy offers both, and passes gRPC on by the version that we
+    // choose.
     const forHttp = { handshakeTimeout, ALPNProtocols: [batchProtocol, 'h2', 'http/1.1'] };
     this.#https = certificates
       ? createTlsServer(certificates, (tls) => createServer({ ...tls, ...forHttp }))
@@ -142,7 +152,8 @@ export class ClientAcceptor {
     });
   }
 
-  /** Opens a further port, for other clients. @throws QuorateError if it is not available */
+  /** Opens an additional port for clients of HTTP or ZooKeeper's protocol.
+   * @throws QuorateError if the port is not available */
   listen({ host, port }: Address): Promise<void> {
     const listener = createListener({ pauseOnConnect: true, noDelay: true }, (socket) => {
       this.#onlyHttp.add(socket);
@@ -155,7 +166,7 @@ export class ClientAcceptor {
     });
   }
 
-  /** The queue, and floods. */
+  /** How full the queue of clients that wait for a TLS handshake is, and the counts of floods. */
   usages(): readonly Usage[] {
     const { size: used } = this.#waiting;
     const overflows = this.#rejected;
@@ -166,7 +177,8 @@ export class ClientAcceptor {
     ];
   }
 
-  /** Takes a new connection, which is paused. @param leave takes it if it is not from a client */
+  /** Takes a new connection, which is paused, and routes it by its first bytes.
+   * @param passToLibp2p gets the socket if it is not from a client */
   connected(socket: Socket, passToLibp2p: (socket: Socket) => void): void {
     if (this.#isClosed) {
       socket.destroy();
@@ -218,7 +230,8 @@ export class ClientAcceptor {
     for (const socket of this.#open) socket.destroy();
   }
 
-  /** Closes the connections that have been silent for too long. */
+  /** Closes connections that have sent nothing for too long, at most `expiredPerSecondMax` a
+   * second. */
   #expire(): void {
     const { clock } = this.#deps;
     let left = expiredPerSecondMax;
@@ -236,7 +249,8 @@ export class ClientAcceptor {
     }
   }
 
-  /** Closes a waiting connection at the limits, so that other servers can connect. */
+  /** At the limit of sockets, closes one connection that is silent or waits for its handshake, so
+   * that other servers can still connect. */
   #makeSpace(): void {
     const isFull = this.#open.size >= this.#deps.socketsMax;
     if (this.#silent.size >= silentMax || (isFull && this.#silent.size > this.#waiting.size)) {
@@ -262,7 +276,8 @@ export class ClientAcceptor {
     return { certificates, hasSecret: secret !== null, hasUsers: this.#deps.hasUsers?.() === true };
   }
 
-  /** A client that has used a pre-shared key. */
+  /** Hands a client that has used a pre-shared key to the HTTP handler. With the secret, the client
+   * is root; with the publicly known key, it must log in if the cluster has a secret. */
   #acceptKeyed(socket: TLSSocket): void {
     const { http, secret } = this.#deps;
     if (http === undefined) return void socket.destroy();
@@ -285,10 +300,12 @@ export class ClientAcceptor {
     const { zooKeeper, unknownPeer } = this.#deps;
     const { certificates, hasSecret, hasUsers } = this.#protection;
     const path = clientPathOf(socket, this.#protection);
-    // Otherwise an unauthenticated client could fill the memory of a cluster that has users.
+    // A cluster with users counts as closed too. Otherwise an unauthenticated ZooKeeper client
+    // could fill its memory.
     const isClosed = hasSecret || hasUsers;
     const error = zooKeeper?.isOpen ? null : validateZooKeeperAccess(path, certificates, isClosed);
-    // A password may replace what it lacks, if it does not cross the network as plain text.
+    // A client without a certificate may log in with a password instead, but only inside TLS, so
+    // that the password does not cross the network as plain text.
     const needsLogin = error !== null && hasUsers && path.usesTls && path.rejection === undefined;
     const isServed = error === null || needsLogin;
     const cause = hasUsers ? '. Authentication is on, or this server has not caught up yet' : '';
@@ -298,7 +315,8 @@ export class ClientAcceptor {
     } else socket.destroy();
   }
 
-  /** ZooKeeper's clients do not name their protocol in the handshake, nor do all of HTTP. */
+  /** Detects the protocol inside TLS from the first bytes. That is needed because ZooKeeper's
+   * clients, and some HTTP clients, do not name their protocol by ALPN. */
   #recogniseInTls(socket: Socket): void {
     const timeout = this.#deps.clock.after(silentInTlsMillisMax, () => socket.destroy());
     socket.once('close', () => timeout.cancel());
@@ -315,8 +333,9 @@ export class ClientAcceptor {
     this.#isScheduled = true;
     this.#deps.clock.afterTurn(() => {
       this.#isScheduled = false;
-      // Node accepts one connection in each turn, and the kernel keeps the others in the order in
-      // which they came. Hosts can take turns only in our queue, so connections move there first.
+      // While clients keep arriving, most turns of the event loop start no handshake. Node accepts
+      // one connection in each turn, and the kernel keeps the others in order of arrival. Only our
+      // own queue is fair between hosts, so connections must get there quickly.
       this.#skipped = this.#hasArrival && this.#skipped < skippedMax ? this.#skipped + 1 : 0;
       this.#hasArrival = false;
       if (this.#skipped === 0) this.#startNext();
@@ -326,7 +345,7 @@ export class ClientAcceptor {
 
   #startNext(): void {
     let next = this.#waiting.next();
-    // Skips clients that have given up.
+    // Clients that disconnected while they waited are skipped.
     while (next?.socket.destroyed === true) next = this.#waiting.next();
     if (next === null) return;
     const socket = next.release();
@@ -348,7 +367,9 @@ export class ClientAcceptor {
 
   #keyOf(socket: TLSSocket, identity: string): Uint8Array | null {
     const { hasSecret, key } = readIdentity(identity, this.#deps.secret);
-    // A client may offer several identities. The handshake uses the last one that is asked for.
+    // A client may offer several identities, and the handshake uses the last one that this callback
+    // is asked for. So an earlier mark must be removed, or a client without the secret could become
+    // root.
     if (hasSecret && key !== null) this.#withSecret.add(socket);
     else this.#withSecret.delete(socket);
     if (key !== null && (hasSecret || this.#servesOpenKey(socket))) return key;
@@ -357,8 +378,9 @@ export class ClientAcceptor {
     return null;
   }
 
-  /** The open key proves nothing about the server. So a closed cluster takes it only from a client
-   * that can log in, and could send its password by HTTP without TLS. */
+  /** Whether a client may connect with the publicly known key, which does not authenticate the
+   * server. A cluster with a secret allows that only if the client can log in, and would also be
+   * allowed to send its password by HTTP without TLS. */
   #servesOpenKey(socket: TLSSocket): boolean {
     const protection = this.#protection;
     if (!protection.hasSecret) return true;

@@ -6,7 +6,7 @@
 
 export class FairQueue<Item> {
   readonly #sizeMax: number;
-  /** The items of each host. The first host is next. */
+  /** The items of each host, oldest first. The map's first host is served next. */
   readonly #hosts = new Map<string, Item[]>();
   #size = 0;
 
@@ -31,7 +31,8 @@ export class FairQueue<Item> {
   next(): Item | null {
     for (const [host, items] of this.#hosts) {
       this.#hosts.delete(host);
-      // The host goes to the end.
+      // Inserting the host again moves it to the end of the map, so that all other hosts are served
+      // before its next item.
       if (items.length > 1) this.#hosts.set(host, items);
       this.#size -= 1;
       return items.shift() as Item;
@@ -39,7 +40,8 @@ export class FairQueue<Item> {
     return null;
   }
 
-  /** Removes and returns the newest item of the host that has the most; null: it is empty. */
+  /** Removes and returns the newest item of the host that has the most items; null: the queue is
+   * empty. */
   drop(): Item | null {
     if (this.#size === 0) return null;
     const [host, items] = [...this.#hosts].reduce((most, each) =>

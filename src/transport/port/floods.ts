@@ -1,7 +1,7 @@
 /**
  * Closes connections that flood the server, and slows down hosts that do so again and again.
- * Otherwise an attacker would just connect anew. A front end reports a flood that it has found by
- * emitting `flood` on the socket.
+ * Otherwise an attacker would just connect anew. The code that serves a client protocol reports a
+ * flood that it has found by emitting `flood` on the socket.
  *
  * Invariant: no host is delayed because of another one, and open connections are never delayed.
  */
@@ -11,22 +11,22 @@ import type { Clock } from '../../base/clock.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
 
-/** A connection is closed when it has this many more tiny reads than others. Each read costs about
- * as much as a request. */
+/** A connection is closed when its tiny reads (shorter than any valid message) outnumber its other
+ * reads by this many. Each read costs about as much as a request. */
 const tinyReadsMax = 256;
 
-/** A host is slowed down after this many floods, until a whole period has none, milliseconds. */
+/** A host is slowed down after `floodsMax` floods, until it has caused none for `periodMillis`. */
 const floodsMax = 8;
 const periodMillis = 40_000;
 
-/** The new connections of such a host are read at this rate. One that would wait longer than this
- * many milliseconds is never read. */
+/** The new connections of a host that keeps flooding are read at this rate. A connection that would
+ * wait longer than `waitMillisMax` is never read. */
 const slowRate = { burst: 0, perSecond: 5 };
 const waitMillisMax = 25_000;
 
 interface Host {
   readonly floods: number;
-  /** Its last flood, monotonic milliseconds. */
+  /** When the host last caused a flood, monotonic milliseconds. */
   readonly lastAt: number;
 }
 
@@ -36,7 +36,8 @@ const hostsMax = 10_000;
 /** Closes flooding connections, and delays the hosts that repeat it. */
 export class Floods {
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
-  /** The least recent one is first. */
+  /** The hosts that have flooded, by IP address. The host whose last flood is oldest comes
+   * first. */
   readonly #hosts = new Map<string, Host>();
   readonly #turns = new KeyedTokenBucket(() => this.#clock.monotonicMillis());
   #closed = 0;
@@ -45,7 +46,8 @@ export class Floods {
     this.#clock = clock;
   }
 
-  /** How long a new connection must wait, milliseconds. */
+  /** How long a new connection must wait before it is read, milliseconds. It is 0 unless its host
+   * has flooded repeatedly; Infinity: never read it. */
   delayOf(socket: Socket): number {
     if (this.#hosts.size === 0) return 0;
     const address = socket.remoteAddress ?? '';
@@ -55,9 +57,10 @@ export class Floods {
   }
 
   /**
-   * Watches a connection. Unlike a reader, this does not resume its socket.
-   * @param bytesMin the size of the shortest message of its protocol
-   * @returns a function that ends this
+   * Watches a connection for floods of tiny reads. Unlike a normal `data` listener, this does not
+   * resume a paused socket.
+   * @param bytesMin the size of the shortest message of the connection's protocol
+   * @returns a function that stops counting the reads
    */
   watch(socket: Socket, bytesMin: number): () => void {
     let tiny = 0;
@@ -73,7 +76,7 @@ export class Floods {
     return () => socket.off('data', read);
   }
 
-  /** The remembered hosts, and all floods. */
+  /** How many flooding hosts are remembered, and how many floods there were in all. */
   usage(): Usage {
     const { size: used } = this.#hosts;
     return { name: 'floods', unit: 'items', used, limit: hostsMax, overflows: this.#closed };

@@ -14,7 +14,8 @@ import { type Server, TLSSocket, type TlsOptions } from 'node:tls';
 import type { ClientPath } from '../../proto/client/client-path.js';
 import { isOnThisHost, plainHost } from '../network/socket-path.js';
 
-/** Longest common name that can be a user. RFC 5280 allows 64 characters. */
+/** Longest common name in a client's certificate that is taken as a user name. RFC 5280 allows 64
+ * characters. */
 const nameCharsMax = 256;
 
 const needsTls = 'this server needs TLS: use https';
@@ -23,7 +24,7 @@ const needsUsers =
   'this cluster has a secret, so other machines must log in: turn authentication on ' +
   '(quorate auth enable), or use client certificates (--tls)';
 
-/** Why a client is rejected that shows a certificate in vain. */
+/** The message for a client whose certificate fails verification. */
 const untrusted =
   'the client certificate has expired, or is from another authority: use a new one, or log in ' +
   'without it';
@@ -32,8 +33,8 @@ const revoked = 'the client certificate was revoked: use a new one';
 
 /** Knows which certificates of clients are revoked. */
 export interface Revocations {
-  /** Returns false if the certificate of a connection is revoked. Otherwise it closes the
-   * connection as soon as that happens. */
+  /** Returns false if the client's certificate on a connection is revoked. Otherwise it watches the
+   * connection, and closes it if the certificate is revoked later. */
   admit(socket: TLSSocket): boolean;
 }
 
@@ -43,22 +44,25 @@ export interface Certificates {
   readonly key: string;
   /** The authorities that sign certificates of clients. @default clients need none */
   readonly ca?: string;
-  /** Whether a client may log in instead of showing such a certificate. @default false */
+  /** Whether a client may log in with a password instead of showing a certificate.
+   * @default false */
   readonly isClientCertOptional?: boolean;
-  /** Whether the common name in such a certificate is a user. @default false */
+  /** Whether the common name in a client's certificate is taken as its user name. @default false */
   readonly namesAreUsers?: boolean;
-  /** @default no certificate is revoked */
+  /** Checks whether a client's certificate is revoked. @default no certificate is revoked */
   readonly revocations?: Revocations;
-  /** Returns the newest ones: the same object as before, unless they were renewed. */
+  /** Returns the newest certificates. The result is the same object as before, unless they were
+   * renewed. */
   readonly newest?: () => Certificates;
-  /** Reads their files again, until it is cancelled. @default they have no files */
+  /** The timer that reads the certificate files again; cancel it when the server ends.
+   * @default the certificates come from no files */
   readonly reloads?: { cancel(): void };
 }
 
 /** Serves a connection that speaks HTTP. */
 export type HttpHandler = (socket: Socket, client: ClientPath) => void;
 
-/** What protects a server. */
+/** The security settings of a server that decide which clients it serves. */
 export interface Protection {
   readonly certificates: Certificates | null;
   readonly hasSecret: boolean;
@@ -66,7 +70,8 @@ export interface Protection {
   readonly hasUsers: boolean;
 }
 
-/** How a client is connected. Its TLS handshake, if any, has succeeded. Call it once for each
+/** Describes how a client is connected: from where, with which certificate, and whether it must log
+ * in or is rejected. Its TLS handshake, if any, must have succeeded. Call this once for each
  * connection. */
 export function clientPathOf(socket: Socket, protection: Protection): ClientPath {
   const { certificates, hasSecret } = protection;
@@ -75,12 +80,14 @@ export function clientPathOf(socket: Socket, protection: Protection): ClientPath
   const usesTls = socket instanceof TLSSocket;
   const shown = usesTls ? socket.getPeerCertificate() : null;
   const hasCertificate = shown?.raw !== undefined;
-  // Node would also call a resumed session without any certificate authorized.
+  // `authorized` alone is not enough: Node also sets it for a resumed session without any
+  // certificate.
   const isTrusted = usesTls && hasCertificate && socket.authorized;
   const isRevoked = isTrusted && certificates?.revocations?.admit(socket) === false;
   const isCertified = isTrusted && !isRevoked;
   const hasName = isCertified && certificates?.namesAreUsers === true;
-  // A certificate with several common names has a list here, and proves none of them.
+  // For a certificate with several common names, Node returns a list. Such a certificate names no
+  // user.
   const name: unknown = hasName ? shown?.subject?.CN : undefined;
   const certifiedName = typeof name === 'string' && name.length <= nameCharsMax ? name : undefined;
   const needsLogin = certificates?.ca === undefined ? hasSecret && !isHere : !isCertified;
@@ -89,8 +96,8 @@ export function clientPathOf(socket: Socket, protection: Protection): ClientPath
   return { ...path, rejection: isRevoked ? revoked : (error ?? undefined) };
 }
 
-/** The certificate that a client has shown, if any. Node's `getPeerX509Certificate` would never
- * free the others that came with it. */
+/** The certificate that a client has shown, if any. This avoids Node's `getPeerX509Certificate`,
+ * which would never free the other certificates of the chain. */
 export function certificateOf(socket: TLSSocket): X509Certificate | undefined {
   const raw = socket.getPeerCertificate()?.raw;
   return raw && new X509Certificate(raw);
@@ -107,14 +114,15 @@ export function validateAccess(
   return certificates === null || usesTls ? null : needsTls;
 }
 
-/** More than ten parts, ours and Node's, wait for the end of such a connection. By default, Node
- * would warn of a leak for each one. */
+/** The limit of event listeners on a TLS socket. More than ten listeners, ours and Node's, wait for
+ * its end. With the default limit, Node would warn of a leak for each connection. */
 const listenersMax = 20;
 
 /**
- * Each connection has exactly one handshake, and a full one. In a second one a client could show
- * any certificate, and Node would still call it authorized. A resumed session outlives its
- * certificate, and lacks the intermediate ones that a revocation list is about.
+ * Turns off TLS renegotiation and session tickets, so that each connection has exactly one full
+ * handshake. In a second handshake a client could show any certificate, and Node would still call
+ * it authorized. A resumed session outlives its certificate, and lacks the intermediate
+ * certificates that a revocation list may name.
  */
 const secureOptions = constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET;
 
@@ -132,7 +140,8 @@ export function createTlsServer<Made extends Server>(
   });
   server.on('secureConnection', (socket) => socket.setMaxListeners(listenersMax));
   let used = certificates;
-  // Before Node's own listener, which begins the handshake.
+  // This listener must run before Node's own, which begins the handshake. Otherwise the connection
+  // would still get the old certificate.
   return server.prependListener('connection', () => {
     const newest = certificates.newest?.() ?? used;
     if (newest !== used) server.setSecureContext({ ...newest, secureOptions });

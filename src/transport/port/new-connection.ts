@@ -7,7 +7,8 @@
 
 import type { Socket } from 'node:net';
 
-/** The first message of our clients has about 300 bytes. */
+/** Most bytes that are buffered for a connection that waits for its TLS handshake. The first
+ * message of our clients has about 300. */
 const firstBytesMax = 16 * 1024;
 
 /** The type, version and length before each record of TLS. */
@@ -32,11 +33,12 @@ export class NewConnection {
     this.socket = socket;
     this.#recognised = recognised;
     socket.on('error', () => undefined);
-    // Reading continues while the connection waits: only a reader notices its end.
+    // The socket is read even while the connection waits for its handshake, because only a reader
+    // notices that the client has gone.
     socket.on('data', this.#read);
   }
 
-  /** Whether its TLS hello names this application protocol (ALPN). */
+  /** Whether the client's TLS ClientHello names this application protocol (ALPN). */
   offers(protocol: string): boolean {
     return this.#first.includes(protocol);
   }
@@ -51,7 +53,8 @@ export class NewConnection {
 
   readonly #read = (bytes: Buffer): void => {
     this.#first = this.#first.length === 0 ? bytes : Buffer.concat([this.#first, bytes]);
-    // Only TLS connections wait here for their turn.
+    // A recognised connection that is still read here must be TLS, because only those wait in a
+    // queue. All others are released at once.
     const protocol = this.#isRecognised ? 'tls' : protocolOf(this.#first);
     if (protocol === 'tls' && this.#first.length > firstBytesMax) this.socket.destroy();
     if (protocol === null || this.#isRecognised) return;
@@ -65,12 +68,13 @@ export class NewConnection {
 /** First bytes of HTTP requests. The first entry is HTTP/2. */
 const httpStarts = ['PRI * HTTP/2', 'GET /', 'POST /', 'PUT /', 'HEAD /', 'DELETE /', 'OPTIONS /'];
 
-/** ZooKeeper's four-letter words. */
+/** ZooKeeper's four-letter words: commands for administrators, sent as the first bytes of a
+ * connection. */
 const adminWords =
   'conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs';
 
-/** First bytes of ZooKeeper's `connect`: its length, which depends on that of the password and on
- * the version of the client, and the version of the protocol. */
+/** The possible first bytes of ZooKeeper's `connect` request: its length, which depends on the
+ * password's length and on the client's version, and then the start of the protocol version. */
 const connectStarts = [28, 29, 44, 45].map((bytes) => String.fromCharCode(0, 0, 0, bytes, 0, 0));
 
 const starts = [
@@ -79,9 +83,9 @@ const starts = [
 ];
 
 /**
- * Detects the protocol from the first bytes; null: more bytes are needed. In a closed cluster
- * libp2p connections begin with random bytes, which look like another protocol a few times in a
- * billion connections.
+ * Detects the protocol from the first bytes; null: more bytes are needed. In a cluster with a
+ * secret, libp2p connections begin with random bytes, which look like another protocol a few times
+ * in a billion connections.
  */
 export function protocolOf(first: Uint8Array): Protocol | null {
   if (first[0] === 0x16 && (first[1] ?? 3) === 3 && (first[2] ?? 0) <= 4) {

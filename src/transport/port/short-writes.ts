@@ -29,7 +29,8 @@ export function keepWritesShort(socket: Pick<Socket, '_write' | '_writev'>): voi
   };
 }
 
-/** The same bytes, in lists of at most `clientWriteBytesMax`. */
+/** Splits the chunks of one write into several lists, each with at most `clientWriteBytesMax`
+ * bytes. */
 function* piecesOf(chunks: Chunks): Generator<Chunks, undefined> {
   let piece: Chunks = [];
   let room = clientWriteBytesMax;

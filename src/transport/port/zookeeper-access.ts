@@ -16,12 +16,13 @@ import { type Certificates, certificateOf } from './http-access.js';
 
 /** How a server serves ZooKeeper's protocol. */
 export interface ZooKeeperService {
-  /** Everyone who reaches the port is served. */
+  /** True if everyone who reaches the port is served (setting `zookeeper-open`). */
   readonly isOpen: boolean;
   readonly accept: (socket: Socket, client: ZooKeeperPath) => void;
 }
 
-/** Adds what ZooKeeper's protocol needs to know of a client. */
+/** Adds to the description of a client's connection what ZooKeeper's ACLs need: the client's
+ * address, and its identities in the schemes `ip` and `x509`. */
 export function zooKeeperPathOf(socket: Socket, path: ClientPath): ZooKeeperPath {
   const subject = path.isCertified && certificateOf(socket as TLSSocket)?.subject;
   const certified = subject ? [{ scheme: 'x509', id: javaName(subject) }] : [];
@@ -29,7 +30,9 @@ export function zooKeeperPathOf(socket: Socket, path: ClientPath): ZooKeeperPath
   return { ...path, remoteAddress: remoteAddressOf(socket), identities };
 }
 
-/** Returns why a client is not served by a server that is not open, or null. */
+/** Returns why a ZooKeeper client is not served, or null if it is. It applies only without the
+ * setting `zookeeper-open`.
+ * @param isClosed whether the cluster has a secret or users */
 export function validateZooKeeperAccess(
   client: ClientPath,
   certificates: Certificates | null,

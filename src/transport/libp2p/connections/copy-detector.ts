@@ -1,7 +1,8 @@
 /**
  * Detects two live processes on copies of one data directory: they have the same key and
- * incarnation, but different runs (transport/messages/handshake.ts). Usually a second run is only a restart,
- * and the end of the old connection has not been noticed yet. So this rule looks for proof:
+ * incarnation, but different run ids, which are random for each start of a process
+ * (transport/messages/handshake.ts). Usually a second run is only a restart, and the end of the old
+ * connection has not been noticed yet. So this rule looks for proof:
  *
  *  1. A connection sends a handshake of another run than the admitted one. It has to wait: its
  *     handshake is not checked, so it is not up, and none of its frames are accepted.
@@ -21,41 +22,44 @@
 
 import type { Handshake, ServerRun } from '../../messages/handshake.js';
 
-/** How long a duplicate run is rejected, milliseconds: long enough for its process to learn of it
- * and exit, short enough for an operator to wait. */
+/** How long a process on a copied data directory is rejected, milliseconds: long enough for the
+ * process to learn of the rejection and exit, short enough for an operator to wait. */
 const rejectedMillis = 10_000;
 
-/** The part of a connection that this rule uses. */
+/** The part of a peer connection that the detector of copied data directories uses. */
 export interface RunConnection {
-  /** Its latest handshake. */
+  /** The latest handshake that the other end has sent; null: none yet. */
   readonly remoteHandshake: Handshake | null;
-  /** Where it comes from, `host:port`. */
+  /** The address of the other end of the connection, `host:port`. */
   readonly origin: { readonly remoteAddress: string };
-  /** Asks the process at the other end for an answer. */
+  /** Sends a ping with this number, to find out whether the process at the other end is alive. */
   ask(ping: number): void;
-  /** Its handshake may be checked now. */
+  /** Lets the connection go on to check the handshake that had to wait. */
   admit(): void;
-  /** Rejects it with a reason. */
+  /** Tells the other end that it runs on a copied data directory, and closes the connection. */
   rejectAsCopy(reason: string): void;
-  /** Reports to it that another process on its data directory was rejected. */
+  /** Tells the other end that another process on a copy of its data directory was rejected. */
   warnOfCopy(reason: string): void;
 }
 
-/** What the rule reports to its owner. */
+/** What the detector of copied data directories reports, for the log. */
 export interface CopyEvents {
-  /** Another run sent a handshake: the admitted one is asked. */
+  /** A second process with the peer's key has sent a handshake, so the admitted process is
+   * pinged. */
   asked(): void;
-  /** Two runs are alive. Called once, however often they reconnect while they are rejected. */
+  /** Two processes with one key are both alive. Called once, however often they reconnect while
+   * they are rejected. */
   proved(reason: string): void;
 }
 
 interface Waiting {
   readonly connection: RunConnection;
-  /** The rivals asked because of it, with the number of the ping. */
+  /** The rivals (admitted connections of another process with the same key) that were pinged
+   * because this connection arrived, each with the number of its ping. */
   readonly asked: Map<RunConnection, number>;
-  /** The rivals that have answered it. */
+  /** The rivals (admitted connections of another process) that have answered their ping. */
   readonly alive: Set<RunConnection>;
-  /** The last ping that the waiting connection itself has answered. */
+  /** The number of the last ping that the waiting connection itself has answered; 0: none. */
   answered: number;
 }
 
@@ -64,13 +68,13 @@ interface Rejection {
   millisLeft: number;
 }
 
-/** Decides which run of a peer is admitted. */
+/** Decides which process of a peer is admitted, if several use the peer's key. */
 export class CopyDetector {
   readonly #events: CopyEvents;
-  /** Admitted connections whose run is known. */
+  /** The admitted connections, except those whose handshake has no run id. */
   readonly #admitted = new Set<RunConnection>();
   #waiting: Waiting[] = [];
-  /** Rejected runs, by their ids. */
+  /** The processes that are rejected as copies at the moment, by their run ids. */
   readonly #rejected = new Map<string, Rejection>();
   /** The number of the last ping. */
   #ping = 0;
@@ -79,14 +83,16 @@ export class CopyDetector {
     this.#events = events;
   }
 
-  /** A run is rejected, so this state must be kept. */
+  /** True while a process is rejected as a copy. The detector must not be discarded meanwhile, or
+   * that process would be admitted when it reconnects. */
   get isRejecting(): boolean {
     return this.#rejected.size > 0;
   }
 
   /**
-   * A connection sent its first handshake. True: it may be checked at once. False: it waits for
-   * `admit`, or was rejected.
+   * Called when a connection has sent its first handshake.
+   * @returns true: the handshake may be checked at once; false: the connection must wait for a call
+   * of its `admit`, or was rejected
    */
   arrived(connection: RunConnection): boolean {
     const run = runOf(connection);
@@ -113,7 +119,8 @@ export class CopyDetector {
     for (const waiting of this.#waiting) {
       const { connection: newer, asked, alive } = waiting;
       if (connection === newer) waiting.answered = ping;
-      // The answer to an earlier ping may have been sent before the new process started.
+      // Only an answer to this ping or a later one counts. The answer to an earlier ping may have
+      // been sent before the new process started, and would make a restart look like a copy.
       else if (ping >= (asked.get(connection) ?? Number.NaN)) alive.add(connection);
       const rival = this.#rivals(newer).find((each) => {
         return alive.has(each) && waiting.answered >= (asked.get(each) as number);
@@ -124,14 +131,15 @@ export class CopyDetector {
     this.#admitWaiting();
   }
 
-  /** A connection has ended. */
+  /** Forgets a connection that has ended, and admits the connections that waited only for its
+   * end. */
   ended(connection: RunConnection): void {
     this.#admitted.delete(connection);
     this.#waiting = this.#waiting.filter((waiting) => waiting.connection !== connection);
     this.#admitWaiting();
   }
 
-  /** Called at each tick of the transport. */
+  /** Ends the rejections whose time is over. Called by the transport's periodic timer. */
   tick(elapsedMillis: number): void {
     for (const [id, rejection] of this.#rejected) {
       rejection.millisLeft -= elapsedMillis;
@@ -143,7 +151,8 @@ export class CopyDetector {
     return [...this.#admitted].filter((other) => isRival(other, connection));
   }
 
-  /** Asks the rivals that were not yet asked because of this connection. */
+  /** Pings a waiting connection and those of its rivals (admitted connections of another process
+   * with the same key) that were not yet pinged because of it. */
   #ask({ connection, asked }: Waiting): void {
     const unasked = this.#rivals(connection).filter((rival) => !asked.has(rival));
     if (unasked.length === 0) return;
@@ -155,7 +164,8 @@ export class CopyDetector {
     connection.ask(this.#ping);
   }
 
-  /** Admits connections that have no rival left. Each may be a rival of the next. */
+  /** Admits the waiting connections that no longer conflict with an admitted process. It admits
+   * them one by one, because each may conflict with the next. */
   #admitWaiting(): void {
     for (const waiting of [...this.#waiting]) {
       const { connection } = waiting;
@@ -192,13 +202,14 @@ export class CopyDetector {
   }
 }
 
-/** Null: the handshake contains no run. */
+/** The run (one start of a process) that the connection's handshake names; null: it names none. */
 function runOf({ remoteHandshake }: RunConnection): ServerRun | null {
   return remoteHandshake?.run ?? null;
 }
 
 function isRival(one: RunConnection, other: RunConnection): boolean {
-  // Another incarnation is another member or a new server: the owner checks its handshake.
+  // A process with another incarnation is another member or a new server, not a copy. The
+  // transport's user decides about such a server when it checks the handshake.
   if (one.remoteHandshake?.incarnation !== other.remoteHandshake?.incarnation) return false;
   return runOf(one)?.id !== runOf(other)?.id;
 }
@@ -212,7 +223,8 @@ function reasonOf(rival: RunConnection, newer: RunConnection): string {
   );
 }
 
-/** Where it listens, if it reports an address on its host; otherwise where it dialled from. */
+/** The address to name in a message about a copy: where the process listens, if its handshake has
+ * an address on the host of the connection; otherwise where it dialled from. */
 function addressOf({ remoteHandshake, origin }: RunConnection): string {
   const host = origin.remoteAddress.slice(0, origin.remoteAddress.lastIndexOf(':') + 1);
   const listens = remoteHandshake?.addresses.find((address) => address.startsWith(host));

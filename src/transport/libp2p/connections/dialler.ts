@@ -1,18 +1,19 @@
 /**
- * Dials the peers that the owner keeps until there is a link, which either side may open. The pause
- * between dials doubles up to a limit. If another peer answers at the address, the connection is
- * closed (docs/dev/libp2p.md). After the loss of a link the side with the lower id dials
- * first, so that both sides rarely dial at the same time.
+ * Dials each peer that the server wants to stay linked to (a "kept" peer) until there is a link,
+ * which either side may open. The pause between dials doubles up to a limit. If another peer
+ * answers at the address, the connection is closed (docs/dev/libp2p.md). After the loss of a link
+ * the side with the lower id dials first, so that both sides rarely dial at the same time.
  */
 
 import type { Clock, Timer } from '../../../base/clock.js';
 import type { Rng } from '../../../base/rng.js';
 import type { PeerId } from '../../transport.js';
 
-/** Head start of the side with the lower id, milliseconds. */
+/** Head start of the side with the lower peer id when both dial after a lost link, milliseconds. It
+ * makes simultaneous dials, and so duplicate connections, rare. */
 const headStartMillis = 50;
 
-/** A lost link that had lasted this long is dialled again at once, milliseconds. */
+/** A lost link that had lasted this long is dialled again without back-off, milliseconds. */
 const lastingMillis = 1000;
 
 /** Dependencies of a dialler. */
@@ -22,23 +23,26 @@ export interface DiallerDeps {
   readonly self: PeerId;
   readonly redialMillisMin: number;
   readonly redialMillisMax: number;
-  /** There is a connection to the peer, up or in its handshake: no dial is needed now. */
+  /** Whether there is a connection to the peer, up or in its handshake, so that no dial is
+   * needed. */
   isConnected(peer: PeerId): boolean;
-  /** The peer is connected, and its second connection is not missing. */
+  /** Whether the peer is connected, and does not still have to open its second connection, which
+   * carries large frames. */
   isFullyConnected(peer: PeerId): boolean;
-  /** Dials the peer once. Resolves when a connection is open, rejects with one line. */
+  /** Dials the peer once. Resolves when a connection is open; rejects with a one-line message. */
   dial(peer: PeerId, addresses: readonly string[]): Promise<void>;
-  /** A dial failed: for the log. */
+  /** Reports a failed dial for the log, with the delay until the next attempt. */
   failed(peer: PeerId, reason: string, nextMillis: number): void;
 }
 
 interface KeptPeer {
   addresses: readonly string[];
-  /** The pause after the next failure, milliseconds. */
+  /** The back-off after the next failed dial, milliseconds. */
   pauseMillis: number;
   timer: Timer | null;
   dialling: boolean;
-  /** When the link came up last, monotonic milliseconds; null before. */
+  /** When the link came up, monotonic milliseconds; null: it has not come up since the last
+   * loss. */
   linkedAtMillis: number | null;
 }
 
@@ -71,18 +75,19 @@ export class Dialler {
     this.#kept.delete(peer);
   }
 
-  /** The owner keeps the peer. */
+  /** Whether the server wants a link to this peer: `keep` was called, and `release` not yet. */
   keeps(peer: PeerId): boolean {
     return this.#kept.has(peer);
   }
 
-  /** A kept peer lacks a connection. */
+  /** True if any peer that the server wants a link to lacks one of its two connections. */
   get isAnyMissing(): boolean {
     for (const peer of this.#kept.keys()) if (!this.#deps.isFullyConnected(peer)) return true;
     return false;
   }
 
-  /** A kept peer lacks a connection, and has an address at this host. */
+  /** Whether a peer that the server wants a link to lacks a connection, and has an address on this
+   * host. */
   misses(host: string): boolean {
     for (const [peer, { addresses }] of this.#kept) {
       if (this.#deps.isFullyConnected(peer)) continue;
@@ -92,13 +97,13 @@ export class Dialler {
     return false;
   }
 
-  /** The link is up. */
+  /** Records when the link to a peer came up, so that `lost` knows how long the link has lasted. */
   linked(peer: PeerId): void {
     const kept = this.#kept.get(peer);
     if (kept !== undefined) kept.linkedAtMillis = this.#deps.clock.monotonicMillis();
   }
 
-  /** A connection to the peer has ended. */
+  /** Called when a connection to the peer has ended. Schedules a dial if no connection is left. */
   lost(peer: PeerId): void {
     const kept = this.#kept.get(peer);
     if (kept === undefined || kept.dialling || this.#deps.isConnected(peer)) return;
@@ -106,7 +111,8 @@ export class Dialler {
     kept.linkedAtMillis = null;
     const now = this.#deps.clock.monotonicMillis();
     if (linkedAtMillis === null || now - linkedAtMillis < lastingMillis) {
-      // It failed in its handshake or soon after: avoid a tight loop.
+      // The connection failed in its handshake or soon after. Without back-off, a peer that rejects
+      // this server would be dialled in a tight loop.
       this.#armAfterFailure(peer, kept, 'the connection closed');
       return;
     }
@@ -144,7 +150,8 @@ export class Dialler {
   }
 
   #armAfterFailure(peer: PeerId, kept: KeptPeer, reason: string): void {
-    // Between half and all of the pause, so that servers do not dial a lost peer in step.
+    // The delay is random, between half and all of the back-off, so that servers do not all dial a
+    // lost peer at the same moment.
     const half = Math.ceil(kept.pauseMillis / 2);
     const delayMillis = half + this.#deps.rng.below(half + 1);
     kept.pauseMillis = Math.min(kept.pauseMillis * 2, this.#deps.redialMillisMax);

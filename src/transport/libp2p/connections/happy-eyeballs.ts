@@ -10,11 +10,12 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Clock, Timer } from '../../../base/clock.js';
 import type { PeerId } from '../../transport.js';
 
-/** The value that RFC 8305 recommends. */
+/** How long one address is tried alone before the next one starts, milliseconds. RFC 8305
+ * recommends this value. */
 const headStartMillis = 250;
 
-/** While a node has this many dials, addresses are tried one after the other. Forged announcements
- * would otherwise take ten sockets each. */
+/** While a libp2p node has this many dials in progress, addresses are tried one after the other.
+ * Forged announcements of peers would otherwise take ten sockets each. */
 const parallelDialsMax = 256;
 
 /** libp2p's event when the other side has accepted the connection. */
@@ -24,13 +25,15 @@ const acceptedEvent = 'upgrader:encrypt-outbound-connection';
 export interface HappyEyeballsDeps {
   readonly node: Pick<Libp2p, 'dial' | 'getDialQueue'>;
   readonly clock: Clock;
-  /** An open connection is not needed: another was faster, or another peer answered. */
+  /** Gets an open connection that is not needed, because the dial of another address was faster, or
+   * because the wrong peer answered. */
   readonly unwanted: (connection: Connection) => void;
 }
 
 /**
- * Resolves with the first connection. Rejects with libp2p's errors if all addresses have failed.
- * @param peer the one that must answer; null: any.
+ * Dials several addresses of one server with staggered starts, and resolves with the first
+ * connection. Rejects with libp2p's errors if all addresses have failed.
+ * @param peer the peer that must answer; null: any
  */
 export function dialHappyEyeballs(
   targets: readonly Multiaddr[],

@@ -1,8 +1,8 @@
 /**
  * The network of a server, on libp2p. It connects the libp2p node, the gate for inbound
  * connections, the links to peers, the dialler and mDNS. Its only rule of its own is which
- * connection belongs to which peer. The owner checks handshakes; peer-connection.ts passes no frame
- * before.
+ * connection belongs to which peer. The transport's owner, which provides the `TransportHandlers`,
+ * checks handshakes; peer-connection.ts passes no frame before that check.
  *
  * Invariant: the handlers are called from the event loop, never from within a call of the owner,
  * and never after `stop`.
@@ -65,16 +65,18 @@ import { PeerLink } from './peer-link.js';
 export interface TransportDeps {
   readonly clock: Clock;
   readonly log: Log;
-  /** Seed of the jitter between dials. */
+  /** Seed of the random jitter in the delays between dials. */
   readonly seed: number;
-  /** Random id of this process, 16 hexadecimal digits. It shows others when two processes use one
-   * key. @default not sent */
+  /** Random id of this process, 16 hexadecimal digits, sent in each handshake. It lets peers notice
+   * when two processes use one key.
+   * @default not sent */
   readonly run?: string;
   /** Serves connections that speak HTTP, on the same port. @default they are closed */
   readonly http?: HttpHandler;
-  /** The same for ZooKeeper's protocol. @default they are closed */
+  /** Serves connections that speak ZooKeeper's protocol, on the same port.
+   * @default they are closed */
   readonly zooKeeper?: ZooKeeperService;
-  /** @default nobody reads the counts */
+  /** Counts the bytes sent to and received from peers. @default nobody reads the counts */
   readonly meters?: Meters;
   /** Whether authentication is on. @default it is off */
   readonly hasUsers?: () => boolean;
@@ -99,11 +101,13 @@ class LibP2pTransport implements Transport, UsageSource {
   readonly #meters: Meters;
   readonly #gate: InboundGate;
   readonly #dialler: Dialler;
-  /** A link is created on first use, and removed when it has no state left. */
+  /** The link to each peer. A link is created on first use, and removed when it has no state
+   * left. */
   readonly #links = new Map<PeerId, PeerLink>();
-  /** Peer connections by libp2p connection. */
+  /** Our state for each connection to a peer, by its first libp2p connection. */
   readonly #connections = new Map<Connection, PeerConnection>();
-  /** Peer connections by their second libp2p connection. */
+  /** Our state for each connection to a peer, by its second libp2p connection, which carries the
+   * channels with large frames. */
   readonly #byBulk = new Map<Connection, PeerConnection>();
   readonly #acceptor: ClientAcceptor;
   readonly #runId: string | undefined;
@@ -112,7 +116,8 @@ class LibP2pTransport implements Transport, UsageSource {
   #node: Libp2p | null = null;
   #gossip: GossipTopic | null = null;
   #gossipSent: GossipSent = { frames: 0, bytes: 0 };
-  /** Frames that found their queue full, including those of closed connections. */
+  /** For each channel, the number of frames that found their send queue full, including the frames
+   * of connections that are closed by now. */
   readonly #overflows = new Map<Channel, number>();
   #addresses: OwnAddresses | null = null;
   #ticker: Timer | null = null;
@@ -283,7 +288,8 @@ class LibP2pTransport implements Transport, UsageSource {
     this.#gossipSent = { frames: sent.frames + frames, bytes: sent.bytes + bytes };
   }
 
-  /** Of the queues of each channel, the fullest is reported. */
+  /** How much of each limit of the transport is used. For each channel, the fullest send queue of
+   * all peers is reported. */
   usages(): readonly Usage[] {
     const connections = [...this.#connections.values()];
     const queues = channels.map(
@@ -312,24 +318,27 @@ class LibP2pTransport implements Transport, UsageSource {
     if (node === null) return;
     await this.#drain();
     this.#acceptor.close();
-    // The listener closes only after all connections that it accepted.
+    // libp2p's listener closes only after all connections that it accepted. Without this timer, a
+    // client that stays connected would block the stop.
     const late = this.#clock.after(this.#options.stopMillisMax, () => {
       this.#acceptor.cut();
     });
     await Promise.all(
       node.getConnections().map((connection) => {
-        // One signal each: Node prints a warning if a signal has more than ten listeners.
+        // Each connection gets its own signal, because Node prints a warning if a signal has more
+        // than ten listeners.
         const signal = AbortSignal.timeout(this.#options.stopMillisMax);
         return connection.close({ signal }).catch((error: Error) => connection.abort(error));
       }),
     );
     await stopServerNode(node);
     late.cancel();
-    // Connections to the further ports did not delay the listener.
+    // Connections to the additional client ports do not delay libp2p's listener, so they may still
+    // be open here.
     this.#acceptor.cut();
   }
 
-  /** Waits until every queue is empty, at most `stopMillisMax`. */
+  /** Waits until every send queue is empty, at most for `stopMillisMax`. */
   #drain(): Promise<void> {
     const deadline = this.#clock.monotonicMillis() + this.#options.stopMillisMax;
     return new Promise((resolve) => {
@@ -338,7 +347,8 @@ class LibP2pTransport implements Transport, UsageSource {
         if (idle || this.#clock.monotonicMillis() >= deadline) resolve();
         else this.#clock.after(5, poll);
       };
-      // Frames of this turn are written first.
+      // The first check waits for the end of this turn of the event loop, so that frames which were
+      // just queued get written.
       this.#clock.afterTurn(poll);
     });
   }
@@ -347,10 +357,11 @@ class LibP2pTransport implements Transport, UsageSource {
     try {
       const targets = await resolveAddresses(addresses);
       if (this.#stopping) return;
-      // After the names: a dead nameserver must not use up the time of the dial.
+      // The timeout starts after the names are resolved. Otherwise a dead nameserver would use up
+      // the time of the dial.
       const signal = AbortSignal.timeout(this.#options.dialMillisMax);
       const connection = await this.#dialHappyEyeballs(targets, peer, signal);
-      // The owner may have released the peer meanwhile.
+      // `release` may have been called during the dial, and then nobody wants the connection.
       if (this.#dialler.keeps(peer)) this.#adopt(connection);
       else this.#dropUnused(connection);
     } catch (error) {
@@ -369,7 +380,8 @@ class LibP2pTransport implements Transport, UsageSource {
     return dialHappyEyeballs(targets, peer, signal, { node, clock: this.#clock, unwanted });
   }
 
-  /** Closes the result of a dial, unless a simultaneous dial of that address uses it too. */
+  /** Closes a connection that a dial has returned, unless it is in use: libp2p gives simultaneous
+   * dials of one address the same connection. */
   #dropUnused(connection: Connection): void {
     if (!this.#connections.has(connection)) connection.abort(new Error('it is not wanted'));
   }
@@ -380,7 +392,8 @@ class LibP2pTransport implements Transport, UsageSource {
     if (host !== null) this.#addresses?.used(host);
   }
 
-  /** Finds or makes the peer connection of a libp2p connection. */
+  /** Finds or creates the `PeerConnection` for a libp2p connection. Returns null if the connection
+   * is closed already, or the transport is stopping. */
   #adopt(connection: Connection): PeerConnection | null {
     const known = this.#connections.get(connection) ?? this.#byBulk.get(connection);
     if (known !== undefined) return known;
@@ -391,7 +404,8 @@ class LibP2pTransport implements Transport, UsageSource {
     const remoteAddress = fromMultiaddr(connection.remoteAddr) ?? '';
     const path = {
       remoteAddress,
-      // `direction` decides: a dial may return a connection that the other side has just opened.
+      // Having dialled does not prove that the connection is outbound: libp2p's dial may return a
+      // connection that the other side has just opened.
       isDialledHere: connection.direction === 'outbound',
       isOnThisHost: isOnThisHost(socket, hostOf(remoteAddress)),
     };
@@ -422,25 +436,27 @@ class LibP2pTransport implements Transport, UsageSource {
     return link;
   }
 
-  /** Removes the link to a peer if it has no state left. */
+  /** Removes the link to a peer if the link has no connection and no other state left. */
   #removeIfUnused(peer: PeerId): void {
     if (this.#links.get(peer)?.isForgettable !== true) return;
     this.#links.delete(peer);
     this.#forget(peer);
   }
 
-  /** libp2p would remember every peer that ever connected. */
+  /** Deletes a peer from libp2p's peer store, which would remember every peer that ever
+   * connected. */
   #forget(peer: PeerId): void {
     this.#node?.peerStore.delete(peerIdFromString(peer)).catch(() => undefined);
   }
 
-  /** Opens another connection to the same address. */
+  /** Opens the second connection to a peer, for large frames, at the address of the first. */
   async #dialAgain(first: Connection): Promise<Connection> {
     const node = this.#node;
     if (node === null || this.#stopping) throw new Error('the transport is stopping');
     const signal = AbortSignal.timeout(this.#options.dialMillisMax);
     const connection = await node.dial(first.remoteAddr, { signal, force: true });
-    // libp2p merges dials: this may be a connection that another caller asked for.
+    // libp2p merges dials of one address, so the result may be a connection that another caller
+    // already uses.
     const isTaken = this.#connections.has(connection) || this.#byBulk.has(connection);
     if (isTaken) throw new Error('it belongs to another link');
     const owner = this.#connections.get(first);
@@ -448,7 +464,8 @@ class LibP2pTransport implements Transport, UsageSource {
       connection.abort(new Error('it is not wanted'));
       throw new Error('the first connection ended, or another server answered');
     }
-    // Claim it before another caller of the same dial does.
+    // The connection is claimed at once. Otherwise another caller of the same merged dial could
+    // take it too.
     this.#byBulk.set(connection, owner);
     return connection;
   }
@@ -495,8 +512,8 @@ class LibP2pTransport implements Transport, UsageSource {
     };
   }
 
-  /** Warns once if only this machine can reach this server.
-   * @param why this is probably unintended */
+  /** Warns once if this server has only loopback addresses, which no other machine can reach.
+   * @param why the reason to believe that the operator did not intend that */
   #warnIfHidden(why: string): void {
     const [address = ''] = this.addresses();
     if (this.#isWarned || addressesForRemote(this.addresses()).length > 0) return;
@@ -504,8 +521,9 @@ class LibP2pTransport implements Transport, UsageSource {
     this.#log.warn({ address }, hiddenListener(address, why));
   }
 
-  /** Repeats the handshake on connections that are not up yet. It now says that this process has
-   * had a link, so it may have voted or acknowledged entries. */
+  /** Records that this process has had its first link, and so may have voted or acknowledged
+   * entries. Connections that are not up yet get a new handshake that says so, because
+   * copy-detector.ts decides by it which of two copies may continue. */
   #reportFirstLink(): void {
     this.#wasLinked = true;
     if (this.#runId === undefined) return;
@@ -516,7 +534,8 @@ class LibP2pTransport implements Transport, UsageSource {
 
   #onOpen(connection: Connection): void {
     if (connection.status !== 'open') {
-      // libp2p will not report its end (trap 21 in docs/dev/libp2p.md).
+      // The connection ended during its handshake, and libp2p will not report that end, so we clean
+      // up here (trap 21 in docs/dev/libp2p.md).
       connection.abort(new Error('it has ended in its handshake'));
       return this.#onClose(connection);
     }
@@ -540,7 +559,8 @@ class LibP2pTransport implements Transport, UsageSource {
     else adopted.accept(channel, stream, connection);
   }
 
-  /** The peer connection to which a second connection may belong; it checks that itself. */
+  /** Finds the `PeerConnection` to which a second libp2p connection (for large frames) may belong.
+   * That is only a guess, which the `PeerConnection` verifies with a token. */
   #firstOf(second: Connection): PeerConnection | undefined {
     const links = this.#links.get(second.remotePeer.toString());
     return this.#byBulk.get(second) ?? links?.connections.findLast((one) => one.awaitsBulk);
@@ -558,7 +578,8 @@ class LibP2pTransport implements Transport, UsageSource {
 
   async #discovery(): Promise<LocalDiscovery | null> {
     if (!this.#options.mdns) return null;
-    // Loaded on demand: a server without mDNS neither loads its code nor opens its socket.
+    // The module is loaded on demand, so that a server without mDNS neither loads its code nor
+    // opens its socket.
     const { localDiscovery } = await import('../mdns.js');
     return localDiscovery({
       options: this.#options,
@@ -573,7 +594,8 @@ class LibP2pTransport implements Transport, UsageSource {
   #armTick(): void {
     this.#ticker = this.#clock.after(tickMillis, () => {
       const now = this.#clock.monotonicMillis();
-      // A longer gap was a pause of this process, not silence of others.
+      // A longer gap between ticks was a pause of this process. Counted in full, it would look like
+      // silence of the peers, and close healthy connections.
       const elapsedMillis = Math.min(now - this.#tickedAtMillis, 2 * tickMillis);
       this.#tickedAtMillis = now;
       for (const link of [...this.#links.values()]) {
@@ -588,7 +610,7 @@ class LibP2pTransport implements Transport, UsageSource {
 }
 
 function probeFailure(address: string, reason: string): QuorateError {
-  // One side rejected the handshake (peer-connection.ts).
+  // The reason begins like this if one side has rejected the handshake (peer-connection.ts).
   const code = /^(?:we )?rejected/.test(reason) ? 'WRONG_CLUSTER' : 'DISCONNECTED';
   return new QuorateError(code, `${address}: ${reason}`);
 }

@@ -6,7 +6,7 @@
  *  2. Each side checks the other's handshake, at once or when copy-detector.ts admits its run. It
  *     replies `accepted`, or `rejected` with the reason, and then closes.
  *  3. A side that accepted opens the other channels. A side that has accepted and was accepted is
- *     up. Only from then on, frames of the owner pass in both directions.
+ *     up. Only from then on, frames of the transport's user (its "owner") pass in both directions.
  *  4. The side that dialled opens a second libp2p connection for the channels with large frames,
  *     which wait until then. So heartbeats never wait in a socket behind megabytes, and a lost
  *     packet of a large frame delays nothing else. Both connections end together.
@@ -44,27 +44,30 @@ import {
 import type { CopyDetector, RunConnection } from './copy-detector.js';
 import { RoundTrip } from './round-trip.js';
 
-/** Longest reason that a peer may give, bytes. */
+/** The longest reason for a rejection that is taken from a peer, bytes. Longer ones are cut. */
 const reasonBytesMax = 512;
 
-/** Length of the token that assigns a second connection to its first, bytes. */
+/** Length of the random token that proves to which first connection a peer's second connection
+ * belongs, bytes. */
 const tokenBytes = 16;
 
-/** Pause before the second connection is dialled again, milliseconds. */
+/** Pause after a failed dial of the second connection (for large frames), milliseconds. */
 const bulkPauseMillis = 250;
 
-/** The longest interval of keepalives, milliseconds. On the second connection they show whether it
- * still works, and keep it open in firewalls. */
+/** The longest interval between keepalives, milliseconds. On the second connection (for large
+ * frames), keepalives show whether it still works, and keep it open in firewalls. */
 const keepaliveMillis = 1000;
 
-/** The first connection may be silent for at least this long, milliseconds. */
+/** A connection is never closed for a silence shorter than this, milliseconds, however short the
+ * election timeout is. */
 const silenceMillisMin = 1000;
 
-/** The second connection may be silent for this many times as long as the first. With many bytes in
- * flight, TCP may need seconds to resend a lost packet. */
+/** The second connection (for large frames) may be silent for this many times as long as the first.
+ * With many bytes in flight, TCP may need seconds to resend a lost packet. */
 const bulkTimeoutFactor = 5;
 
-/** Round trips added to the limit of silence: a lost packet costs one, and may be lost again. */
+/** Round trips that are added to the time for which a connection may be silent. Resending a lost
+ * packet takes one round trip, and the packet may be lost again. */
 const roundTripsLost = 3;
 
 /** What a connection needs of the transport. */
@@ -72,55 +75,62 @@ export interface PeerConnectionDeps {
   readonly clock: Clock;
   readonly options: CompleteOptions;
   readonly meters: Meters;
-  /** Decides which run of the peer is admitted. */
+  /** Detects two processes that use the peer's key, and decides which of them is admitted. */
   readonly copies: CopyDetector;
-  /** The owner of the transport; null once it stops. */
+  /** The handlers of the code that uses the transport; null once the transport stops. */
   owner(): TransportHandlers | null;
-  /** The handshake to send. */
+  /** Returns this server's current handshake, to send to the peer. */
   handshake(): Handshake;
-  /** Opens a second libp2p connection to the other end. Rejects with one line. */
+  /** Opens a second libp2p connection to the other end. Rejects with a one-line message. */
   dialAgain(): Promise<Connection>;
-  /** So many frames were dropped or rejected because their queue was full. */
+  /** Reports the number of frames that were dropped or rejected because a channel's send queue was
+   * full. */
   overflowed(channel: Channel, frames: number): void;
   up(): void;
-  /** Its second connection is open. */
+  /** Called when the second libp2p connection, which carries large frames, is open. */
   joined(second: Connection): void;
-  /** `remoteKeeps`, `isUsable` or `hasBulk` has changed. */
+  /** Called when the connection's `remoteKeeps`, `isUsable` or `hasBulk` has changed, so that the
+   * link can choose its best connection again. */
   changed(): void;
-  /** Called once. `reason` is one line. */
+  /** Called once, when the connection has ended. `reason` is one line of text. */
   ended(reason: string): void;
 }
 
 export class PeerConnection implements RunConnection {
   readonly peer: PeerId;
   readonly origin: LinkPath;
-  /** The sending halves of its channels. */
+  /** The send queue and stream writer of each channel. */
   readonly writers: Readonly<Record<Channel, StreamWriter>>;
   readonly #connection: Connection;
   readonly #deps: PeerConnectionDeps;
-  /** The second connection; null: it is not open yet, or its token has not arrived yet. */
+  /** The second libp2p connection, which carries the channels with large frames; null: it is not
+   * open yet, or has not shown its token yet. */
   #bulk: Connection | null = null;
-  /** The token of the second connection; null: not sent or received yet. */
+  /** The random token with which the second libp2p connection proves that it belongs to the first;
+   * null: not sent or received yet. */
   #token: Uint8Array | null = null;
   readonly #readers = new Map<FrameReader, Channel>();
   readonly #handshake = Promise.withResolvers<string | null>();
   readonly #roundTrip = new RoundTrip();
-  /** The sum of all ticks, milliseconds. */
+  /** The age of this connection, milliseconds. It is the sum of the transport's ticks, so it leaves
+   * out long pauses of this process. */
   #ageMillis = 0;
-  /** The age at the first tick after the last bytes arrived, on each connection. */
+  /** When bytes last arrived on the first and on the second libp2p connection, as a value of
+   * `#ageMillis`, rounded up to the next tick. */
   readonly #receivedAt = { first: tickMillis, second: Number.POSITIVE_INFINITY };
   #keepaliveAt = 0;
-  /** How long it has been up without its second connection. */
+  /** How long the first libp2p connection has been up without the second, milliseconds. */
   #withoutBulkMillis = 0;
   #remoteHandshake: Handshake | null = null;
-  /** False: its handshakes wait for `admit`. */
+  /** True once copy-detector.ts has admitted the peer's process. Until then, the peer's handshakes
+   * are not checked. */
   #isAdmitted = false;
   #weAccepted = false;
   #theyAccepted = false;
   #remoteKeeps = false;
   #weRetired = false;
   #theyRetired = false;
-  /** Why we rejected the other side. Once this is sent, the connection closes. */
+  /** Why we rejected the other side; null: we have not. The connection closes once this is sent. */
   #rejectReason: string | null = null;
   #ended = false;
 
@@ -143,17 +153,19 @@ export class PeerConnection implements RunConnection {
     this.#open('control');
   }
 
-  /** Resolves with null when the connection is up, or with the reason why it ended before. */
+  /** Resolves with null when both sides have accepted the handshake, or with the reason why the
+   * connection ended before that. */
   get handshakeEnded(): Promise<string | null> {
     return this.#handshake.promise;
   }
 
-  /** Both sides accepted the handshake. */
+  /** True if both sides have accepted the handshake, and the connection has not ended. */
   get isUp(): boolean {
     return this.#weAccepted && this.#theyAccepted && !this.#ended;
   }
 
-  /** The connection may be chosen for sending: it is up, and neither side has retired it. */
+  /** Whether the connection may be chosen for sending: it is up, and neither side has retired it in
+   * favour of another connection to the same peer. */
   get isUsable(): boolean {
     return this.isUp && !this.#weRetired && !this.#theyRetired;
   }
@@ -167,32 +179,34 @@ export class PeerConnection implements RunConnection {
     return this.#remoteHandshake;
   }
 
-  /** Nothing has arrived for two ticks. */
+  /** True if nothing has arrived on the first libp2p connection for two ticks of the transport. */
   get isSilent(): boolean {
     return this.#ageMillis - this.#receivedAt.first >= 2 * tickMillis;
   }
 
-  /** All frames were written to the socket. */
+  /** True if no frame waits to be written to the socket. */
   get isIdle(): boolean {
     return this.#ended || Object.values(this.writers).every((writer) => writer.isIdle);
   }
 
-  /** Milliseconds; 0 before the first measurement. */
+  /** The measured round-trip time, milliseconds; 0 before the first measurement. */
   get roundTripMillis(): number {
     return this.#roundTrip.millis;
   }
 
-  /** The second connection is open, so all channels work. */
+  /** True if the second libp2p connection, for large frames, is open, so that all channels work. */
   get hasBulk(): boolean {
     return this.#bulk !== null;
   }
 
-  /** The other side has yet to open the second connection. */
+  /** True if the other side has dialled, and has yet to open the second libp2p connection, which
+   * carries large frames. */
   get awaitsBulk(): boolean {
     return !this.#ended && this.#bulk === null && !this.origin.isDialledHere;
   }
 
-  /** The other side opened a stream of a channel, on the first connection or the second. */
+  /** Starts to read a stream that the other side has opened for a channel, on the first libp2p
+   * connection or on the second. */
   accept(channel: Channel, stream: Stream, connection: Connection): void {
     const isBulk = connection !== this.#connection;
     if (this.#ended || isBulk !== bulkChannels.has(channel)) {
@@ -205,11 +219,13 @@ export class PeerConnection implements RunConnection {
     stream.addEventListener('close', closed);
     stream.addEventListener('remoteCloseWrite', closed);
     if (channel === 'control' || this.isUp) this.#attach(channel, stream, connection);
-    // Its bytes wait inside libp2p until then.
+    // Reading starts only after the handshake, because a frame before that would end the
+    // connection. Until then, the stream's bytes wait inside libp2p.
     else void this.handshakeEnded.then(() => this.#attach(channel, stream, connection));
   }
 
-  /** Queues frames of the owner. False: rejected by the overflow rule, or the connection ended. */
+  /** Queues frames for sending.
+   * @returns false: the channel's full queue has rejected them, or the connection has ended */
   send(channel: Channel, frames: readonly Uint8Array[]): boolean {
     return !this.#ended && this.writers[channel].push(frames);
   }
@@ -220,7 +236,8 @@ export class PeerConnection implements RunConnection {
     this.#signal({ $case: 'handshake', value: encodeHandshake(this.#deps.handshake()) });
   }
 
-  /** Reports to the other side whether we keep the link. */
+  /** Tells the other side whether this server wants the link to stay open. A link that neither side
+   * wants is closed after a while. */
   sendKeeping(keeps: boolean): void {
     if (this.isUp) this.#signal({ $case: 'keeping', value: keeps });
   }
@@ -232,12 +249,13 @@ export class PeerConnection implements RunConnection {
     this.#signal({ $case: 'retiring', value: true });
   }
 
-  /** Asks the process at the other end for an answer. */
+  /** Sends a ping with this number, so that copy-detector.ts learns whether the process at the
+   * other end is alive. */
   ask(ping: number): void {
     this.#signal({ $case: 'ping', value: ping });
   }
 
-  /** Checks the handshake that was waiting. */
+  /** Checks the peer's handshake, which had to wait until copy-detector.ts admitted its process. */
   admit(): void {
     if (this.#ended || this.#isAdmitted) return;
     this.#isAdmitted = true;
@@ -256,14 +274,16 @@ export class PeerConnection implements RunConnection {
     this.#signal({ $case: 'copy', value: { isRejected: false, reason } });
   }
 
-  /** Called at each tick of the transport. */
+  /** Sends keepalives, and ends the connection after a timeout. Called by the transport's periodic
+   * timer. */
   tick(elapsedMillis: number): void {
     if (this.#ended) return;
     const { handshakeMillisMax, dialMillisMax, electionTimeoutMillis } = this.#deps.options;
     this.#ageMillis += elapsedMillis;
     const age = this.#ageMillis;
     if (!this.isUp && age >= handshakeMillisMax) return this.end('no handshake came in time');
-    // Heartbeats would hide that no entry arrives on this link.
+    // Log entries travel only on the second connection. If that never opened, heartbeats on the
+    // first would keep the link looking healthy while no entry arrives.
     if (this.isUp && this.#bulk === null) this.#withoutBulkMillis += elapsedMillis;
     if (this.#withoutBulkMillis >= dialMillisMax) {
       return this.end('its second connection did not open in time');
@@ -306,14 +326,16 @@ export class PeerConnection implements RunConnection {
   }
 
   #signal(signal: Signal): void {
-    // Signals pass the limit of the queue, and a peer may cause them without reading.
+    // Signals bypass the limit of the queue. Without this check, a peer that sends pings and never
+    // reads the answers could fill the memory.
     const { queuedBytesMax } = rulesOf('control', this.#deps.options);
     if (this.writers.control.queuedBytes > 2 * queuedBytesMax) this.end('it does not read');
     else this.writers.control.signal(signal);
   }
 
-  /** Only a stall of most of a second may make this process look dead. Heartbeats and their replies
-   * are signs of life too, but only keepalives measure the round trip. */
+  /** Sends a keepalive every second, and at each tick while no Raft message is sent or the round
+   * trip is not yet known. So only a stall of most of a second can make this process look dead.
+   * Raft's heartbeats are signs of life too, but only keepalives measure the round trip. */
   #sendDueKeepalives(): void {
     const isDue = this.#ageMillis >= this.#keepaliveAt;
     if (isDue) this.#keepaliveAt = this.#ageMillis + keepaliveMillis;
@@ -330,7 +352,8 @@ export class PeerConnection implements RunConnection {
 
   // ---- the second connection ----
 
-  /** Sends the token of the second connection, and opens that connection. */
+  /** Dials the second libp2p connection, for large frames. First it sends a random token on the
+   * first connection, by which the peer will recognise the second. */
   #openBulk(): void {
     const token = randomBytes(tokenBytes);
     this.#token = token;
@@ -349,7 +372,8 @@ export class PeerConnection implements RunConnection {
     );
   }
 
-  /** Uses `connection` as the second one. */
+  /** Takes `connection` as the second libp2p connection, and opens the channels for large frames on
+   * it. */
   #joinBulk(connection: Connection): void {
     if (connection.status !== 'open') return this.end('its second connection closed');
     if (this.#ended) return abort(connection, 'the first connection ended');
@@ -364,7 +388,8 @@ export class PeerConnection implements RunConnection {
     this.#deps.changed();
   }
 
-  /** Checks the token of a connection that claims to be the second one. */
+  /** Checks the token on a libp2p connection that claims to be the second connection of this link.
+   * With a wrong token, that connection is aborted. */
   #onToken(token: Uint8Array, connection: Connection): void {
     if (this.#token === null || Buffer.compare(token, this.#token) !== 0) {
       abort(connection, 'it belongs to another link');
@@ -377,8 +402,9 @@ export class PeerConnection implements RunConnection {
 
   /**
    * Opens our stream of a channel. Its queue is sent once the protocol is negotiated. The stream
-   * opens in the next turn: Yamux announces it in a microtask, which throws an uncaught error if
-   * the connection has just closed, as after a handshake and a close in one segment.
+   * opens in the next turn of the event loop: Yamux announces it in a microtask, which throws an
+   * uncaught error if the connection has just closed, as after a handshake and a close in one
+   * segment.
    */
   #open(channel: Channel, connection = this.#connection): void {
     this.#deps.clock.afterTurn(() => {
@@ -397,7 +423,8 @@ export class PeerConnection implements RunConnection {
       return;
     }
     stream.addEventListener('close', () => this.end(`${channel} was closed`));
-    // The token bypasses the queue, which may drop its oldest frames.
+    // The token that identifies the second connection bypasses the queue, because a full queue may
+    // drop its oldest frames.
     const sendsToken = bulkChannels.has(channel) && this.origin.isDialledHere;
     const token = { $case: 'token', value: this.#token as Uint8Array } as const;
     this.writers[channel].attach(stream, sendsToken ? token : null);
@@ -431,7 +458,8 @@ export class PeerConnection implements RunConnection {
     });
   }
 
-  /** Handles the signals that may also come before the handshake. */
+  /** Handles a signal (a message of the transport itself) on the channel `control`. Only the kinds
+   * that are named here may come before the peer's handshake. */
   #onSignal(signal: Signal): void {
     const { clock, owner } = this.#deps;
     switch (signal.$case) {
@@ -439,7 +467,7 @@ export class PeerConnection implements RunConnection {
         return this.#onHandshake(signal.value);
       case 'keepalive': {
         const isFirst = this.#roundTrip.received(signal.value, clock.monotonicMillis());
-        // Answer the first one at once, so that both sides soon know the round trip.
+        // The first keepalive is answered at once, so that both sides soon know the round trip.
         if (isFirst) this.#sendKeepalive('control');
         return;
       }
@@ -511,7 +539,7 @@ export class PeerConnection implements RunConnection {
     this.#maybeUp();
   }
 
-  /** Sends the reason, then closes. */
+  /** Rejects the other side: sends the reason, and then closes the connection. */
   #reject(reason: string, signal: Signal = { $case: 'rejected', value: reason }): void {
     this.#weAccepted = false;
     this.#rejectReason = reason;
@@ -519,7 +547,8 @@ export class PeerConnection implements RunConnection {
     this.#closeIfRejected();
   }
 
-  /** If our stream is still in negotiation, this is called again once it is open. */
+  /** Closes the connection once our rejection of the peer has been written. If our `control` stream
+   * is still in negotiation, this is called again when the stream is open. */
   #closeIfRejected(): void {
     if (this.#rejectReason === null) return;
     this.writers.control.flush();
@@ -536,7 +565,8 @@ export class PeerConnection implements RunConnection {
   #markEnded(reason: string): void {
     this.#ended = true;
     for (const writer of Object.values(this.writers)) writer.close();
-    // Not synchronously: the owner may be the caller.
+    // The event is deferred, because the transport's user may be the caller, and its handlers must
+    // never run within its own call.
     queueMicrotask(() => this.#deps.ended(reason));
     this.#handshake.resolve(reason);
   }
@@ -553,12 +583,13 @@ function printable(reason: string): string {
   return oneLine(reason.replace(/\p{Cc}+/gu, ' '), reasonBytesMax).trim() || 'no reason given';
 }
 
-/** Ends a connection at once. */
+/** Ends a libp2p connection at once, and never throws. */
 function abort(connection: Connection, reason: string): void {
   try {
     connection.abort(new Error(reason));
   } catch {
-    // Yamux tried to write to a closed socket. The connection is about to notice.
+    // Yamux tried to write to a closed socket. That is harmless: libp2p is about to notice the
+    // closed socket, and ends the connection itself.
     connection.log('aborted behind its socket');
   }
 }

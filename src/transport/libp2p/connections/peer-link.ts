@@ -2,7 +2,8 @@
  * The link to one peer: all connections to it, and which of them is used. If both sides dial at the
  * same time, there are two (docs/dev/libp2p.md). Both sides choose the same one. The side that
  * dialled the other one retires it: it reports this to the peer, and closes the connection once
- * frames in flight have arrived. Nothing is lost, and the owner sees one link.
+ * frames in flight have arrived. Nothing is lost, and the transport's user (its "owner") sees one
+ * link.
  *
  * Invariant: the owner gets `linkUp` and `linkDown` alternately, `linkUp` first, and frames only in
  * between.
@@ -13,8 +14,9 @@ import type { PeerId } from '../../transport.js';
 import { CopyDetector } from './copy-detector.js';
 import type { PeerConnection } from './peer-connection.js';
 
-/** A retired connection closes after this many milliseconds plus this many round trips. By then its
- * second connection has opened, and frames in flight have arrived. */
+/** A duplicate connection that we no longer send on closes after this many milliseconds plus this
+ * many round trips. By then its companion connection for large frames has opened, and frames in
+ * flight have arrived. */
 const retireMillis = 1000;
 const retireRoundTrips = 10;
 
@@ -22,7 +24,7 @@ const retireRoundTrips = 10;
 export interface PeerLinkDeps {
   readonly self: PeerId;
   readonly log: Log;
-  /** A link that neither side keeps is closed after this, milliseconds. */
+  /** A link that neither side wants to keep open is closed after this time, milliseconds. */
   readonly unkeptMillisMax: number;
   readonly linkUp: (peer: PeerId) => void;
   readonly linkDown: (peer: PeerId) => void;
@@ -30,13 +32,14 @@ export interface PeerLinkDeps {
 
 export class PeerLink {
   readonly peer: PeerId;
-  /** Decides which run of the peer is admitted. */
+  /** Detects two processes that use the peer's key, and decides which of them is admitted. */
   readonly copies: CopyDetector;
   readonly #deps: PeerLinkDeps;
-  /** In the order in which they were opened here. */
+  /** All connections to the peer, in the order in which this server saw them open. */
   #connections: PeerConnection[] = [];
   #current: PeerConnection | null = null;
-  /** Connections we retired, and how long ago. */
+  /** Duplicate connections on which we have stopped sending, each with the milliseconds since
+   * then. */
   readonly #retired = new Map<PeerConnection, number>();
   #keeps = false;
   #unkeptMillis = 0;
@@ -60,12 +63,13 @@ export class PeerLink {
     return this.#connections;
   }
 
-  /** There is no state to keep for this peer. */
+  /** True if the link has no connection, is not wanted, and rejects no copy, so it can be
+   * deleted. */
   get isForgettable(): boolean {
     return this.#connections.length === 0 && !this.#keeps && !this.copies.isRejecting;
   }
 
-  /** Sets whether this side keeps the link, and informs the peer. */
+  /** Sets whether this server wants the link to stay open, and informs the peer. */
   setKeeps(keeps: boolean): void {
     if (this.#keeps === keeps) return;
     this.#keeps = keeps;
@@ -77,7 +81,8 @@ export class PeerLink {
     this.#connections.push(connection);
   }
 
-  /** A connection is up. Reports the link to the owner if it is the first. */
+  /** Called when both sides have accepted the handshake on a connection. Calls `linkUp` if the link
+   * was down. */
   up(connection: PeerConnection): void {
     connection.sendKeeping(this.#keeps);
     this.choose();
@@ -86,7 +91,7 @@ export class PeerLink {
     this.#deps.linkUp(this.peer);
   }
 
-  /** A connection has ended. */
+  /** Removes a connection that has ended. Calls `linkDown` if no other connection is up. */
   remove(connection: PeerConnection): void {
     this.#connections = this.#connections.filter((other) => other !== connection);
     this.#retired.delete(connection);
@@ -95,20 +100,24 @@ export class PeerLink {
       this.#isReportedUp = false;
       this.#deps.linkDown(this.peer);
     }
-    // After `linkDown`: the owner must see the end of one run before the start of the next.
+    // This may admit the peer's next process, so it must come after `linkDown`. Otherwise the
+    // transport's user would not see the link go down between the two processes.
     this.copies.ended(connection);
   }
 
-  /** Chooses the connection for sending, and retires the others that we dialled. */
+  /** Chooses the connection for sending, and retires (stops using, then closes) the other
+   * connections that this server has dialled. */
   choose(): void {
     let best: PeerConnection | null = null;
     for (const connection of this.#connections) {
       if (!connection.isUsable) continue;
       best = best === null ? connection : this.#better(best, connection);
     }
-    // Its second connection may wait for seconds, behind clients that reconnect after a failover.
+    // The best connection cannot carry large frames yet: its second connection may wait for
+    // seconds, behind clients that reconnect after a failover. So the current one stays in use.
     if (best !== null && !best.hasBulk && this.#canWaitFor(best)) return;
-    // If the other side has retired the only connection that is up, it is still used.
+    // If the other side has retired the only connection that is up, we still send on it, because
+    // the link would otherwise be up without a way to send.
     this.#current = best ?? this.#connections.find((connection) => connection.isUp) ?? null;
     if (best === null) return;
     for (const connection of this.#connections) {
@@ -118,7 +127,8 @@ export class PeerLink {
     }
   }
 
-  /** Called at each tick of the transport. */
+  /** Runs the timeouts of all connections, and closes those that are retired or that neither side
+   * wants. Called by the transport's periodic timer. */
   tick(elapsedMillis: number): void {
     for (const connection of [...this.#connections]) connection.tick(elapsedMillis);
     this.copies.tick(elapsedMillis);
@@ -138,13 +148,15 @@ export class PeerLink {
     for (const connection of this.#connections) connection.close('neither side keeps the link');
   }
 
-  /** Whether the current connection carries all channels until a better one does. */
+  /** Whether the current connection works for all channels, so that it can stay in use until `best`
+   * has opened its second connection for large frames. */
   #canWaitFor(best: PeerConnection): boolean {
     const current = this.#current;
     return current?.isUsable === true && current.hasBulk && !seemsDead(current, best);
   }
 
-  /** Both sides get the same result, unless one of them has noticed that a connection is dead. */
+  /** Picks which of two connections to the peer to use. Both sides pick the same, unless one side
+   * has noticed that a connection is dead. */
   #better(older: PeerConnection, newer: PeerConnection): PeerConnection {
     if (seemsDead(older, newer)) return newer;
     if (older.origin.isDialledHere === newer.origin.isDialledHere) return newer;
@@ -153,7 +165,8 @@ export class PeerLink {
   }
 }
 
-/** The older connection is dead if the peer has a new incarnation, or is silent on it. */
+/** Whether the older of two connections to a peer looks dead: the peer has a new incarnation, or is
+ * silent only on the older connection. */
 function seemsDead(older: PeerConnection, newer: PeerConnection): boolean {
   if (older.remoteHandshake?.incarnation !== newer.remoteHandshake?.incarnation) return true;
   return older.isSilent && !newer.isSilent;

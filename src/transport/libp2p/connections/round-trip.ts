@@ -9,7 +9,7 @@
 
 import type { Signal } from '../../messages/signal-codec.js';
 
-/** Number of measurements used. */
+/** The round-trip time is the median of this many latest measurements. */
 const samplesMax = 5;
 
 /** The payload of a keepalive. */
@@ -17,16 +17,17 @@ type Keepalive = Extract<Signal, { $case: 'keepalive' }>['value'];
 
 export class RoundTrip {
   readonly #samples: number[] = [];
-  /** How far the other end's last time was ahead of ours when it arrived; null: none yet. */
+  /** The sender's time in the last keepalive that arrived, minus our time at its arrival,
+   * milliseconds; null: none has arrived. The echo in our own keepalives is computed from it. */
   #aheadMillis: number | null = null;
   #millis = 0;
 
-  /** Milliseconds; 0 before the first measurement. */
+  /** The median round-trip time, milliseconds; 0 before the first measurement. */
   get millis(): number {
     return this.#millis;
   }
 
-  /** Whether it has all its measurements. */
+  /** True once there are enough measurements for the full median. */
   get isSettled(): boolean {
     return this.#samples.length === samplesMax;
   }
@@ -37,7 +38,8 @@ export class RoundTrip {
     return { sentAt: nowMillis >>> 0, echo };
   }
 
-  /** Takes the other end's keepalive. @returns whether it was its first one. */
+  /** Takes a keepalive from the other end, and measures the round trip from its echo.
+   * @returns whether it was the first keepalive from there */
   received({ sentAt, echo }: Keepalive, nowMillis: number): boolean {
     const isFirst = this.#aheadMillis === null;
     this.#aheadMillis = sentAt - nowMillis;

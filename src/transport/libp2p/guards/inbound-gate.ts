@@ -4,9 +4,10 @@
  * used. It also logs peers that lack the secret of a closed cluster. libp2p's own limits are off
  * (libp2p-node.ts), because they count all hosts together and reject known peers too.
  *
- * Peers that the owner keeps get in even when all places are taken. While one of them is missing, a
- * full gate rejects unknown peers only after their handshake, when the key has shown who they are.
- * Otherwise it rejects them before. Outbound connections are never rejected.
+ * Peers that this server wants a link to (`Transport.keep`) get in even at the limit. While such a
+ * peer is not connected, a full gate rejects unknown peers only after their handshake, when the key
+ * has shown who they are. Otherwise it rejects them before. Outbound connections are never
+ * rejected.
  */
 
 import type { Connection, ConnectionGater, MultiaddrConnection } from '@libp2p/interface';
@@ -17,37 +18,41 @@ import { fromMultiaddr } from '../../network/addresses.js';
 import type { Dialler } from '../connections/dialler.js';
 import type { CompleteOptions } from '../transport-options.js';
 
-/** Log messages are at least this far apart, milliseconds. */
+/** Log messages about rejected connections are at least this far apart, milliseconds. */
 const logEveryMillis = 10_000;
 
-/** A host may open the connections of this many seconds at once. */
+/** A host may use its allowance of new connections for this many seconds in one burst. */
 const burstSeconds = 5;
 
-/** Peers that always get a place. */
+/** Knows the peers that this server wants a link to. They are admitted even at the limit of
+ * connections. */
 type KeptPeers = Pick<Dialler, 'keeps' | 'isAnyMissing' | 'misses'>;
 
 export class InboundGate {
   readonly #options: CompleteOptions;
   readonly #log: Log;
   readonly #kept: KeptPeers;
-  /** Sockets in their handshake, for each host. */
+  /** The number of sockets that are still in libp2p's handshake, for each remote host. */
   readonly #handshakes = new Map<string, number>();
-  /** Functions that stop counting a connection as a handshake. */
+  /** For each connection, a function that stops counting it as a handshake in progress. */
   readonly #releases = new WeakMap<MultiaddrConnection, () => void>();
   #handshakeCount = 0;
   readonly #connections = new Set<Connection>();
-  /** Unused inbound connections, and for how long. */
+  /** Inbound connections that have proved a key but are not used yet, each with its idle time in
+   * milliseconds. */
   readonly #idle = new Map<Connection, number>();
-  /** The new connections of each host. A burst is allowed, as after a failover. */
+  /** The allowed rate of new connections from each host. It permits a burst, as after a
+   * failover. */
   readonly #rate: Rate;
   readonly #buckets = new KeyedTokenBucket(() => this.#nowMillis);
-  /** The sum of all ticks, milliseconds. */
+  /** The clock of the rate limit: the sum of the transport's ticks, milliseconds. */
   #nowMillis = 0;
   #rejected = 0;
-  /** Those that were already logged. */
+  /** How many of the rejected connections were already reported in the log. */
   #rejectedReported = 0;
   #unknownPeers = 0;
-  /** The last one without the secret. */
+  /** The last peer that was rejected for lack of the secret; null: none since the last log
+   * message. */
   #unknownPeer: { readonly remote: string; readonly reason: string } | null = null;
   #sinceLogMillis = logEveryMillis;
 
@@ -62,7 +67,8 @@ export class InboundGate {
   /** libp2p calls these functions for each inbound connection. */
   readonly gater: ConnectionGater = {
     denyInboundConnection: (connection) => !this.#admit(connection),
-    // The key is proved and the handshake has ended.
+    // libp2p calls this after the Noise handshake has proved the peer's key. Only now can we tell
+    // whether the peer is wanted and may exceed the limit of connections.
     denyInboundEncryptedConnection: (peer, connection) => {
       this.#releases.get(connection)?.();
       if (!this.#isFull || this.#kept.keeps(peer.toString())) return false;
@@ -71,13 +77,15 @@ export class InboundGate {
     },
   };
 
-  /** A server or a client was rejected because it does not have the secret. */
+  /** Records, for the next log message, that a server or a client was rejected because it does not
+   * have the secret. */
   unknownPeer(remote: string, reason: string): void {
     this.#unknownPeers += 1;
     this.#unknownPeer = { remote, reason };
   }
 
-  /** A connection has proved its key. */
+  /** Counts a connection that has proved its key. An inbound one is closed unless `used` follows
+   * soon. */
   opened(connection: Connection): void {
     this.#connections.add(connection);
     if (connection.direction === 'inbound') this.#idle.set(connection, 0);
@@ -88,12 +96,13 @@ export class InboundGate {
     this.#idle.delete(connection);
   }
 
-  /** The connection is in use, so it may stay open. */
+  /** Marks a connection as in use, so that it is not closed for being idle. */
   used(connection: Connection): void {
     this.#idle.delete(connection);
   }
 
-  /** Called at each tick of the transport. */
+  /** Closes connections that stay unused, and logs rejections. Called by the transport's periodic
+   * timer. */
   tick(elapsedMillis: number): void {
     for (const [connection, millis] of this.#idle) {
       this.#idle.set(connection, millis + elapsedMillis);
@@ -126,7 +135,8 @@ export class InboundGate {
     this.#unknownPeer = null;
   }
 
-  /** Connections and handshakes. Rejections of both kinds are counted with the connections. */
+  /** How much of the limits for connections and for handshakes is used. Rejections of both kinds
+   * are counted with the connections. */
   usages(): readonly Usage[] {
     const { connectionsMax, handshakesMax } = this.#options;
     const [connections, handshakes] = [this.#connections.size, this.#handshakeCount];
@@ -147,7 +157,8 @@ export class InboundGate {
     const host = remote.slice(0, remote.lastIndexOf(':'));
     const ofHost = this.#handshakes.get(host) ?? 0;
     const { handshakesMax, handshakesPerHostMax } = this.#options;
-    // No number of other hosts can keep out a member that this server misses.
+    // The host of a wanted peer that is not connected is exempt from the total limits and the rate.
+    // Otherwise strangers could fill the gate, and keep a member out.
     const isMissed = this.#kept.misses(host);
     const isCrowded =
       this.#handshakeCount >= handshakesMax || (this.#isFull && !this.#kept.isAnyMissing);
@@ -165,7 +176,7 @@ export class InboundGate {
     return true;
   }
 
-  /** Counts the handshake until it succeeds or fails. */
+  /** Counts a connection as a handshake in progress until that succeeds or fails. */
   #watch(connection: MultiaddrConnection, host: string, remote: string): void {
     let over = false;
     const release = (): void => {

@@ -50,28 +50,31 @@ interface RegistrarComponent {
   readonly registrar: { getProtocols(): string[] };
 }
 
-/** Options of a guard. */
+/** Options of `NegotiationGuard`. */
 interface GuardInit {
-  /** Called for an error after the key was proved. The gate and the dial report earlier ones. */
+  /** Called when a peer breaks a limit or the negotiation after it has proved its key. Earlier
+   * errors are reported by inbound-gate.ts, or by the dial. */
   readonly reported: (peer: string, reason: string) => void;
-  /** Called for a dialler that lacks the secret. */
+  /** Called for an inbound connection whose dialler lacks the cluster's secret. */
   readonly unknownPeer: (remote: string, reason: string) => void;
-  /** Null: the cluster is open. */
+  /** The secret that peers must have; null: the cluster is open to all. */
   readonly secret: NetworkSecret | null;
 }
 
-/** Guards one node; its methods are for the options of `createLibp2p`. */
+/** Protects one libp2p node from hostile protocol negotiations. Its members are passed as options
+ * to `createLibp2p`. */
 export class NegotiationGuard {
   readonly #init: GuardInit;
   readonly #peers = new WeakMap<MessageStream, string>();
-  /** The key of the secret that each raw connection uses. */
+  /** Which key of the cluster's secret each raw connection uses. */
   readonly #keys = new WeakMap<MessageStream, Uint8Array>();
 
   constructor(init: GuardInit) {
     this.#init = init;
   }
 
-  /** Gets every raw connection first, in both directions. Protects it with the secret, if any. */
+  /** libp2p's connection protector, which gets every raw connection first, in both directions. It
+   * checks the cluster's secret, if any, and guards the negotiation of the encryption. */
   readonly protector = (components: UpgraderComponent): ConnectionProtector => ({
     protect: async (connection, options) => {
       await this.#checkSecret(connection, options?.signal);
@@ -79,13 +82,15 @@ export class NegotiationGuard {
       const accepted = [...components.upgrader.getConnectionEncrypters().keys()];
       const violated = (error: Error): void => connection.abort(error);
       const early = guard(connection, accepted, violated, mayLackSecret);
-      // On a busy machine the nonce may already have arrived.
+      // A server that needs a secret greets with a nonce. On a busy machine the nonce may have
+      // arrived already, and the dial must still fail with the advice about the secret.
       if (early === secretErrors.wanted) throw new Error(early);
       return connection;
     },
   });
 
-  /** Requires the secret, if there is one. */
+  /** Checks that the other end has the cluster's secret, if there is one, and records which key it
+   * uses. */
   async #checkSecret(connection: MessageStream, signal: AbortSignal | undefined): Promise<void> {
     if (this.#init.secret === null) return;
     try {
@@ -101,8 +106,8 @@ export class NegotiationGuard {
     }
   }
 
-  /** Binds each handshake to the secret, and guards encrypted connections that still have to
-   * negotiate a multiplexer. */
+  /** Wraps libp2p's encrypter (Noise). It binds each handshake to the cluster's secret, and guards
+   * encrypted connections that still have to negotiate a multiplexer. */
   encrypter<C extends UpgraderComponent, E>(
     make: (init?: { prologueBytes: Uint8Array }) => (components: C) => ConnectionEncrypter<E>,
   ): (components: C) => ConnectionEncrypter<E> {
@@ -136,7 +141,8 @@ export class NegotiationGuard {
     };
   }
 
-  /** Guards every stream. */
+  /** Wraps libp2p's multiplexer (Yamux), so that the protocol negotiation of every stream is
+   * checked, and the limits of muxer-bounds.ts apply. */
   muxer<C>(
     make: (components: C) => StreamMuxerFactory,
   ): (components: C & RegistrarComponent) => StreamMuxerFactory {
@@ -157,10 +163,10 @@ export class NegotiationGuard {
 
   /** Closes the whole connection: a peer that breaks the rules on one stream will do so again. */
   #end(connection: MessageStream, muxer: StreamMuxer, error: Error): void {
-    // Closing the streams may exceed another limit, and lead here again.
-    // A muxer that is closed still reads.
+    // This method can be called again for the same connection: closing the streams may exceed
+    // another limit, and a closed muxer still reads.
     if (muxer.status === 'closing' || connection.status !== 'open') return;
-    // The muxer first, so that callers that wait for a stream get the reason.
+    // The muxer is aborted first, so that callers that wait for a stream get the reason.
     muxer.abort(error);
     connection.abort(error);
     this.#report(connection, error);
@@ -171,7 +177,8 @@ export class NegotiationGuard {
   }
 }
 
-/** Guards streams that the other side opens, before libp2p's own listener gets them. */
+/** Checks the protocol negotiation of streams that the other side opens, before libp2p's own
+ * listener gets them. */
 function guardInbound(
   muxer: StreamMuxer,
   accepted: () => readonly string[],
@@ -190,12 +197,14 @@ function guardInbound(
   };
 }
 
-/** Guards our streams. Nothing arrives on them in the turn in which they are created. */
+/** Checks the protocol negotiation of streams that this side opens. The check is in place in time,
+ * because nothing arrives on a stream in the turn of the event loop that creates it. */
 function guardOutbound(muxer: StreamMuxer, violated: (error: Error) => void): void {
   const createStream = muxer.createStream;
   muxer.createStream = async (options) => {
     const stream = await createStream.call(muxer, options);
-    // The transport asks for one protocol at a time, which libp2p then puts here.
+    // The transport asks for one protocol at a time, and libp2p passes that in `options`. So it is
+    // the only protocol that may end the negotiation.
     if (options?.protocol !== undefined) guard(stream, [options.protocol], violated);
     holdWindowUpdates(stream);
     return stream;
@@ -207,18 +216,22 @@ interface Inside {
   readonly readBuffer: Pick<Uint8ArrayList, 'append' | 'byteLength' | 'subarray'>;
 }
 
-/** A closed cluster answers a dial with a nonce and nothing else. */
+/** Whether the bytes look like the random nonce with which a server that has a secret answers a
+ * dial. */
 function isNonce(bytes: Uint8Array): boolean {
   return bytes.length === nonceBytes && !startsNegotiation(bytes) && !isText(bytes);
 }
 
-/** Many other services greet with a line of text. */
+/** Whether the bytes are printable text. Many other services greet with a line of text, which must
+ * not be taken for a nonce. */
 function isText(bytes: Uint8Array): boolean {
   return bytes.every((byte) => (byte >= 0x20 && byte < 0x7f) || (byte >= 9 && byte <= 13));
 }
 
 /**
- * @param mayLackSecret if the first bytes look like a nonce, the error is the missing secret
+ * Checks all bytes that arrive on a stream until a protocol is agreed. At invalid bytes it calls
+ * `violated`, and keeps them from libp2p.
+ * @param mayLackSecret true: if the first bytes look like a nonce, report a missing secret
  * @returns the error in the bytes that have already arrived, if any
  */
 function guard(
@@ -232,9 +245,9 @@ function guard(
   const reader = new NegotiationReader(accepted);
   const buffer = (stream as unknown as Inside).readBuffer;
   const append = buffer.append;
-  /** False: do not store the data. */
+  /** Checks received bytes. False: they are invalid, and must not reach libp2p's buffer. */
   const admits = (data: Uint8Array | Uint8ArrayList): boolean => {
-    // A closed stream takes no more data.
+    // After an error the stream is being closed, and libp2p must get no more of its data.
     if (error !== null) return false;
     const lacksSecret = mayLackSecret && isFirst && isNonce(data.subarray());
     isFirst = false;
@@ -244,7 +257,8 @@ function guard(
       violated(new Error(error));
       return false;
     }
-    // Deleting the last added property leaves the object as fast as before.
+    // Deleting our `append` restores libp2p's own. It is the property that was added last, so V8
+    // keeps the object as fast as before.
     if (agreed) Reflect.deleteProperty(buffer, 'append');
     return true;
   };

@@ -8,16 +8,19 @@
 import { WireError } from '../../../base/encoding/wire-error.js';
 import { type Chunk, LengthPrefixedReader } from '../streams/length-prefixed.js';
 
-/** Longest text, bytes, with its line end: what libp2p itself allows. */
+/** Longest message of a protocol negotiation, with its line end, bytes. libp2p has the same
+ * limit. */
 const textBytesMax = 1024;
 
-/** Most texts of a negotiation: two are needed, but others may try several protocols. */
+/** Most messages in one protocol negotiation. Two are needed, but other programs may try several
+ * protocols. */
 const textsMax = 16;
 
 /** The first bytes that each side sends in a negotiation. */
 export const multistreamHeader: Uint8Array = new TextEncoder().encode('\x13/multistream/1.0.0\n');
 
-/** Whether `bytes`, the first of a connection, begin like this, as far as they go. */
+/** Whether the first bytes of a connection match the header of multistream-select, as far as they
+ * go. */
 export function startsNegotiation(bytes: Uint8Array): boolean {
   const head = multistreamHeader.subarray(0, bytes.length);
   return head.every((byte, i) => byte === bytes[i]);
@@ -29,12 +32,13 @@ export class NegotiationReader {
   #texts = 0;
   #error: string | null = null;
 
-  /** @param accepted protocols in ASCII, without the line end */
+  /** Makes a reader for one negotiation.
+   * @param accepted the protocols that end it, in ASCII, without the line end */
   constructor(accepted: readonly string[]) {
     this.#accepted = accepted;
   }
 
-  /** The error in one line; null: none so far. */
+  /** What is wrong with the negotiation, in one line; null: nothing so far. */
   get error(): string | null {
     return this.#error;
   }
@@ -49,7 +53,8 @@ export class NegotiationReader {
     return false;
   }
 
-  /** @throws WireError if the text is invalid, or one too many */
+  /** Whether one message of the negotiation names an accepted protocol.
+   * @throws WireError if the message is invalid, or there were too many */
   #isAccepted(bytes: Uint8Array): boolean {
     const text = Buffer.from(bytes).toString('latin1');
     if (text === '') throw new WireError('an empty text');

@@ -21,10 +21,11 @@ import { multistreamHeader, startsNegotiation } from './negotiation-reader.js';
 /** Length of a nonce, bytes. Each side of each connection has its own random one. */
 export const nonceBytes = 24;
 
-/** Length of a nonce and its HMAC-SHA-256. */
+/** Length of the opening that each side sends first, bytes: a nonce and its HMAC-SHA-256. */
 const openingBytes = nonceBytes + 32;
 
-/** Who sends an opening. That of one side is not valid for the other. */
+/** Which end of a connection sends an opening (a nonce and its HMAC). The HMAC covers the side, so
+ * one end's opening is not valid for the other end. */
 type Side = 'dialler' | 'listener';
 
 /** Internals of the streams of @libp2p/utils 7.4, below their buffers. */
@@ -41,12 +42,14 @@ export function prologueOf(key: Uint8Array): Uint8Array {
   return new Uint8Array(hkdfSync('sha256', key, '', 'quorate peer handshake', 32));
 }
 
-/** The second part of an opening. */
+/** The HMAC of a nonce under a key of the secret. Each side sends it after its nonce, to show which
+ * key it has. */
 export function tagOf(key: Uint8Array, side: Side, nonce: Uint8Array): Uint8Array {
   return createHmac('sha256', key).update(`quorate opening of a ${side}`).update(nonce).digest();
 }
 
-/** Protects an inbound connection. Resolves with the key that the dialler uses. */
+/** Checks that the dialler of an inbound connection has the cluster's secret, and answers it.
+ * Resolves with the key that the dialler uses. */
 export function protectInbound(
   connection: MessageStream,
   secret: NetworkSecret,
@@ -55,7 +58,8 @@ export function protectInbound(
   return new Promise((resolve, reject) => {
     const inside = insideOf(connection);
     const nonce = randomBytes(nonceBytes);
-    // At once and alone: others may wait for it before they send.
+    // The nonce is sent at once, because some diallers wait for it before they send. Its HMAC must
+    // wait until we know which key the dialler uses.
     inside.sendData(new Uint8ArrayList(nonce));
     const aborted = (): void => rejectWith(new Error('it did not speak in time'));
     const closed = (): void => rejectWith(new Error('it closed before it had spoken'));
@@ -82,17 +86,21 @@ export function protectInbound(
   });
 }
 
-/** The dialler has shown that it lacks the secret. */
+/** The error for an inbound connection whose dialler has shown that it lacks the cluster's
+ * secret. */
 export class UnknownPeerError extends Error {
   override readonly name = 'UnknownPeerError';
 
-  /** @param isPlain it sent unencrypted bytes, as without a secret */
+  /** @param isPlain true: the dialler began libp2p's negotiation directly, as a peer without any
+   * secret does */
   constructor(isPlain: boolean) {
     super(isPlain ? 'it speaks without a secret' : 'it has another secret, or is no libp2p node');
   }
 }
 
-/** Protects an outbound connection. Data may be sent on it at once. @returns its key */
+/** Shows the cluster's secret on an outbound connection, and checks the answer when it arrives.
+ * Data may be sent on the connection at once.
+ * @returns the key that the connection uses */
 export function protectOutbound(connection: MessageStream, secret: NetworkSecret): Uint8Array {
   const inside = insideOf(connection);
   const nonce = randomBytes(nonceBytes);
@@ -100,7 +108,8 @@ export function protectOutbound(connection: MessageStream, secret: NetworkSecret
   let receivedBytes = 0;
   const reported = (): Error =>
     new Error(receivedBytes === 0 ? secretErrors.closedAtOnce : secretErrors.another);
-  // If the connection ends before a valid answer, the secret is probably the cause.
+  // If the connection ends before a valid answer, the secret is probably the cause. These wrappers
+  // say so, in place of a bare "connection reset".
   inside.abort = (error) => {
     const isReset = (error as NodeJS.ErrnoException).code === 'ECONNRESET';
     abort.call(inside, isReset ? reported() : error);
@@ -126,13 +135,15 @@ export function protectOutbound(connection: MessageStream, secret: NetworkSecret
 
 interface Reception {
   readonly received?: (byteCount: number) => void;
-  /** One of the keys fits. Data passes from now on. */
+  /** Called when the other side's HMAC fits this key. Data passes from now on. */
   opened(key: Uint8Array): void;
-  /** No key fits. */
+  /** Called when the other side's HMAC fits no key.
+   * @param isPlain true: the other side sent no HMAC, but began libp2p's negotiation */
   failed(isPlain: boolean): void;
 }
 
-/** Reads the opening of the other side, and finds its key. */
+/** Holds back the input of a connection until the other side's opening (a nonce and its HMAC) has
+ * arrived, and finds the key that fits it. */
 function receive(
   inside: Inside,
   side: Side,
@@ -159,13 +170,15 @@ function receive(
     reception.opened(key);
     if (before.byteLength > 0) inside.onData(before);
   };
-  // Data that arrived earlier.
+  // Bytes that arrived before `onData` was replaced are already in libp2p's buffer. They must go
+  // through the same check.
   const early = inside.readBuffer.slice();
   inside.readBuffer.consume(early.length);
   if (early.length > 0) inside.onData(early);
 }
 
-/** @throws Error if libp2p's internals have changed: no stranger may pass. */
+/** Gives access to the internals of a libp2p connection.
+ * @throws Error if they have changed, because peers without the secret might otherwise pass */
 function insideOf(connection: MessageStream): Inside {
   const inside = connection as unknown as Inside;
   const isKnown =

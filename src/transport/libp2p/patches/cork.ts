@@ -22,7 +22,8 @@ export function socketOf(connection: Connection): Socket {
   return socket;
 }
 
-/** Corks the socket of a connection at its first write of a turn. */
+/** Joins the socket writes of a connection: the first write corks the socket, and a microtask
+ * uncorks it. */
 export function corkConnection(connection: Connection): void {
   const socket = socketOf(connection);
   let corked = false;
@@ -35,8 +36,8 @@ export function corkConnection(connection: Connection): void {
     if (!corked) {
       corked = true;
       socket.cork();
-      // A microtask, not nextTick: replies that the same callback sends in a microtask of its own
-      // are queued before this one and join the write.
+      // This is a microtask and not `nextTick`, so that replies which the same callback has already
+      // queued as microtasks run first, and join the write.
       queueMicrotask(uncork);
     }
     return write(...args);

@@ -11,13 +11,14 @@
 import dnsPacket from 'dns-packet';
 import { WireError } from '../../../base/encoding/wire-error.js';
 
-/** RFC 6762, section 17. */
+/** The largest datagram of mDNS, bytes. Source: RFC 6762, section 17. */
 const datagramBytesMax = 9000;
 
-/** The types PTR and TXT. */
+/** The numbers of the DNS record types PTR and TXT, the only ones that discovery reads. */
 const usedTypes: readonly number[] = [12, 16];
 
-/** Type, class, TTL and the length of the data follow the name of a record. */
+/** Length of the fixed fields after the name of a DNS record, bytes: type, class, TTL and data
+ * length. */
 const fieldsBytes = 10;
 
 /** A codec of dns-packet 5.6. `bytes` is the length of what it has decoded last. */
@@ -28,7 +29,7 @@ interface Codec {
 const packet = dnsPacket as unknown as Codec & Readonly<Record<'name' | 'answer', Codec>>;
 const [decodePacket, decodeRecord] = [packet.decode, packet.answer.decode];
 
-/** Applies the patch. */
+/** Replaces two decoders of dns-packet, so that a malformed datagram cannot make it loop. */
 export function boundDnsDecoder(): void {
   const { name, answer } = packet;
   packet.decode = (datagram, offset) => {

@@ -13,7 +13,7 @@ import { yamux } from '@libp2p/yamux';
 import { assert } from '../../../base/assert.js';
 import { quietLogger } from './quiet-logger.js';
 
-/** Yamux streams of one connection in each direction: all channels, and a few more. */
+/** Most Yamux streams of one connection in each direction: one for each channel, and a few more. */
 const streamsMax = 16;
 
 /**
@@ -22,25 +22,28 @@ const streamsMax = 16;
 export const yamuxInit = {
   maxInboundStreams: streamsMax,
   maxOutboundStreams: streamsMax,
-  // Its ping measures the round trip, by which windows grow. It closes nothing.
+  // Yamux's ping measures the round trip, which Yamux needs to grow its windows. A missing answer
+  // closes nothing.
   enableKeepAlive: true,
   streamOptions: {
     // A stream carries one window in each round trip. Windows start small and grow while they are
     // the limit. A frame of a whole window must fit into the read buffer of 4 MiB.
     maxStreamWindowSize: 4 * 1024 * 1024,
-    // Our own keepalives detect dead peers.
+    // Yamux must not close idle streams. Our own keepalives detect dead peers.
     inactivityTimeout: 0,
   },
 } as const;
 
-/** Streams of one connection that end before a protocol was agreed on. */
+/** How many streams a peer may open and drop on one connection without agreeing on a protocol.
+ * Above this, the connection is closed. */
 const droppedStreamsMax = 64;
 
-/** Bytes that wait for the socket, over all streams. Yamux stops each stream when the socket is
- * full, so honest peers stay below a few windows. */
+/** Most bytes that may wait for the socket, over all streams of a connection. Yamux stops each
+ * stream when the socket is full, so honest peers stay below a few windows. */
 const writeBytesMax = 64 * 1024 * 1024;
 
-/** Internals of @libp2p/yamux 8.0, with the frame that is not complete yet. */
+/** Internals of the muxer of @libp2p/yamux 8.0. `decoder.buffer` holds the received frame that is
+ * not complete yet. */
 interface Inside {
   sendFrame?: (header: unknown, data?: unknown) => boolean;
   onData?: (chunk: unknown) => void;
@@ -48,8 +51,8 @@ interface Inside {
 }
 
 /**
- * Sets the limits on a muxer that carries nothing, so that a server fails at its start and not at
- * each connection.
+ * Applies our limits to a dummy Yamux muxer. If the patches no longer fit the package, a server
+ * then fails at its start, and not at each connection.
  * @throws AssertionError if this version of Yamux lacks the internals.
  */
 export function assertMuxerCanBeBounded(): void {
@@ -59,7 +62,8 @@ export function assertMuxerCanBeBounded(): void {
   boundMuxer(muxer, connection, () => {});
 }
 
-/** Sets the limits. `violated` is called synchronously, possibly again. */
+/** Limits the frame size and the write buffer of a Yamux connection.
+ * @param violated called synchronously when the peer exceeds a limit, possibly more than once */
 export function boundMuxer(
   muxer: StreamMuxer,
   connection: MessageStream,
@@ -70,8 +74,8 @@ export function boundMuxer(
   dropLateFrames(muxer as unknown as Inside, connection);
 }
 
-/** Yamux sends control frames from `abort` and from microtasks. On a closed connection that would
- * throw, where nobody catches it (trap 21 in docs/dev/libp2p.md). */
+/** Drops Yamux's control frames once the connection is closed. Yamux sends them from `abort` and
+ * from microtasks, and would throw where nobody catches it (trap 21 in docs/dev/libp2p.md). */
 function dropLateFrames(muxer: Inside, connection: MessageStream): void {
   const { sendFrame } = muxer;
   assert(sendFrame !== undefined, 'install the pinned version of @libp2p/yamux with npm ci');
@@ -82,7 +86,8 @@ function dropLateFrames(muxer: Inside, connection: MessageStream): void {
   };
 }
 
-/** Counts the streams that the other side opens and drops. Call it once for each connection. */
+/** Makes a function that watches the inbound streams of one connection. It calls `violated` if the
+ * other side drops too many streams before it has asked for a protocol. */
 export function streamCounter(violated: (error: Error) => void): (stream: Stream) => void {
   let dropped = 0;
   return (stream) => {

@@ -23,7 +23,8 @@ let isApplied = false;
 
 const guarded = new WeakSet<LengthDecoder>();
 
-/** Applies the patches, once per process. */
+/** Patches libp2p to skip needless exceptions and events. Only the first call in a process has an
+ * effect. */
 export function skipNeedlessWork(): void {
   if (isApplied) return;
   isApplied = true;
@@ -37,7 +38,8 @@ function skipLengthErrors(): void {
   inside.decode = function decodeWithoutErrors(this: Inside, data): Generator<Uint8ArrayList> {
     const read = this.lengthDecoder;
     if (!guarded.has(read)) {
-      // Even an empty message needs its prefix, so the decoder then waits for more bytes.
+      // On an empty buffer, libp2p's function throws a costly RangeError. A length of 0 has the
+      // same effect: even an empty message needs its prefix, so the decoder waits for more bytes.
       this.lengthDecoder = (rest) => (rest.byteLength === 0 ? 0 : read(rest));
       guarded.add(this.lengthDecoder);
     }

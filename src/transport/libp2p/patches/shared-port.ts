@@ -11,8 +11,8 @@ import type { Transport } from '@libp2p/interface';
 import { assert } from '../../../base/assert.js';
 import type { ClientAcceptor } from '../../port/client-acceptor.js';
 
-/** Wraps a transport for the options of `createLibp2p`. The transport must listen with
- * `pauseOnConnect`, because the acceptor decides when a connection is read. */
+/** Wraps libp2p's TCP transport, so that `acceptor` sees each new connection first. The transport
+ * must listen with `pauseOnConnect`, because the acceptor decides when a connection is read. */
 export function sharePort<Components>(
   make: (components: Components) => Transport,
   acceptor: ClientAcceptor,
@@ -26,7 +26,8 @@ export function sharePort<Components>(
       const [accept] = server instanceof Server ? server.listeners('connection') : [];
       assert(server instanceof Server && accept !== undefined, 'an unknown listener of libp2p');
       const passToLibp2p = (socket: Socket): void => {
-        // Accepted before the listener closed. libp2p would throw.
+        // The listener may have closed since it accepted the socket. libp2p would throw if it got
+        // the socket now.
         if (!server.listening) {
           socket.destroy();
           return;

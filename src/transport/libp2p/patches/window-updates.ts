@@ -10,19 +10,20 @@
 import type { Stream } from '@libp2p/interface';
 import { assert } from '../../../base/assert.js';
 
-/** A Yamux stream that is open both ways. In other states updates carry flags and must be sent. */
+/** Yamux's number for the state of a stream that is open both ways. In other states, window updates
+ * carry flags and must not be delayed. */
 const established = 3;
 
 /** The window of a stream of @libp2p/yamux 8.0. */
 interface Inside {
   readonly state: number;
-  /** Bytes that the other side may send after an update, and how many of them are left. */
+  /** The size of the receive window, and how much of it the other side has not used yet, bytes. */
   readonly recvWindow: number;
   readonly recvWindowCapacity: number;
   sendWindowUpdate(): void;
 }
 
-/** Applies the patch to a stream of Yamux. */
+/** Makes a Yamux stream send a window update only when half of its window is used. */
 export function holdWindowUpdates(stream: Stream): void {
   const inside = stream as unknown as Inside;
   const send = inside.sendWindowUpdate;

@@ -1,6 +1,7 @@
 /**
  * Frames on a stream: a length (length-prefixed.ts), one byte for the kind, and the payload. Data
- * belongs to the owner of the transport. Signals are the transport's own messages (peer.proto).
+ * frames carry the messages of the code that uses the transport. Signals are the transport's own
+ * messages (peer.proto).
  *
  * Each received chunk passes through a pipeline: split, decode, deliver. It is synchronous, so no
  * frame waits in a buffer, and the end of a stream cannot overtake its last frames.
@@ -12,7 +13,8 @@ import { WireError } from '../../../base/encoding/wire-error.js';
 import { decodeSignal, type Signal } from '../../messages/signal-codec.js';
 import { type Chunk, LengthPrefixedReader } from './length-prefixed.js';
 
-/** What a frame is for. */
+/** The first byte of a frame: data of the transport's user, or a signal, which is a message of the
+ * transport itself. */
 export const frameKind = { data: 0, signal: 1 } as const;
 
 /** A frame to send. */
@@ -26,7 +28,7 @@ const partialMillisMax = 10_000;
 
 /** Receives the frames of a `FrameReader`, in the order of the stream. */
 export interface FrameSink {
-  /** Data frames of one chunk. */
+  /** Gets consecutive data frames that ended in one received chunk. */
   frames(frames: readonly Uint8Array[]): void;
   signal(signal: Signal): void;
 }
@@ -37,7 +39,7 @@ export function writeFrame(writer: ByteWriter, frame: Frame): void {
   writer.raw(frame.payload);
 }
 
-/** Writes what comes before the payload. */
+/** Writes the header of a frame: its length and its kind. */
 export function writeHeader(writer: ByteWriter, { kind, payload }: Frame): void {
   writer.varint(1 + payload.length);
   writer.u8(kind);
@@ -47,7 +49,7 @@ export function writeHeader(writer: ByteWriter, { kind, payload }: Frame): void 
 export class FrameReader {
   readonly #messages: LengthPrefixedReader;
   readonly #sink: FrameSink;
-  /** How long the incomplete frame has not grown, milliseconds. */
+  /** How long the incomplete frame has received no bytes, milliseconds. */
   #stuckMillis = 0;
 
   /** @param frameBytesMax longest payload accepted, bytes. */
@@ -56,15 +58,17 @@ export class FrameReader {
     this.#sink = sink;
   }
 
-  /** Called at each tick of the transport. @returns false: a frame has begun and does not end.
-   * @param pauseMillisMax how long the peer may pause; it extends the usual limit */
+  /** Checks for a stalled frame. Called by the transport's periodic timer.
+   * @param pauseMillisMax how long the peer may pause, if that is longer than the usual limit
+   * @returns false: a frame has begun, and its rest has not arrived in time */
   tick(elapsedMillis: number, pauseMillisMax = 0): boolean {
     if (this.#messages.isPartial) this.#stuckMillis += elapsedMillis;
     return this.#stuckMillis < Math.max(partialMillisMax, pauseMillisMax);
   }
 
   /**
-   * Reads the next bytes. The frames are views of them, so do not reuse their memory.
+   * Reads the next bytes of the stream, and passes complete frames to the sink. The frames are
+   * views of `chunk`, so do not reuse its memory.
    * @returns null, or the error in one line; then the stream cannot be used any more.
    */
   read(chunk: Chunk): string | null {
@@ -87,7 +91,8 @@ function* decodeFrames(messages: Iterable<Uint8Array>): Generator<Uint8Array | S
   }
 }
 
-/** Delivers consecutive data frames together, also those before an invalid frame. */
+/** Passes frames to the sink in order, with consecutive data frames in one call. Frames before an
+ * invalid frame are still delivered. */
 function deliver(frames: Iterable<Uint8Array | Signal>, sink: FrameSink): void {
   const batch: Uint8Array[] = [];
   try {

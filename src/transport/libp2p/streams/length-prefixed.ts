@@ -21,7 +21,8 @@ const nothing = new Uint8Array(0);
 
 export class LengthPrefixedReader {
   readonly #bytesMax: number;
-  /** The length of the current message as far as it was read, and the number of its digits. */
+  /** The value of the current length prefix as far as it was read, and how many of its varint bytes
+   * (digits) were read. */
   #length = 0;
   #digits = 0;
   #hasLength = false;
@@ -34,13 +35,14 @@ export class LengthPrefixedReader {
     this.#bytesMax = bytesMax;
   }
 
-  /** A message has begun and not ended. */
+  /** True if a message has begun to arrive, and is not complete yet. */
   get isPartial(): boolean {
     return this.#digits > 0;
   }
 
   /**
-   * Yields the messages that end in this chunk. Those that lie within it are views of it.
+   * Yields the messages that end in this chunk. A message that lies wholly within the chunk is a
+   * view of it, not a copy.
    * @throws WireError for an invalid length; then the stream cannot be read any more
    */
   *read(chunk: Chunk): Generator<Uint8Array> {
@@ -61,7 +63,8 @@ export class LengthPrefixedReader {
   }
 
   #readDigit(digit: number): void {
-    // The specification forbids it, and gossipsub would then split the stream in another way.
+    // The varint specification forbids a trailing zero byte. Gossipsub would split such a stream
+    // into other messages than this reader, which checks its limits.
     if (digit === 0 && this.#digits > 0) throw new WireError('a length with needless digits');
     this.#length += (digit & 0x7f) * 0x80 ** this.#digits;
     this.#digits += 1;
@@ -78,7 +81,8 @@ export class LengthPrefixedReader {
   #append(part: Uint8Array): Uint8Array | null {
     const filled = this.#filled + part.length;
     if (filled > this.#partial.length) {
-      // Doubling: at most twice the bytes received are held, and each is copied twice on average.
+      // The buffer doubles, so it is at most twice as large as the bytes received, and each byte is
+      // copied twice on average.
       const grown = new Uint8Array(Math.min(this.#length, Math.max(eagerBytesMax, 2 * filled)));
       grown.set(this.#partial.subarray(0, this.#filled));
       this.#partial = grown;

@@ -22,34 +22,36 @@ import type { Chunk } from './length-prefixed.js';
 /** Most bytes of frames that are joined for one write to the stream. */
 const writeBytesMax = 256 * 1024;
 
-/** A larger frame is written alone, and without a copy, bytes. */
+/** A frame above this size is written alone, without being copied into a shared buffer, bytes. */
 const copiedBytesMax = 32 * 1024;
 
-/** Most bytes written in one turn, so that other streams and timers get their turn. */
+/** Most bytes written in one turn of the event loop, so that other streams and timers are not
+ * starved. */
 const turnBytesMax = 1024 * 1024;
 
 /** Most bytes before a payload: four for the length, and one for the kind. */
 const headerBytes = 5;
 
-/** A flush this soon after another waits for the end of the turn, milliseconds. It is longer than
- * the work for one request, so that the requests of many clients share a write. */
+/** If the last flush was less than this long ago, the next waits for the end of the event loop's
+ * turn, milliseconds. That is longer than the work for one request, so the requests of many clients
+ * share a write. */
 const gatherMillis = 0.5;
 
 const writer = new ByteWriter();
 
-/** How a queue is bounded. */
+/** The limits of a channel's send queue, and what happens when it is full. */
 export interface QueueRules {
   /** Longest payload, bytes. */
   readonly frameBytesMax: number;
-  /** Bytes that may wait. One push into an empty queue is always accepted. */
+  /** Most bytes that may wait in the queue. One push into an empty queue is always accepted. */
   readonly queuedBytesMax: number;
-  /** What is lost when it is full: the oldest frames, or the new ones. */
+  /** What is lost when the queue is full: its oldest frames, or the new ones. */
   readonly overflow: 'dropOldest' | 'reject';
 }
 
-/** What a writer reports to its owner. */
+/** What a `StreamWriter` reports to its connection. */
 export interface WriterEvents {
-  /** So many frames were dropped or rejected because the queue was full. */
+  /** Reports the number of frames that were dropped or rejected because the queue was full. */
   overflowed(frames: number): void;
   /** The stream failed; nothing more will be sent. */
   failed(reason: string): void;
@@ -73,22 +75,23 @@ export class StreamWriter {
     this.#events = events;
   }
 
-  /** Bytes that wait here. */
+  /** The size of the frames that wait in the queue, bytes. */
   get queuedBytes(): number {
     return this.#queuedBytes;
   }
 
-  /** When it last wrote or tried to, monotonic milliseconds. */
+  /** When this writer last wrote to its stream or tried to, monotonic milliseconds. */
   get flushedAtMillis(): number {
     return this.#flushedAtMillis;
   }
 
-  /** All frames were written, and libp2p holds none back. */
+  /** True if all frames were written, and libp2p holds none back. */
   get isIdle(): boolean {
     return this.#queue.length === 0 && !this.#blocked;
   }
 
-  /** Sets the stream, and sends what was queued meanwhile. @param first sent before the queue */
+  /** Sets the stream to write to, and sends the frames that were queued before.
+   * @param first a signal to send ahead of the queue */
   attach(stream: Stream, first: Signal | null = null): void {
     this.#stream = stream;
     // libp2p handles its own `drain` event in a microtask queued before this one. Only then does
@@ -101,7 +104,8 @@ export class StreamWriter {
     this.flush();
   }
 
-  /** Queues data frames, all or none. False: rejected by the overflow rule. */
+  /** Queues data frames, all or none.
+   * @returns false: the queue is full and rejects new frames, or the writer is closed */
   push(frames: readonly Uint8Array[]): boolean {
     if (this.#closed) return false;
     const { frameBytesMax, queuedBytesMax, overflow } = this.#rules;
@@ -118,12 +122,14 @@ export class StreamWriter {
     return true;
   }
 
-  /** Queues a signal, without a limit: they are few and small. */
+  /** Queues a signal, which is a message of the transport itself. The limit of the queue does not
+   * apply, because signals are few and small. */
   signal(signal: Signal): void {
     if (!this.#closed) this.#add({ kind: frameKind.signal, payload: encodeSignal(signal) });
   }
 
-  /** Writes what the stream accepts now. */
+  /** Writes queued frames until the queue is empty or the stream is full. After `turnBytesMax`, it
+   * continues in the next turn of the event loop. */
   readonly flush = (): void => {
     this.#scheduled = false;
     const stream = this.#stream;
@@ -150,9 +156,10 @@ export class StreamWriter {
   }
 
   /**
-   * A single frame is written at once, in a microtask, so that all frames of one callback go
-   * together. If the last flush was only a moment ago, the process is busy. Then frames wait for
-   * the end of this turn of the event loop, and are written together.
+   * Queues a frame, and schedules the write. A single frame is written at once, in a microtask, so
+   * that all frames of one callback go together. If the last flush was only a moment ago, the
+   * process is busy. Then frames wait for the end of this turn of the event loop, and are written
+   * together.
    *
    * Measured (256 bytes, two processes on two cores in shared use): a round trip takes about 75 µs
    * if everything is written at once, and about 98 µs if everything waits for the end of the turn.
@@ -187,7 +194,8 @@ export class StreamWriter {
       bytes += sizeOf(next);
       frames.push(this.#shift());
     }
-    // `varint` needs space for its longest form.
+    // The 8 extra bytes avoid growing the buffer: `varint` demands space for its longest form, even
+    // for a short length.
     writer.ensure(bytes + 8);
     for (const frame of frames) writeFrame(writer, frame);
     return writer.finish();
@@ -199,7 +207,8 @@ export class StreamWriter {
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       this.close();
-      // Not synchronously: the owner may be the caller.
+      // The event is deferred, because the transport's user may be the caller, and its handlers
+      // must never run within its own call.
       queueMicrotask(() => this.#events.failed(reason));
     }
   }
