@@ -16,7 +16,7 @@ export interface ServerOptions
   extends Partial<Omit<ServerConfig, 'host' | 'port' | 'secret' | 'secretFile' | 'metricsListen'>> {
   /** The file with the secret of a closed cluster. @default none: the cluster is open */
   readonly secretFile?: string;
-  /** The text of a secret, in the format of such a file, for programs that keep it elsewhere. */
+  /** The text of a secret, in the format of `secretFile`, for programs that keep it elsewhere. */
   readonly secret?: string | undefined;
   /** Address to listen on, `host:port`; port 0: any free port. @default 127.0.0.1:5555 */
   readonly listen?: string;
@@ -67,7 +67,8 @@ const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 
 export async function createServer(options: ServerOptions = {}): Promise<Server> {
   const { log, onFatal, secret, signal, ...settings } = take(anyOptions, options, 'options');
   const own = ownOptions({ log, onFatal, secret, signal });
-  // Loaded only here: most programs are clients, and a server is ten times the code.
+  // The server's code is loaded only here, because most programs are only clients, and a server is
+  // ten times the code.
   const [{ readConfig, withAbsolutePaths }, { startServer }] = await Promise.all([
     import('./settings/config.js'),
     import('./server.js'),
@@ -79,7 +80,8 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
 }
 
 function crash(reason: string): void {
-  // Thrown outside all promises and handlers, so that nothing catches it by accident.
+  // The error is thrown outside all promises and handlers, so that nothing catches it by accident
+  // and the process ends.
   setImmediate(() => {
     throw new Error(`this server cannot continue: ${reason}`);
   });

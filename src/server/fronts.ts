@@ -1,5 +1,6 @@
 /**
- * Creates the front ends of a server from its configuration. They outlast its runs.
+ * Creates the front ends of a server: the parts that serve gRPC, ZooKeeper's protocol, the metrics
+ * and the web console. They stay when the server restarts within its process, as after an eviction.
  */
 
 import { mkdtemp, open, rm } from 'node:fs/promises';
@@ -41,10 +42,12 @@ export interface FrontsDeps {
   readonly store: () => StoreFile | null;
 }
 
-/** The front ends, and what they count. */
+/** The parts of a server that serve client protocols, with their shared meters and memory
+ * budget. */
 export type Fronts = ReturnType<typeof createFronts>;
 
-/** Creates the front ends, once for all runs of a server. */
+/** Creates the parts that serve client protocols. Call it once for a server: they stay when it
+ * restarts within its process. */
 export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const { log, meters, timeline, usages, sockets } = deps;
   const { saslUsers, auditFile, certificates } = deps.security;
@@ -98,14 +101,15 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
       http.answers(exchange.request, exchange.response, exchange.client) ||
       page.answers(exchange, gateway),
   });
-  // The console ends its streams before their connections are closed.
+  // The console comes before `grpc`, so that it ends its streams before their connections are
+  // closed.
   const all: readonly Front[] = [http, page, grpc, zooKeeper];
   return { http, grpc, zooKeeper, all, meters, memory };
 }
 
 let files: ReadonlyMap<string, PageFile> | null = null;
 
-/** The files of the page, by path. They are loaded when a browser first asks. */
+/** The files of the web console, by path. They are loaded when a browser first asks. */
 async function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
   const { consoleFiles } = await import('./console-files.js');
   files ??= new Map(
@@ -117,7 +121,8 @@ async function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
   return files;
 }
 
-/** Makes a backup in the temporary directory, opens it, and deletes its name.
+/** Makes a backup for a download from the web console. The temporary file is opened and then
+ * unlinked, so it disappears when its stream closes.
  * @param save writes a backup to this file */
 async function temporaryBackup(
   cluster: string,

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 
-/** Enough that two of a thousand hosts practically never get the same id. */
+/** Length of a host id: enough that two of a thousand hosts practically never get the same id. */
 const hexDigits = 12;
 
 /**
@@ -18,7 +18,7 @@ export function detectHostId(): string {
   try {
     source = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8');
   } catch {
-    // Other systems have only the host name.
+    // Systems other than Linux have no boot id, so the host name is used.
   }
   return createHash('sha256').update(source).digest('hex').slice(0, hexDigits);
 }

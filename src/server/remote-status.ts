@@ -20,7 +20,8 @@ import type { ServerConfig } from './settings/config.js';
 /** Time limit for the answer of one server, milliseconds. */
 const answerMillisMax = 2000;
 
-/** The address at which this machine reaches a server that listens there. */
+/** The address at which this machine reaches a local server with this listen address. A wildcard
+ * host becomes the loopback address. */
 export function localAddress({ host, port }: Address): string {
   const loopback = host.includes(':') ? '::1' : '127.0.0.1';
   return formatAddress({ host: isWildcardHost(host) ? loopback : host, port });

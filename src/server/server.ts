@@ -1,7 +1,8 @@
 /**
  * A Quorate server: creates all parts from a configuration and connects them. It contains no rules
  * of the cluster, only the order of starts and stops, and the reactions to a removal, a wrong state
- * and a copied data directory.
+ * and a copied data directory. One "run" of a server lasts from opening its log and network until
+ * closing them; supervisor.ts may start several in one process.
  */
 
 import { randomInt, randomUUID } from 'node:crypto';
@@ -75,14 +76,15 @@ export interface ServerSurroundings {
   /** Called when a disk failed or an invariant broke. It must end the process at once, since
    * nothing more may be written. */
   readonly fatal: (reason: string) => void;
-  /** Ends a start that waits for others, as that of a damaged member does. @default none */
+  /** Aborts a start that waits for other servers, as the start of a damaged member does.
+   * @default none */
   readonly giveUp?: AbortSignal | undefined;
 }
 
 /** A running server. */
 export interface Server {
   readonly peerId: string;
-  /** Addresses at which others reach it, `host:port`. */
+  /** The addresses at which others reach this server, `host:port`. */
   readonly addresses: readonly string[];
   /** The state of the cluster, as this server sees it. */
   status(): ClusterStatus;
@@ -92,15 +94,16 @@ export interface Server {
   stop(): Promise<void>;
   /** Resolves when the server has ended, for any reason. */
   readonly ended: Promise<ServerEnd>;
-  /** As `stop`, at the end of a block: `await using server = await createServer(…)`. */
+  /** Stops the server at the end of a block: `await using server = await createServer(…)`. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 /** A server, with functions that only its own process may call. */
 export interface StartedServer extends Server {
-  /** See `HttpFront.listen`. */
+  /** Moves the HTTP pages for metrics and health to this address; null: turns them off. Rejects if
+   * the address is not allowed or not available. */
   serveMetrics(address: Address | null): Promise<void>;
-  /** Commands that this server starts read the secret from this file. */
+  /** Sets the file from which the backup commands that this server starts read the secret. */
   useSecretFile(path: string | null): void;
 }
 
@@ -159,7 +162,8 @@ export async function startServer(
     close,
     fatal,
   });
-  // Listens before the server starts, which may take long: the status shows the progress.
+  // The metrics port opens before the server starts. The start may take long, and the status page
+  // shows its progress.
   await fronts.http.listen(config.metricsListen).catch(async (error) => {
     await supervisor.run.abandon();
     await close();
@@ -183,7 +187,8 @@ export async function startServer(
 
 function serverOf(supervisor: Supervisor, deps: RunDeps, stop: () => Promise<void>): Server {
   return {
-    // It changes when a damaged server starts over with a new key.
+    // This is a getter, because the peer id changes when a damaged server starts over with a new
+    // key.
     get peerId() {
       return peerIdOfKey(deps.directory.identity.privateKey);
     },
@@ -198,19 +203,21 @@ function serverOf(supervisor: Supervisor, deps: RunDeps, stop: () => Promise<voi
   };
 }
 
-/** What each run gets. */
+/** What each `RunningServer` gets. All of it stays when the server restarts within its process. */
 interface RunDeps extends Pick<ServerSurroundings, 'log' | 'fatal'> {
   readonly config: ServerConfig;
   readonly directory: OpenDirectory;
   readonly sockets: number;
   readonly security: Security;
-  /** Shared by all runs. */
+  /** The parts that serve client protocols. They stay when the server restarts within its
+   * process. */
   readonly fronts: Fronts;
-  /** For the status. */
+  /** The sources of what the status reports about repairs, backups, security and settings. */
   readonly reports: Pick<ReplicaDeps, 'error' | 'backups' | 'security' | 'settings'>;
 }
 
-/** One run of a server on its data directory, from start to end. */
+/** One run of a server: its replica and its network, from opening the log until closing it. After
+ * an eviction or a repair, the supervisor creates the next run in the same process. */
 class RunningServer implements ServerRun {
   readonly ended: Promise<ServerRunEnd>;
   readonly #config: ServerConfig;
@@ -222,9 +229,11 @@ class RunningServer implements ServerRun {
   readonly #replica: Replica;
   readonly #upkeep: EtcdUpkeep;
   readonly #fronts: Fronts;
-  /** Clients in this process. No front end counts them, because they have no connection. */
+  /** The number of connected clients in this process. They have no socket, so no other part counts
+   * them. */
   #localClients = 0;
-  /** Including those that have ended. */
+  /** The number of in-process connections so far, including those that have ended. It gives each a
+   * unique address. */
   #localConnections = 0;
   readonly #loopDelay = new LoopDelay();
   readonly #restored: RestoredDirectory | null;
@@ -298,9 +307,11 @@ class RunningServer implements ServerRun {
       store: directory,
       randomHex,
     };
-    // An evicted server creates no cluster and joins no other one, whatever its settings are.
+    // `former` is set if a cluster has evicted this server. Such a server must create no cluster
+    // and join no other one, whatever its settings are.
     const { former } = directory.identity;
-    // A membership does not bind the name here, because an unused cluster may be given up.
+    // If the cluster name is not bound, the server may adopt that of its peers. Being a member does
+    // not bind the name, because a server may abandon a cluster that was never used.
     const isNameBound =
       config.cluster !== null || former !== undefined || directory.signed !== null;
     return {
@@ -402,8 +413,9 @@ class RunningServer implements ServerRun {
     return this.#transport.addresses();
   }
 
-  /** Whether the settings let it create a cluster by itself. A server that has signed a bootstrap
-   * record continues with that, and an evicted one joins again. */
+  /** Whether this server may create a cluster by itself. It may not if its settings say to join
+   * others, if it has signed a bootstrap record with others, or if it was evicted and must join
+   * again. */
   get #createsAlone(): boolean {
     const { identity, signed } = this.#directory;
     if (this.#config.role === 'replica' || this.#config.restoreFrom !== null) return false;
@@ -423,7 +435,8 @@ class RunningServer implements ServerRun {
   accept(stream: ClientStream): void {
     const address = `in-process:${++this.#localConnections}`;
     const meter = this.#fronts.meters.activity.open({ address, disconnect: () => stream.close() });
-    // A program that runs the server can read its data directory anyway.
+    // An in-process client is root, because a program that runs the server can read its data
+    // directory anyway.
     const client = { isOnThisHost: true, usesTls: false, isRoot: true, meter };
     this.#localClients += 1;
     const account = this.#fronts.memory.open(() => stream.close());
@@ -447,7 +460,8 @@ class RunningServer implements ServerRun {
       return this.#replica.start({ membership, opened });
     }
     const { leader, mdns, host, port } = this.#config;
-    // No cluster can find a server whose port changes at each start, unless mDNS announces it.
+    // No cluster can find a server whose port changes at each start, unless mDNS announces it. So
+    // such a server need not search, and creates its cluster at once.
     const isUnknown = port === 0 && !mdns;
     if (this.#createsAlone && (leader || isUnknown)) {
       for (const one of [{ host, port }, ...this.#httpListen]) await checkPort(one.host, one.port);
@@ -468,7 +482,8 @@ class RunningServer implements ServerRun {
     return this.#stop({ reason: 'stopped', message: 'stopped' });
   }
 
-  /** @param more addresses for the next run, besides those of members */
+  /** Ends this run of the server; later calls wait for the same stop.
+   * @param more addresses at which the next run looks for a cluster, besides those of members */
   #stop(end: Omit<ServerRunEnd, 'others'>, more: readonly string[] = []): Promise<void> {
     this.#stopping ??= this.#stopOnce(end, more);
     return this.#stopping;
@@ -525,13 +540,14 @@ class RunningServer implements ServerRun {
     this.#fatal(`${reason}; unless this is the copy to keep, ${todo}`);
   }
 
-  /** Marks the directory first: whatever happens to this process, no later one continues from
-   * it. */
+  /** Stops a member whose state was found to be wrong. It marks the data directory first, so that
+   * no later process continues from that state, whatever happens to this process. */
   #distrusted(reason: string): void {
     if (this.#isDistrusted) return;
     this.#isDistrusted = true;
     this.#log.error({ reason }, 'the state of this member is wrong; it stops serving');
-    // Not at once: a front end may be in the middle of the read that has found the damage.
+    // Serving stops in a microtask and not at once, because a client's request may be in the middle
+    // of the read that has found the damage.
     queueMicrotask(() => {
       for (const front of this.#fronts.all) front.leave();
     });
@@ -563,12 +579,15 @@ class RunningServer implements ServerRun {
 }
 
 function bootstrapsTogether({ expect, leader, restoreFrom }: ServerConfig): boolean {
-  // An empty cluster must not take the place of the restored one.
+  // With `restore-from`, servers never create a cluster together, because an empty cluster could
+  // take the place of the restored one.
   if (restoreFrom !== null) return false;
   return expect === 'srv' ? !leader : (expect ?? 1) > 1;
 }
 
-/** The network of one such client, across all runs of the server. */
+/** Makes the dialer for a client in the same process as a server. It reaches that server without a
+ * socket, also after the server has restarted within the process. It reaches other servers over the
+ * network, with the secret of that server. */
 function localDialer(server: Supervisor, { config: { secret }, log }: RunDeps): ClientDialer {
   const clientId = randomUUID();
   const network = createClientDialer({ secret }, { clock: backgroundClock });

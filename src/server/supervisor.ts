@@ -1,5 +1,6 @@
 /**
- * Runs a server on one data directory, one run after the other. When the server was stopped or
+ * Runs a server on one data directory, and restarts it within the process when needed. Each "run"
+ * lasts from opening the log and the network until closing them. When the server was stopped or
  * removed, it ends. When the cluster evicted it, its log is set aside, and the next run asks to
  * join as a new server. When it gave up an unused cluster, the next run begins with an empty
  * directory. When its state was wrong, the next run begins with a repair of the directory, as after
@@ -13,25 +14,30 @@ import type { UsageSource } from '../base/metrics/usage.js';
 import type { ClusterStatus } from '../proto/client/client-messages.js';
 import type { ClientStream } from '../transport/transport.js';
 
-/** What a run has learned for the next one. */
+/** What a server passes on to itself when it restarts within its process. */
 export interface RunHints {
-  /** Last known addresses of other members, or of the clusters for which it gave up its own. */
+  /** The last known addresses of other members, or of the clusters for which the server abandoned
+   * its own. */
   readonly others: readonly string[];
-  /** The name of the cluster at its PEERS. @default it has taken none */
+  /** The cluster name that the server has adopted from the servers in its setting `peers`.
+   * @default it has adopted none */
   readonly clusterName?: string;
 }
 
-/** How a run ended. */
+/** Why one run of a server ended, which decides whether the supervisor starts another. */
 export interface ServerRunEnd extends RunHints {
-  /** `stopped`: on request; `removed`: by an operator, for ever; `evicted`: it may join again;
-   * `gaveUp`: its unused cluster has ended; `renamed`: it has taken `clusterName`, with which its
-   * network must be opened again; `damaged`: the directory is marked, and no run may continue. */
+  /**
+   * `stopped`: on request. `removed`: by an operator, for ever. `evicted`: by the leader, and the
+   * server may join again. `gaveUp`: the server has abandoned its unused cluster. `renamed`: it has
+   * adopted `clusterName`, and must open its network again with that name. `damaged`: its state is
+   * wrong, and the directory needs a repair.
+   */
   readonly reason: 'stopped' | 'removed' | 'evicted' | 'gaveUp' | 'renamed' | 'damaged';
-  /** One line. */
+  /** The reason for the end, in one line for people. */
   readonly message: string;
 }
 
-/** One run of a server. */
+/** One run of a server: from opening its log and its network until closing them. */
 export interface ServerRun extends UsageSource {
   readonly addresses: readonly string[];
   status(): ClusterStatus;
@@ -40,23 +46,25 @@ export interface ServerRun extends UsageSource {
   start(): Promise<void>;
   /** Releases the resources of a failed start. */
   abandon(): Promise<void>;
-  /** Ends the run on request. */
+  /** Stops this run of the server on request, and closes its log and its network. */
   stop(): Promise<void>;
   /** Resolves when network and log are closed. */
   readonly ended: Promise<ServerRunEnd>;
 }
 
 export interface SupervisorDeps {
-  /** Creates a run. */
+  /** Creates the parts of the server for its next run, without starting them. */
   readonly build: (hints: RunHints) => ServerRun;
   /** Sets the log aside, durably, so that the server can join as a new one. */
   readonly setAside: () => Promise<void>;
-  /** Makes the directory an empty one again, durably. @param giveUp ends a wait for space */
+  /** Durably resets the data directory to that of a new server.
+   * @param giveUp ends a wait for disk space */
   readonly reset: (giveUp: AbortSignal) => Promise<void>;
   /** Tries to repair the directory after a failed start. This may wait for other servers.
    * @param giveUp ends that wait. @returns false: nothing was changed. */
   readonly repaired: (error: unknown, giveUp: AbortSignal) => Promise<boolean>;
-  /** Releases the directory, and everything that all runs share. */
+  /** Releases the data directory, and everything else that stays when the server restarts within
+   * its process. */
   readonly close: () => Promise<void>;
   readonly fatal: (reason: string) => void;
 }
@@ -65,11 +73,12 @@ export interface SupervisorDeps {
 export interface ServerEnd {
   /** `stopped`: on request; `removed`: by the cluster. */
   readonly reason: 'stopped' | 'removed';
-  /** One line. */
+  /** The reason for the end, in one line for people. */
   readonly message: string;
 }
 
-/** A server across all its runs. */
+/** Starts a server, and restarts it within the process after an eviction, a repair or a change of
+ * its cluster. */
 export class Supervisor {
   readonly ended: Promise<ServerEnd>;
   readonly #deps: SupervisorDeps;
@@ -87,7 +96,8 @@ export class Supervisor {
     });
   }
 
-  /** The current run, or the last one while the next is being started. */
+  /** The server's current run (its replica and network), or the previous run while the server
+   * restarts within its process. */
   get run(): ServerRun {
     return this.#run;
   }
@@ -96,12 +106,13 @@ export class Supervisor {
     return this.#stop.signal.aborted;
   }
 
-  /** Why a run could not start, while that is being repaired; null: nothing is being repaired. */
+  /** Why the server could not start, while its data directory is being repaired; null: no repair is
+   * in progress. */
   get error(): string | null {
     return this.#error;
   }
 
-  /** Starts the first run. If that fails, releases the directory and rejects.
+  /** Starts the server for the first time. If that fails, releases the data directory and rejects.
    * @param giveUp ends a wait for other servers */
   async start(giveUp: AbortSignal = this.#stop.signal): Promise<void> {
     try {
@@ -112,7 +123,8 @@ export class Supervisor {
     }
   }
 
-  /** Starts a run. If it fails, tries to repair the directory, once; else the error remains. */
+  /** Starts a run of the server. If that fails, tries once to repair the data directory and starts
+   * a new run. Without a repair, rejects with the first error. */
   async #begin(run: ServerRun, giveUp: AbortSignal): Promise<void> {
     let next = run;
     try {
@@ -132,7 +144,8 @@ export class Supervisor {
       .catch((error: unknown) => this.#fail(`this server cannot join again: ${textOf(error)}`));
   }
 
-  /** There is no run left whose end would release the directory, so `stop` does that. */
+  /** Reports a failed restart as fatal. No run is left whose end would release the data directory,
+   * so this arranges for `stop` to release it. */
   #fail(message: string): void {
     const end = (): void => this.#end({ reason: 'stopped', message });
     const release = (): void => void this.#deps.close().then(end, end);
@@ -159,7 +172,8 @@ export class Supervisor {
       if (!signal.aborted) throw error;
       return this.#finish({ reason: 'stopped', message: 'stopped' });
     }
-    // A stop request in the meantime reached the previous run, which had already ended.
+    // A call of `stop` during the restart reached only the previous run, which had already ended.
+    // So the new run must be stopped here.
     if (signal.aborted) await this.#run.stop();
   }
 
@@ -170,7 +184,7 @@ export class Supervisor {
   }
 }
 
-/** Starts a run. If that fails, releases its resources and rejects. */
+/** Starts one run of the server. If that fails, releases the run's resources and rejects. */
 async function startOrAbandon(run: ServerRun): Promise<void> {
   try {
     await run.start();

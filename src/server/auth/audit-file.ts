@@ -12,17 +12,18 @@ import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Usage } from '../../base/metrics/usage.js';
 
-/** How long lines are gathered, and the pause after an error, milliseconds. */
+/** How long audit lines are gathered before a write, and the pause after a failed write,
+ * milliseconds. */
 const gatherMillis = 50;
 const retryMillis = 1000;
 
-/** About 100,000 lines. */
+/** The default limit for audit lines that wait in memory, characters: about 100,000 lines. */
 const waitingCharsDefault = 16 * 1024 * 1024;
 
 export interface AuditFileDeps {
   readonly clock: Clock;
   readonly log: Log;
-  /** @default `waitingCharsDefault` */
+  /** Most characters of audit lines that may wait in memory. @default `waitingCharsDefault` */
   readonly waitingCharsMax?: number;
 }
 
@@ -31,9 +32,11 @@ export class AuditFile {
   readonly #path: string;
   readonly #deps: AuditFileDeps;
   readonly #charsMax: number;
-  /** The lines that are not written yet, also those that are being written. */
+  /** The text of all audit lines that are not in the file yet, including those of a write in
+   * progress. */
   #waiting = '';
-  /** Dropped lines: since the last that waits, and all. */
+  /** The number of dropped lines that the file does not mention yet. `#dropped` counts all dropped
+   * lines. */
   #gap = 0;
   #dropped = 0;
   #timer: Timer | null = null;
@@ -47,8 +50,8 @@ export class AuditFile {
     this.#charsMax = deps.waitingCharsMax ?? waitingCharsDefault;
   }
 
-  /** Creates the file if it is missing; null: there is no path.
-   * @throws QuorateError if it cannot be written */
+  /** Opens the audit log, and creates its file if that is missing. Returns null if `path` is null.
+   * @throws QuorateError if the file cannot be written */
   static async open(path: string | null, deps: AuditFileDeps): Promise<AuditFile | null> {
     if (path === null) return null;
     const file = new AuditFile(path, deps);
@@ -72,7 +75,7 @@ export class AuditFile {
     return [{ name: 'audit-log', unit: 'bytes', used, limit, overflows: this.#dropped }];
   }
 
-  /** Writes what waits, if that is possible. */
+  /** Writes the lines that still wait, if the file allows it, and schedules no more writes. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -95,7 +98,8 @@ export class AuditFile {
     const { log } = this.#deps;
     const lines = this.#waiting;
     try {
-      // The failed write may have ended within a line.
+      // A failed write may have ended within a line. Without a new line end, the next line would be
+      // joined to that fragment.
       await this.#append(this.#hasFailed ? `\n${lines}` : lines);
     } catch (error) {
       const event = 'the audit log cannot be written: its lines wait in memory, and may be lost';

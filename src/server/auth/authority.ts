@@ -17,13 +17,13 @@ export interface Issued {
   readonly key: string;
 }
 
-/** What a certificate is for. */
+/** Whom a new certificate is for, and how long it is valid. */
 export interface Subject {
-  /** The common name. */
+  /** The common name in the certificate. */
   readonly name: string;
-  /** The host names and IP addresses of a server; null: it is a client. */
+  /** The host names and IP addresses of a server; null: the certificate is for a client. */
   readonly hosts: readonly string[] | null;
-  /** Now and its end, milliseconds since 1970. */
+  /** When the certificate is issued, and when it expires, milliseconds since 1970. */
   readonly fromMillis: number;
   readonly untilMillis: number;
 }
@@ -31,7 +31,8 @@ export interface Subject {
 /** A certificate is valid this long before it was made, for clocks that are behind. */
 const earlyMillis = 24 * 3_600_000;
 
-/** The authority lasts as long as its secret. */
+/** The validity of the authority's own certificate. It practically never ends, because the
+ * authority lasts as long as the cluster's secret. */
 const always = { fromMillis: Date.UTC(2025, 0), untilMillis: Date.UTC(2200, 0) };
 
 const ecdsaWithSha256 = new x509.AlgorithmIdentifier({ algorithm: '1.2.840.10045.4.3.2' });
@@ -47,11 +48,13 @@ export class Authority {
   constructor(secretKey: Uint8Array) {
     this.#key = derivedKey(secretKey);
     this.#keyId = idOf(this.#key);
-    // While a secret is changed, clients know two authorities. They need different names.
+    // While a secret is rotated, clients trust two authorities at once. The key's id gives them the
+    // different names that they need.
     this.#name = `Quorate ${Buffer.from(this.#keyId).toString('hex', 0, 8)}`;
   }
 
-  /** Its own certificate, as PEM. The text differs each time, and all of them are equivalent. */
+  /** The authority's self-signed certificate, as PEM. The text differs with each call, but all
+   * results are equivalent. */
   certificate(): string {
     return this.#sign({ name: this.#name, ...always }, this.#key, [
       extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: true }), true),
@@ -104,7 +107,7 @@ export class Authority {
     const keyIdentifier = new x509.KeyIdentifier(this.#keyId);
     const tbsCertificate = new x509.TBSCertificate({
       version: x509.Version.v3,
-      // Its first byte makes it positive.
+      // A serial number must be positive, which the leading byte 1 ensures.
       serialNumber: Uint8Array.of(1, ...crypto.randomBytes(16)).buffer,
       signature: ecdsaWithSha256,
       issuer: nameOf(this.#name),
@@ -133,7 +136,8 @@ export class Authority {
   }
 }
 
-/** A key on the curve P-256, which all clients of TLS support. Source: FIPS 186-5, A.2.1. */
+/** Derives the authority's private key from a key of the secret. It is on the curve P-256, which
+ * all TLS clients support. Source: FIPS 186-5, A.2.1. */
 function derivedKey(secretKey: Uint8Array): crypto.KeyObject {
   const order = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
   const bits = Buffer.from(crypto.hkdfSync('sha256', secretKey, '', 'quorate authority', 40));

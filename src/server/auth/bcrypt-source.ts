@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 
-/** A CommonJS script that needs only Node. */
+/** Returns the source of bcryptjs: a CommonJS script that needs only Node. */
 export function bcryptSource(): string {
   return readFileSync(createRequire(import.meta.url).resolve('bcryptjs'), 'utf8');
 }

@@ -6,7 +6,7 @@
 import { Worker } from 'node:worker_threads';
 import { bcryptSource } from './bcrypt-source.js';
 
-/** The usual cost of a hash. It is etcd's. */
+/** The default cost factor of bcrypt, the same as in etcd. */
 export const bcryptCostDefault = 10;
 
 /** A thread without work ends after this time, milliseconds. */
@@ -25,7 +25,7 @@ export class BcryptThread {
   #answer: (result: string | Error) => void = () => undefined;
 
   /**
-   * Hashes a password. Call it again only after its answer.
+   * Hashes a password. Do not call this again before `answer` was called.
    * @param salt an earlier hash, to use its salt and cost; or the cost for a new salt
    */
   hash(password: string, salt: string | number, answer: (result: string | Error) => void): void {
@@ -37,7 +37,8 @@ export class BcryptThread {
   }
 
   #start(): Worker {
-    // Options of this process, such as loaders and profilers, are not meant for the thread.
+    // `execArgv` is empty, because the thread would otherwise inherit this process's options, such
+    // as loaders and profilers.
     const worker = new Worker(bcryptSource() + serve, { eval: true, execArgv: [] });
     worker.on('message', (hash: string) => {
       worker.unref();

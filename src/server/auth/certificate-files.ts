@@ -16,7 +16,8 @@ import type { Certificates } from '../../transport/port/http-access.js';
 import type { ServerConfig } from '../settings/config.js';
 import { readInTime, watchFiles } from './watched-files.js';
 
-/** Reads the certificates; null: there are none. @throws QuorateError if they cannot be used */
+/** Reads a server's certificate files, and keeps watching them; null: the settings name none.
+ * @throws QuorateError if the files cannot be used */
 export function readCertificates(config: ServerConfig, log: Log): Certificates | null {
   const { certFile, keyFile, trustedCaFile, certUsers: namesAreUsers } = config;
   if (certFile === null || keyFile === null) return null;
@@ -48,7 +49,8 @@ export function readCertificates(config: ServerConfig, log: Log): Certificates |
   return { ...used, namesAreUsers, newest: () => used, reloads };
 }
 
-/** Node would take an empty list of authorities as its own list of public ones. */
+/** Throws unless the text has a readable PEM certificate. Given an empty list of authorities, Node
+ * would trust its own list of public ones. */
 function checkCertificate(path: string | null, text: string): void {
   if (!text.includes('CERTIFICATE-----')) throw new Error(`${path} has no PEM certificate`);
   new X509Certificate(text);
@@ -56,13 +58,15 @@ function checkCertificate(path: string | null, text: string): void {
 
 function checkKey(cert: string, key: string): void {
   createSecureContext({ cert, key });
-  // OpenSSL has compared the two only if they use the same algorithm.
+  // `createSecureContext` compares the key with the certificate only if both use the same
+  // algorithm, so a key of another type would pass.
   if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) {
     throw new Error('they use different algorithms');
   }
 }
 
-/** The result of `get`. @throws QuorateError that begins with `what` */
+/** Returns the result of `get`.
+ * @throws QuorateError if `get` throws, with `what` before the message */
 export function checked<T>(what: string, get: () => T): T {
   try {
     return get();

@@ -1,6 +1,6 @@
 /**
- * Knows when the certificates end that a server depends on: its own, those of the authorities, and
- * those of its clients. The status and the metrics show these times.
+ * Tracks when the certificates that a server depends on expire: its own, those of the authorities,
+ * and those of its clients. The status and the metrics show these times.
  */
 
 import { X509Certificate } from 'node:crypto';
@@ -11,20 +11,21 @@ import type { Log } from '../../base/log.js';
 import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.js';
 import { type Certificates, certificateOf } from '../../transport/port/http-access.js';
 
-/** The files are read at most this often for a status, milliseconds. */
+/** How long the computed expiry times are cached for the status, milliseconds. */
 const cacheMillis = 5000;
 
-/** A client counts this long after its last connection, milliseconds. So a daily job counts. */
+/** A client's certificate is tracked for this long after its last connection, milliseconds. That is
+ * more than a day, so that a daily job is not forgotten. */
 const rememberedMillis = 25 * 3_600_000;
 
 /** Most clients that are remembered. */
 const clientsMax = 10_000;
 
 interface Client {
-  /** The end of the certificate that it has shown last, milliseconds since 1970. */
+  /** When the certificate that the client has shown last expires, milliseconds since 1970. */
   until: number;
   connections: number;
-  /** When its last connection ended, monotonic milliseconds. */
+  /** When the client's last connection ended, monotonic milliseconds. */
   leftAt: number;
 }
 
@@ -33,7 +34,7 @@ export class Expiry {
   readonly #certificates: Certificates;
   readonly #clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>;
   readonly #log: Log;
-  /** By the subject of their certificates. */
+  /** The clients that have connected with a certificate, by the certificate's subject. */
   readonly #clients = new Map<string, Client>();
   #cached: { readonly at: number; readonly ends: readonly CertificateExpiry[] } | null = null;
 
@@ -70,7 +71,7 @@ export class Expiry {
     });
   }
 
-  /** For each kind of certificate, the one that ends first. */
+  /** The earliest expiry time for each kind of certificate: server, authority and client. */
   ends(): readonly CertificateExpiry[] {
     const now = this.#clock.monotonicMillis();
     if (this.#cached !== null && now - this.#cached.at < cacheMillis) return this.#cached.ends;
@@ -91,7 +92,8 @@ export class Expiry {
   }
 }
 
-/** The ends of all certificates in a PEM text. OpenSSL also skips those that it cannot read. */
+/** The expiry times of all certificates in a PEM text, milliseconds since 1970. Unreadable
+ * certificates are skipped, as OpenSSL does too. */
 function endsOf(pem: string): readonly number[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   return blocks.flatMap((block) => {

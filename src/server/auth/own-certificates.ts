@@ -21,23 +21,25 @@ import { revokedIds } from './revocation-list.js';
 
 const dayMillis = 86_400_000;
 
-/** A server's certificate is valid this long, milliseconds. It is replaced much sooner, so that it
- * has the present addresses of the machine. */
+/** A server's certificate is valid for `validMillis`. It is replaced much sooner, after
+ * `usedMillis`, so that it lists the current addresses of the machine. */
 const validMillis = 30 * dayMillis;
 const usedMillis = 600_000;
 
 /** What the certificate of a server depends on. */
 interface OwnServer {
-  /** Its keys may change while the server runs. */
+  /** The cluster's secret, from which the authority is derived. Its keys may change while the
+   * server runs. */
   readonly secret: NetworkSecret;
-  /** Its names and addresses besides those of the machine. */
+  /** Names and addresses to list in the certificate, in addition to those of the machine. */
   readonly hostNames: readonly string[];
   readonly namesAreUsers: boolean;
-  /** Whether clients need a certificate of the same authority. @default true */
+  /** Whether clients need a certificate from the cluster's own authority. @default true */
   readonly checksClients?: boolean;
 }
 
-/** The certificates of a server with `tls`. */
+/** Issues a server's certificate from the cluster's own authority (setting `tls`). The result's
+ * `newest` renews it when it is old, or when the secret has changed. */
 export function ownCertificates(
   { secret, hostNames, namesAreUsers, checksClients = true }: OwnServer,
   clock: Pick<Clock, 'wallMillis'>,
@@ -65,7 +67,8 @@ export function ownCertificates(
   };
   let used = issue();
   const newest = (): Certificates => {
-    // The clock may also have been set back.
+    // The age is taken as an absolute value, because after the clock was set back the certificate
+    // may not be valid yet.
     const isOld = Math.abs(clock.wallMillis() - used.fromMillis) >= usedMillis;
     if (isOld || used.keys !== secret.understood) used = issue();
     return used.certificates;
@@ -73,7 +76,8 @@ export function ownCertificates(
   return { ...used.certificates, namesAreUsers, newest };
 }
 
-/** The certificates of a server with `auto-tls`. Nobody knows their authority. */
+/** Issues a server's certificate for the setting `auto-tls`. Its authority comes from a random
+ * secret, so no client can verify it. */
 export function unverifiableCertificates(
   hostNames: readonly string[],
   clock: Pick<Clock, 'wallMillis'>,
@@ -82,17 +86,17 @@ export function unverifiableCertificates(
   return ownCertificates({ secret, hostNames, namesAreUsers: false, checksClients: false }, clock);
 }
 
-/** The certificates of the authorities of all keys, as PEM. */
+/** The authority certificates for all keys of a secret, as PEM. */
 function authorities(secret: NetworkSecret): string {
   return secret.understood.map((key) => new Authority(key).certificate()).join('');
 }
 
-/** The file with which clients verify the servers, as PEM. */
+/** The text of the CA file with which clients verify the servers, as PEM. */
 export function authorityFile(secretText: string): string {
   return authorities(parseSecret(secretText));
 }
 
-/** The files of a client, and when its certificate ends. */
+/** The paths of a client's certificate, key and CA file, and when the certificate expires. */
 export interface ClientFiles {
   readonly cert: string;
   readonly key: string;
@@ -103,8 +107,9 @@ export interface ClientFiles {
 }
 
 /**
- * Writes NAME.crt, NAME.key and NAME-ca.crt. It replaces no file.
- * @throws QuorateError if one exists, or cannot be written
+ * Issues a client's certificate, and writes NAME.crt, NAME.key and NAME-ca.crt. It replaces no
+ * file.
+ * @throws QuorateError if one of the files exists, or cannot be written
  */
 export function writeClientFiles(
   secretText: string,
@@ -135,8 +140,9 @@ export function writeClientFiles(
   return { ...paths, validUntil, serial: new X509Certificate(issued.cert).serialNumber };
 }
 
-/** Revocation lists as PEM, one for each key of the secret: a serial number does not show which of
- * them has signed its certificate. @param serials in hexadecimal */
+/** Makes certificate revocation lists as PEM, one for each key of the secret, because a serial
+ * number does not show which key has signed its certificate.
+ * @param serials the revoked serial numbers, in hexadecimal */
 export function revocationLists(secretText: string, serials: readonly string[]): string {
   const numbers = serials.map((serial) => Buffer.from(serial, 'hex'));
   const listOf = (key: Uint8Array) => new Authority(key).revocationList(numbers, Date.now());
@@ -159,7 +165,8 @@ export function revokeClient(secretText: string, certificate: string, crlFile: s
         if (issuers.some(({ publicKey }) => parsed.verify(publicKey))) return parsed.serialNumber;
         throw new Error('it was made with another secret');
       });
-  // A new file would lack the earlier revocations, if its name is only mistyped.
+  // The file must exist already. If a mistyped name created a new file, that would lack the earlier
+  // revocations.
   checked(`${crlFile} cannot be extended (quorate cert crl prints a new list)`, () => {
     const [before, added] = [fs.readFileSync(crlFile), revocationLists(secretText, [serial])];
     if (!before.includes('-----BEGIN')) throw new Error('it is not PEM');

@@ -5,7 +5,8 @@
  * at. The user can still log in from other hosts.
  *
  * A password that was right before needs no hash again. So thousands of clients can log in quickly
- * after a server has failed. That is looked up only in its turn, or it would allow fast guesses.
+ * after a server has failed. Even such a check waits in the queue, because the cache would
+ * otherwise allow fast guesses.
  */
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
@@ -18,21 +19,23 @@ import type { Outcome } from '../../replica/api.js';
 import { FairQueue } from '../../transport/port/fair-queue.js';
 import type { BcryptThread } from './bcrypt-thread.js';
 
-/** Most passwords that wait. */
+/** Most passwords that may wait to be hashed or checked. */
 const waitingMax = 1024;
 
-/** Most entries in each table. The oldest is dropped first. */
+/** Most entries in the table of failed logins, and in the cache of right passwords. The oldest
+ * entry is dropped first. */
 const entriesMax = 10_000;
 
 /** bcrypt uses only 72 bytes. Longer passwords are cut to this many characters at once. */
 const passwordCharsMax = 73;
 
-/** Wrong passwords that are checked: of a host, and for a user. One host can keep the thread busy
- * for a fifth of the time. */
+/** The allowed rates of wrong passwords: from one host, and for one user. At this rate, one host
+ * can keep the bcrypt thread busy for a fifth of the time. */
 const hostRate: Rate = { burst: 30, perSecond: 2 };
 const userRate: Rate = { burst: 10, perSecond: 1 };
 
-/** A host is suspected for a minute after its last wrong password for a user. */
+/** After a wrong password for a user, a host is suspect for this long, milliseconds. While that
+ * user's rate of wrong passwords is exceeded, suspect hosts are rejected without a check. */
 const suspectMillis = 60_000;
 
 const busy: ErrorInfo = {
@@ -61,9 +64,11 @@ export class Passwords {
   readonly #deps: PasswordsDeps;
   readonly #queue = new FairQueue<Job>(waitingMax);
   #isHashing = false;
-  /** Times until which hosts, users and pairs of them have failures, monotonic milliseconds. */
+  /** For each host, user, and pair of both: the time until which its wrong passwords count against
+   * it, monotonic milliseconds. */
   readonly #failedUntil = new Map<string, number>();
-  /** Digests of right passwords, by their hashes. The key exists only in this process. */
+  /** A cache of passwords that were right: an HMAC of each, by its bcrypt hash. The HMAC's key
+   * exists only in this process. */
   readonly #right = new Map<string, Buffer>();
   readonly #key = randomBytes(32);
 
@@ -77,7 +82,9 @@ export class Passwords {
     this.#add('', { reject, run: () => this.#hash(password, cost, answer) });
   }
 
-  /** See `LoginOptions.verify`. */
+  /** Checks a password against its bcrypt hash. Fails with OVERLOADED if the queue is full, or
+   * after too many wrong passwords.
+   * @param hash empty: no password fits */
   verify(attempt: Attempt, hash: string, answer: (outcome: Outcome<boolean>) => void): void {
     const password = attempt.password.slice(0, passwordCharsMax);
     const host = `host ${attempt.host}`;
@@ -96,7 +103,8 @@ export class Passwords {
       if (right !== undefined && timingSafeEqual(right, digest)) return checked(true);
       this.#hash(password, hash, (outcome) => {
         if (!outcome.ok) return answer(outcome);
-        // A client of the library can store any text as a hash.
+        // The lengths are compared first, because `timingSafeEqual` throws if they differ, and a
+        // client of the library can store any text as a hash.
         const [made, stored] = [Buffer.from(outcome.value), Buffer.from(hash)];
         const isRight = made.length === stored.length && timingSafeEqual(made, stored);
         if (isRight) remember(this.#right, hash, digest);
@@ -106,7 +114,8 @@ export class Passwords {
     this.#add(host, { reject, run });
   }
 
-  /** See `LoginOptions.count`. */
+  /** Applies the limits against guessing to a password that was checked elsewhere.
+   * @returns whether the password is right, and the login is not blocked */
   count(attempt: Omit<Attempt, 'password'>, isRight: boolean): boolean {
     const [host, user] = [`host ${attempt.host}`, `user ${attempt.name}`];
     if (this.#isBlocked(host, user)) return false;

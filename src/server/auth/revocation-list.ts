@@ -5,7 +5,7 @@
  * Invariant: a file is read completely, or rejected.
  */
 
-/** A value of DER. */
+/** One value in the DER encoding of ASN.1: its tag, and its content without the header. */
 interface Element {
   readonly tag: number;
   readonly content: Buffer;
@@ -13,12 +13,14 @@ interface Element {
 
 const tags = { integer: 0x02, utcTime: 0x17, generalizedTime: 0x18, sequence: 0x30, version: 0xa0 };
 
-/** The object identifier 2.5.4.3, in hexadecimal. */
+/** The object identifier of a common name (2.5.4.3), as DER in hexadecimal. */
 const commonName = '550403';
 
 const pemBlock = /-----BEGIN X509 CRL-----([A-Za-z\d+/=\s]+)-----END X509 CRL-----/g;
 
-/** The ids of all certificates in the lists of a file. @throws Error if it is damaged or empty */
+/** Reads a file of revocation lists, and returns an id (serial number and issuer) for each revoked
+ * certificate.
+ * @throws Error if the file is damaged or empty */
 export function revokedIds(file: Buffer): ReadonlySet<string> {
   const text = file.toString('latin1');
   const blocks = Array.from(text.matchAll(pemBlock), ([, data = '']) =>
@@ -30,7 +32,8 @@ export function revokedIds(file: Buffer): ReadonlySet<string> {
   return new Set(lists.flatMap(idsInList));
 }
 
-/** The id of a certificate, as in `revokedIds`. @throws Error if it is not DER */
+/** The id (serial number and issuer) of a certificate, to look up in the result of `revokedIds`.
+ * @throws Error if the certificate is not DER */
 export function certificateId(der: Buffer): string {
   const fields = partsOf(partsOf(elementsIn(der)[0])[0]);
   const [serial, , issuer] = fields.slice(fields[0]?.tag === tags.version ? 1 : 0);
@@ -46,13 +49,15 @@ function idsInList(list: Element): readonly string[] {
   return entries.map((entry) => idOf(name, partsOf(entry)[0]));
 }
 
-/** Two authorities may use the same serial number. */
+/** The id of a certificate: its serial number and its issuer, because two authorities may use the
+ * same serial number. */
 function idOf(issuer: string, serial: Element | undefined): string {
   if (serial?.tag !== tags.integer) throw damaged();
   return `${serial.content.toString('hex')} ${issuer}`;
 }
 
-/** Only the common name: some tools leave other parts of the name out of a list. */
+/** The common name of an issuer. The other parts of the name are ignored, because some tools leave
+ * them out of a revocation list. */
 function issuerName(name: Element | undefined): string {
   const attributes = partsOf(name).flatMap(partsOf).map(partsOf);
   const found = attributes.findLast(([type]) => type?.content.toString('hex') === commonName);
@@ -67,7 +72,8 @@ function partsOf(element: Element | undefined): Element[] {
 function elementsIn(bytes: Buffer): Element[] {
   const elements: Element[] = [];
   for (let at = 0; at < bytes.length; ) {
-    // From 128 on, the second byte says how many bytes the length has.
+    // In DER, a second byte below 128 is the length itself. Above that, it says how many bytes of
+    // length follow.
     const [tag = 0, first = 0] = [bytes[at], bytes[at + 1]];
     const lengthBytes = Math.max(0, first - 128);
     const start = at + 2 + lengthBytes;

@@ -17,7 +17,7 @@ import { certificateId, revokedIds } from './revocation-list.js';
 import { readInTime, watchFiles } from './watched-files.js';
 
 export class RevokedClients implements Revocations {
-  /** Cancel it when the server ends. */
+  /** The timer that reads the revocation list again. Cancel it when the server ends. */
   readonly reloads: Timer;
   readonly #clock: Pick<Clock, 'after' | 'wallMillis'>;
   readonly #log: Log;
@@ -26,7 +26,8 @@ export class RevokedClients implements Revocations {
   #file: Buffer | null = null;
   #revoked: ReadonlySet<string> = new Set();
 
-  /** @throws QuorateError if the file cannot be used */
+  /** Reads the revocation list at `path`, and keeps watching it.
+   * @throws QuorateError if the file cannot be used */
   constructor(path: string, clock: Pick<Clock, 'after' | 'wallMillis'>, log: Log) {
     this.#clock = clock;
     this.#log = log;
@@ -51,7 +52,8 @@ export class RevokedClients implements Revocations {
     return ids.some((id) => this.#revoked.has(id));
   }
 
-  /** Uses the content of the file if it has changed. @throws Error if it is damaged */
+  /** Takes new content of the revocation list's file, and closes the connections that it revokes.
+   * @throws Error if the content is damaged */
   #use(file: Buffer): void {
     if (this.#file?.equals(file)) return;
     this.#revoked = revokedIds(file);
@@ -67,9 +69,10 @@ export class RevokedClients implements Revocations {
 }
 
 /**
- * The ids of a client's certificate and its authorities: an intermediate one can be revoked too.
- * Null: this may not be the chain that OpenSSL has verified. Node links the certificates by their
- * names alone, so a client could hide a revoked one behind an expired one of the same name.
+ * The ids of a client's certificate and of its authorities, since an intermediate authority can be
+ * revoked too. Returns null if the chain may not be the one that OpenSSL has verified: Node links
+ * certificates by their names alone, so a client could hide a revoked certificate behind an expired
+ * one of the same name.
  */
 function idsOf(socket: TLSSocket, nowMillis: number): readonly string[] | null {
   const ids: string[] = [];

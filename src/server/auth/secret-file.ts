@@ -9,7 +9,7 @@ import * as fs from 'node:fs';
 import { QuorateError } from '../../base/errors.js';
 import { newSecretText, parseSecret } from '../../transport/network/network-secret.js';
 
-/** Four keys take 400 bytes. */
+/** A secret file must be shorter than this, bytes. The maximum of four keys takes only 400. */
 const fileBytesMax = 64 * 1024;
 
 /** Permissions of the group and of all others. */
@@ -55,7 +55,7 @@ export function writeNewSecret(path: string): void {
   }
 }
 
-/** The ids of the keys in a file, the one in use first. */
+/** The public ids of the keys in a secret file. The key for outbound connections comes first. */
 export function secretIds(path: string): readonly string[] {
   return parseSecret(readSecretFile(path)).ids;
 }

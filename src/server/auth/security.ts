@@ -16,10 +16,12 @@ import { AuditFile } from './audit-file.js';
 import { Expiry } from './expiry.js';
 import { RevokedClients } from './revoked-clients.js';
 
-/** The result of `securityOf`. */
+/** A server's certificates, audit log and SASL users, with functions that report how it is
+ * protected. */
 export type Security = Awaited<ReturnType<typeof securityOf>>;
 
-/** @throws QuorateError if a file cannot be used */
+/** Opens the files that protect a server: certificates, revocation list, SASL users and audit log.
+ * @throws QuorateError if a file cannot be used */
 export async function securityOf(config: ServerConfig, log: Log) {
   const { clientCrlFile } = config;
   const revoked = clientCrlFile && {
@@ -38,18 +40,19 @@ export async function securityOf(config: ServerConfig, log: Log) {
       ...(open !== null && { open }),
       ...(expiry && { certificates: expiry.ends() }),
     }),
-    /** Ends the reading of files. */
+    /** Stops watching the files of the certificates and of the revocation list. */
     stop: (): void => {
       trusted?.reloads?.cancel();
       if (revoked) revoked.revocations.reloads.cancel();
     },
-    /** Logs what is not protected. */
+    /** Logs a warning if clients can use this server without authentication. */
     warn: (): void => {
       const warning = exposureWarning(config);
       if (warning !== null) log.warn({}, warning);
     },
-    /** Moves the port for metrics, if that is allowed. A new secret, or `open`, counts only after a
-     * restart. @throws QuorateError */
+    /** Moves the metrics to another address, if the settings from the start allow that address. A
+     * new secret, or the setting `open`, counts only after a restart.
+     * @throws QuorateError if the address would be unprotected, or is not available */
     moveMetrics: async (
       port: { listen(address: Address | null): Promise<void> },
       metricsListen: Address | null,

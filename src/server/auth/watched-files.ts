@@ -1,8 +1,8 @@
 /**
  * Reads files again while the server runs, such as certificates.
  *
- * Invariants: a disk that hangs never blocks the main thread. It blocks at most one thread of the
- * pool, which the log needs too, because all these reads take turns.
+ * Invariants: a disk that hangs never blocks the main thread. These reads run one at a time, so
+ * they block at most one thread of Node's pool, which the write-ahead log needs too.
  */
 
 import { constants } from 'node:fs';
@@ -13,13 +13,16 @@ import type { Clock, Timer } from '../../base/clock.js';
 const reloadMillis = 1000;
 const readMillisMax = 5000;
 
-/** Otherwise a named pipe without a writer would never open. */
+/** Files are opened without blocking. Otherwise opening a named pipe without a writer would never
+ * return. */
 const flag = constants.O_RDONLY | (constants.O_NONBLOCK ?? 0);
 
-/** The read in progress; it never rejects. */
+/** The end of the chain of all reads, which run one at a time. This promise never rejects. */
 let lastRead: Promise<unknown> = Promise.resolve();
 
-/** Reads a file. @throws Error with the code ETIMEDOUT if it takes too long; the read goes on */
+/** Reads a file with a time limit.
+ * @throws Error with the code ETIMEDOUT if it takes too long; a read that has begun is not
+ * cancelled */
 export function readInTime(path: string, clock: Pick<Clock, 'after'>): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const state = { isLate: false };

@@ -8,10 +8,11 @@ import { readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { QuorateError } from '../../base/errors.js';
 
-/** The keys of a key file. */
+/** Encrypts and decrypts backups with the keys of one key file. */
 export interface BackupKeys {
   encrypt(plain: Readable): Promise<Readable>;
-  /** @throws QuorateError BAD_REQUEST if no key fits. The stream fails at damaged bytes. */
+  /** Decrypts a backup. The returned stream fails at damaged bytes.
+   * @throws QuorateError BAD_REQUEST if no key fits */
   decrypt(encrypted: Readable): Promise<Readable>;
 }
 
@@ -26,7 +27,8 @@ export async function generateBackupKey(): Promise<{ text: string; publicKey: st
 const keysIn = (text: string): readonly string[] => text.match(/^[^#\s]\S*/gm) ?? [''];
 const isPublic = (key: string): boolean => key.startsWith('age1');
 
-/** The keys to which a key file with this text encrypts. @throws Error that may quote a key */
+/** The public keys for all lines of a key file; backups are encrypted to each of them.
+ * @throws Error whose message may quote a private key, so do not log it */
 export function publicKeysIn(text: string): Promise<readonly string[]> {
   const publicKeyOf = async (key: string): Promise<string> =>
     isPublic(key) ? key : (await import('age-encryption')).identityToRecipient(key);
@@ -44,7 +46,7 @@ export async function readBackupKeys(file: string): Promise<BackupKeys> {
     for (const key of await publicKeysIn(text)) encrypter.addRecipient(key);
     for (const key of keysIn(text)) if (!isPublic(key)) decrypter.addIdentity(key);
   } catch {
-    // The library's message may quote the key.
+    // The library's error is replaced, because its message may quote a private key.
     throw new QuorateError('BAD_REQUEST', `${file} is no key file: quorate snapshot key makes one`);
   }
   const noKeyFits = (error: Error): never => {
@@ -62,7 +64,8 @@ export async function readBackupKeys(file: string): Promise<BackupKeys> {
   };
 }
 
-/** Reads one chunk at a time. `Readable.toWeb` would buffer thousands of them. */
+/** Converts a Node stream to a web stream that reads one chunk at a time. `Readable.toWeb` would
+ * buffer thousands of chunks. */
 function toWeb(stream: Readable): ReadableStream<Uint8Array> {
   return (ReadableStream as unknown as { from(chunks: Readable): never }).from(stream);
 }

@@ -1,11 +1,11 @@
 /**
- * Continuous backups, as the server sees them. While it is this server's turn, it runs an agent
- * that ships the log and takes full backups (tools/backup/continuous). It is the leader's turn, and that of
- * the next members while those before them fail (`backupStatus`). Gossip distributes what each
- * reports.
+ * Runs the continuous backups of a server. While the server is on duty for them, it runs an agent:
+ * a child process that ships the log to the backup store and takes full backups
+ * (tools/backup/continuous). The leader is on duty, and so are the next members while those before
+ * them fail (`backupStatus`). Gossip distributes what each server reports.
  *
  * Invariants: the server waits for the agent only when it stops, and not for long. If the agent
- * does not report success in time, for whatever reason, that is an alarm.
+ * does not report success in time, for whatever reason, the server raises an alarm.
  */
 
 import { rm } from 'node:fs/promises';
@@ -24,33 +24,36 @@ import {
   temporaryNameFor,
 } from './commands.js';
 
-/** Servers keep their log for this long, so that the agent can continue after an outage of the
- * store, also at another leader, milliseconds. `catch-up-bytes` limits it. */
+/** With continuous backups, servers keep their log entries for this long, milliseconds. So shipping
+ * can continue after an outage of the backup store, also under another leader. The setting
+ * `catch-up-bytes` limits the size of the kept log. */
 export const unshippedMillisMax = 300_000;
 
-/** How often a server checks whose turn it is, milliseconds. */
+/** How often a server checks whether it is on duty to ship backups, milliseconds. */
 const pollMillis = 250;
 
-/** The alarm is raised after this time without success, milliseconds: several rounds of the agent. */
+/** The backup alarm is raised after this time without success, milliseconds. It covers several
+ * rounds of the backup agent. */
 const lateMillis = 10_000;
 
-/** How long a member waits for the one before it to recover, milliseconds. Most often it is the
- * store that fails, for all of them. */
+/** How long a member waits before it ships backups in place of a member that fails to,
+ * milliseconds. Most often the cause is the backup store, which then fails for all members. */
 const substituteMillis = 60_000;
 
-/** The pause before an agent that has ended is started again, milliseconds. During an alarm it is
- * `lateMillis`. */
+/** The pause before a backup agent (a child process) that has ended is started again, milliseconds.
+ * During an alarm the pause is `lateMillis`. */
 const restartMillis = 1000;
 
-/** An agent that does not run for this long is replaced, seconds. */
+/** A backup agent (a child process) that shows no progress for this long is killed and replaced,
+ * seconds. */
 const agentSilentSecondsMax = 30;
 
 export interface BackupsDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly status: () => ClusterStatus;
-  /** Runs an agent until it fails, or the signal ends it.
-   * @param started gets a function that makes the agent ship at once */
+  /** Runs the process that ships backups until it fails, or the signal ends it.
+   * @param started gets a function that makes the process ship at once */
   readonly runAgent: (
     printed: (report: AgentReport) => void,
     end: AbortSignal,
@@ -58,16 +61,17 @@ export interface BackupsDeps {
   ) => Promise<void>;
 }
 
-/** One time in which it is this server's turn. Times are monotonic milliseconds. */
+/** One period in which this server is on duty to ship backups. Times are monotonic milliseconds. */
 interface Duty {
   readonly clusterId: string | null;
   readonly beganAt: number;
   readonly end: AbortController;
-  /** When the next agent may start; null: one runs. */
+  /** When the next backup agent may be started; null: an agent is running. */
   startAt: number | null;
-  /** The last success, or the end of the wait for another member. */
+  /** When backups last succeeded, or when this server stopped waiting for another member to ship
+   * them. The time until the alarm counts from here. */
   succeededAt: number;
-  /** The last error since then. */
+  /** The last error of the backup agent since its last success; null: none. */
   error: string | null;
 }
 
@@ -79,7 +83,8 @@ export class Backups {
   #alarm: string | null = null;
   #timer: Timer | null = null;
   #hurry = (): void => {};
-  /** Gets the last entry in the store after each round; null: the agent has ended. */
+  /** Called after each round of the backup agent with the index of the last entry in the backup
+   * store, or with null when the agent has ended. */
   #shipped = (_index: number | null): void => {};
   #finishing: Promise<void> | null = null;
 
@@ -87,7 +92,7 @@ export class Backups {
     this.#deps = deps;
   }
 
-  /** What this server tells the others. */
+  /** The state of this server's backups, for the record that it gossips to the others. */
   get report(): Pick<MemberRecord, 'backupAt' | 'backupError'> {
     return { backupAt: this.#fullAt, backupError: this.#alarm ?? undefined };
   }
@@ -99,8 +104,9 @@ export class Backups {
     });
   }
 
-  /** Has all that this server has applied shipped, if it is its turn. Call it before a stop: no
-   * other server may be left to do that. It logs a failure. */
+  /** If this server is on duty for backups, waits a few seconds until all entries that it has
+   * applied are shipped. Call it before a stop, because no other server may be left to ship them. A
+   * failure is only logged. */
   finish(): Promise<void> {
     this.#finishing ??= this.#finish();
     return this.#finishing;
@@ -108,7 +114,8 @@ export class Backups {
 
   async #finish(): Promise<void> {
     const { clock, log, status } = this.#deps;
-    // The turn must not end now, because the other servers stop too.
+    // Polling stops first. The other servers may be stopping too, and a change of the leader would
+    // end this server's duty before its last entries are shipped.
     this.#timer?.cancel();
     if (this.#duty === null) return;
     const { appliedIndex } = status();
@@ -133,7 +140,8 @@ export class Backups {
     this.stopAgent();
   }
 
-  /** Ends the agent. The next one gets the present options. */
+  /** Ends the backup agent and clears the alarm. If this server is still on duty, the next poll
+   * starts a new agent with the current options. */
   stopAgent(): void {
     this.#duty?.end.abort();
     this.#duty = null;
@@ -206,7 +214,8 @@ export async function continuousBackups(
   const { backupTo, backupEvery, backupRetention, backupKeyFile } = config;
   if (backupTo === null) return null;
   const directory = temporaryDirectory(path.resolve(config.data));
-  // What a crash has left. The agent reports an error.
+  // A crash may have left a partial backup here. A failure to remove it is ignored, because the
+  // backup agent reports its own errors.
   await rm(directory, { recursive: true, force: true }).catch(() => {});
   const args = ['agent', '--location', backupTo, '--temporary', directory];
   args.push('--every', `${backupEvery}ms`, '--retention', `${backupRetention}ms`);
@@ -220,9 +229,9 @@ export async function continuousBackups(
   });
 }
 
-/** Where a full backup is written and verified. By default it does not leave the volume of the
- * data before it is encrypted, and /tmp may be in memory. It is deleted with all its content, so
- * its name is none that an operator would choose. */
+/** The directory in which a full backup is written and verified. Unless TMPDIR is set, it is inside
+ * the data directory: unencrypted data should not leave that volume, and /tmp may be in memory. The
+ * directory is deleted with all its content, so it has a name that no operator would choose. */
 function temporaryDirectory(data: string): string {
   if (!process.env['TMPDIR']) return path.join(data, 'full-backup-in-progress.tmp');
   return temporaryNameFor('backup', data);

@@ -19,40 +19,44 @@ import { ownProgram } from '../own-program.js';
 import { localAddress } from '../remote-status.js';
 import type { ServerConfig } from '../settings/config.js';
 
-/** A line of `quorate snapshot agent`. */
+/** One line of JSON that the backup agent (`quorate snapshot agent`) prints for its server. */
 export type AgentReport =
   | {
       /** When the newest full backup was taken, milliseconds since 1970; 0: unknown, or never. */
       readonly fullAt: number;
-      /** Null: the store has all that was committed. */
+      /** Why the last round of shipping failed; null: the backup store has all that was
+       * committed. */
       readonly error: string | null;
-      /** The last entry in the store; 0: unknown. */
+      /** The index of the last log entry in the backup store; 0: unknown. */
       readonly index?: number;
     }
-  /** Why old files could not be deleted. */
+  /** Why old files could not be deleted from the backup store. */
   | { readonly notDeleted: string }
-  /** See `ShipperDeps`. */
+  /** Files have disappeared from the backup store. They are shipped again, or a full backup
+   * follows. */
   | { readonly filesLost: true };
 
-/** How a command is run. */
+/** Options for running a `quorate snapshot` command as a child process. */
 export interface CommandOptions {
-  /** Gets each line of JSON that it prints. */
+  /** Gets each line of JSON that the command prints, parsed. */
   readonly printed: (value: never) => void;
-  /** Interrupts it. The promise then rejects at once, with the reason. */
+  /** Interrupts the command. Its promise then rejects at once, with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
-  /** It gets the processor only when the server does not need it. @default false */
+  /** Whether the command runs at a lower CPU priority than the server. @default false */
   readonly isBackground?: boolean;
-  /** It is killed after this many seconds without progress. @default 300, because the sync of a
-   * large file shows none */
+  /** The command is killed after this many seconds without progress.
+   * @default 300, because the sync of a large file shows no progress */
   readonly silentSecondsMax?: number;
-  /** Gets a function that writes a line to its standard input. */
+  /** Called when the command has started, with a function that writes an empty line to the
+   * command's standard input. */
   readonly started?: (wake: () => void) => void;
 }
 
-/** How long a server that stops waits until its last writes are shipped, milliseconds. */
+/** How long a stopping server waits until its last writes are shipped to the backup store,
+ * milliseconds. */
 export const finishMillisMax = 5000;
 
-/** So much of a command's errors is kept, characters. */
+/** How much of the end of a command's standard error is kept, characters. */
 const errorsLengthMax = 4096;
 
 /** A process has this long to clean up after an interrupt, milliseconds. */
@@ -60,14 +64,15 @@ const interruptMillisMax = 5000;
 
 let reportedAtMillis = Number.NEGATIVE_INFINITY;
 
-/** Tells the process that has started this command, if it asks for that, that the work goes on. */
+/** Tells the parent process that this command is making progress, so that the parent does not kill
+ * it. It sends at most one message a second, and nothing without an IPC channel. */
 export function reportProgress(): void {
   if (!process.connected || performance.now() - reportedAtMillis < 1000) return;
   reportedAtMillis = performance.now();
   process.send?.('progress', () => {});
 }
 
-/** The options with which a command reaches this server. */
+/** The command-line options with which a child process connects to this server. */
 export function connectionTo(
   { host, port, secretFile }: Pick<ServerConfig, 'host' | 'port' | 'secretFile'>,
   server: { readonly addresses: readonly string[]; status(): ClusterStatus },
@@ -77,7 +82,7 @@ export function connectionTo(
   return connectionOptions(target, server.status().clusterId, secretFile);
 }
 
-/** The options with which a command reaches a server. */
+/** The command-line options with which a child process connects to the server at `target`. */
 export function connectionOptions(
   target: string,
   clusterId: string | null,
@@ -89,14 +94,15 @@ export function connectionOptions(
   return args;
 }
 
-/** A path in the temporary directory that is the same in each run with this data directory. So a
- * run can remove what a killed one has left. */
+/** A path in the system's temporary directory that depends only on the kind of work and on the data
+ * directory. So a process can remove what a killed predecessor has left. */
 export function temporaryNameFor(work: 'backup' | 'restore', data: string): string {
   const id = createHash('sha256').update(path.resolve(data)).digest('hex').slice(0, 16);
   return path.join(os.tmpdir(), `quorate-${work}-${id}`);
 }
 
-/** Has another process save and verify a backup. Rejects with one line. @returns its summary */
+/** Saves and verifies a backup in a child process. Rejects with a one-line message.
+ * @returns the summary that the process has printed */
 export async function saveByCommand(
   file: string,
   connection: readonly string[],
@@ -110,16 +116,17 @@ export async function saveByCommand(
   return summary;
 }
 
-/** Runs `quorate snapshot …`. Its standard input is open as long as this process lives. Rejects
- * with the last line of its errors. */
+/** Runs `quorate snapshot …` as a child process, whose standard input stays open as long as this
+ * process lives. If the command fails, rejects with its last error message. */
 export function runSnapshotCommand(
   args: readonly string[],
   { printed, signal, isBackground = false, silentSecondsMax = 300, started }: CommandOptions,
 ): Promise<void> {
-  // It shares the memory of this server's container. By default, V8 and glibc would keep about
-  // 100 MiB more for garbage.
+  // The child process shares the memory of this server's container. With their default settings, V8
+  // and glibc would keep about 100 MiB more for garbage.
   const NODE_OPTIONS = `${process.env['NODE_OPTIONS'] ?? ''} --max-semi-space-size=2`;
-  // A login in the server's environment would take the place of the secret.
+  // If the command gets the secret, login variables are removed from its environment, because it
+  // would use them in place of the secret.
   const isKept = (name: string): boolean =>
     !args.includes('--secret-file') || !/^QUORATE_(?:USER|PASSWORD|TOKEN|TLS_)/.test(name);
   const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => isKept(name)));
@@ -131,7 +138,8 @@ export function runSnapshotCommand(
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
     }) as ChildProcessWithoutNullStreams;
     let errors = '';
-    // Counted, not measured: the whole machine may have been suspended.
+    // Seconds are counted by the timer, not read from a clock. Otherwise the command would be
+    // killed after the whole machine was suspended.
     let silentSeconds = 0;
     const watchdog = setInterval(() => {
       if (++silentSeconds <= silentSecondsMax) return;
@@ -156,10 +164,10 @@ export function runSnapshotCommand(
       child.unref();
       end(error);
     };
-    // The command then removes what it has written.
+    // SIGINT lets the command remove the files that it has written.
     const interrupt = (): void => giveUp('SIGINT', signal?.reason);
     child.on('error', end).on('message', progressed);
-    // It could not be started, and the error follows.
+    // Without a pid, the process could not be started. The `error` event follows, and rejects.
     if (child.pid === undefined) return;
     process.once('exit', interrupt);
     signal?.addEventListener('abort', interrupt);
@@ -182,7 +190,8 @@ export function runSnapshotCommand(
   });
 }
 
-/** Null for other text: NODE_OPTIONS can make a process print anything. */
+/** Parses a line of a command's output as JSON. Returns null for other text, because NODE_OPTIONS
+ * can make a process print anything. */
 function parsed(line: string): unknown {
   try {
     return line.startsWith('{') ? JSON.parse(line) : null;
@@ -191,12 +200,13 @@ function parsed(line: string): unknown {
   }
 }
 
-/** Has the system prefer this server, where it lets us: when memory ends, and for the processor. */
+/** Makes a child process the first to be killed when memory runs out, and lowers its CPU priority
+ * if `isBackground`. Both are skipped where the system does not allow them. */
 function demote(pid: number, isBackground: boolean): void {
   try {
     if (isBackground) os.setPriority(pid, os.constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {
-    // The unit of systemd forbids it.
+    // Our systemd unit forbids changing priorities. The command then runs at the normal priority.
   }
   writeFile(`/proc/${pid}/oom_score_adj`, '1000').catch(() => {});
 }

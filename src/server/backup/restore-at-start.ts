@@ -1,6 +1,6 @@
 /**
- * Carries out the setting `restore-from` before a server opens its data directory. The rules of
- * a restore request are in tools/backup/continuous/restore-request.ts.
+ * Carries out the setting `restore-from` before a server opens its data directory. The rules that
+ * let only one server restore the cluster are in tools/backup/continuous/restore-request.ts.
  */
 
 import { QuorateError } from '../../base/errors.js';
@@ -14,14 +14,16 @@ import type { ServerConfig } from '../settings/config.js';
 import { clusterNameDefault } from '../settings/settings.js';
 import { runSnapshotCommand } from './commands.js';
 
-/** A line of `quorate snapshot restore-once`: progress, a warning, or at last the claim. */
+/** One line of JSON from `quorate snapshot restore-once`: progress, a warning, or the final result,
+ * which names the server that has claimed the restore. */
 export type RestoreReport =
   | { readonly step: string; readonly done: number; readonly total: number }
   | { readonly warning: string }
   | { readonly server: string; readonly file: string; readonly hasRestored: boolean };
 
-/** Does nothing without the setting, or for a server that has been a member.
- * @throws QuorateError when the restore request cannot be read, or the restore fails. */
+/** Restores the data directory from the backups in `restore-from`. Does nothing without that
+ * setting, or for a server that has been a member.
+ * @throws QuorateError when the request to restore cannot be read, or the restore fails. */
 export async function restoreAtStart(
   { restoreFrom, restoreTo, backupKeyFile, data, id, cluster }: ServerConfig,
   log: Log,

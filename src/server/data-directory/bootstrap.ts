@@ -1,6 +1,7 @@
 /**
- * Creates a cluster of one, with the same record that several servers sign together
- * (cluster/bootstrap/rules/bootstrap-record.ts). Also provides hash and random values for both.
+ * Creates a cluster with a single member, from the same kind of bootstrap record that several
+ * servers sign together (cluster/bootstrap/rules/bootstrap-record.ts). Also provides the hash
+ * function and the random values for both ways.
  */
 
 import { createHash, randomBytes } from 'node:crypto';
@@ -27,7 +28,8 @@ export function randomHex(bytes = 16): string {
   return randomBytes(bytes).toString('hex');
 }
 
-/** Creates a cluster with this server as its only voter. Its id is the hash of the record. */
+/** Creates the membership and the start of the log for a new cluster with this server as its only
+ * voter. The cluster's id is the hash of its bootstrap record. */
 export function bootstrapAlone(
   clusterName: string,
   self: BootstrapMember,
@@ -38,17 +40,17 @@ export function bootstrapAlone(
   return { membership, base: bootstrapBase(record) };
 }
 
-/** The expected owner of a directory. */
+/** The server and the cluster to which a data directory must belong. */
 interface Owner {
   readonly serverName: string;
-  /** Null: any. */
+  /** The cluster that the directory must belong to; null: any. */
   readonly clusterName: string | null;
 }
 
 /**
  * Reads the bootstrap record that this server has signed to create a cluster with others; null:
- * none. The record binds a server that is in no cluster yet, so an unreadable one is rejected. A
- * member no longer needs it, so a damaged one must not stop its start.
+ * none. The record binds a server that is in no cluster yet, so such a server must not start if the
+ * record is unreadable. A member no longer needs the record, and starts even if it is damaged.
  *
  * @throws QuorateError when it is damaged, or binds the directory to another name or cluster.
  */
@@ -60,7 +62,8 @@ export async function readBootstrap(
 ): Promise<SignedBootstrap | null> {
   const { directory } = checked;
   const signed = await promised<SignedBootstrap | null>((done) => loadBootstrap(checked, done), {
-    // With a new directory, this is a new server that has signed nothing.
+    // This advice is safe, because with a new directory the server is a new one that has signed
+    // nothing.
     DAMAGED: 'move the directory away and start this server again',
   }).catch((error: unknown) => {
     const isDamage = hasCode(error, 'DAMAGED');
@@ -89,7 +92,8 @@ export async function readBootstrap(
   return signed;
 }
 
-/** Renames a damaged record. Otherwise it would bind this server again after an eviction. */
+/** Renames a member's damaged bootstrap record. Otherwise the file would block this server's start
+ * after an eviction, when it is no member any more. */
 function setAside(directory: string, log: Log): null {
   const file = `${directory}/bootstrap.json`;
   fs.renameSync(file, `${file}.damaged`);

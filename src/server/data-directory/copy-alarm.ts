@@ -3,7 +3,8 @@
  * were created from one image. Each of the two may have voted or acknowledged entries without the
  * other. There are two ways to find out:
  *
- *  - Other members are linked with both, and report it (transport/libp2p/connections/copy-detector.ts).
+ *  - Other members are linked with both, and report it
+ *    (transport/libp2p/connections/copy-detector.ts).
  *  - A cluster of one has no other member. But a server may answer a dial with this server's own
  *    key. That may be this server itself, under another name or behind a port mapping. So the alarm
  *    requests its status, as a client, and compares run ids.
@@ -27,9 +28,9 @@ const warnEveryMillis = 60_000;
 export interface CopyAlarmDeps {
   readonly clock: Clock;
   readonly log: Log;
-  /** The status of this process. */
+  /** Returns the cluster's status as this process sees it. */
   readonly status: () => ClusterStatus;
-  /** The status of the server at an address. Rejects when it does not answer. */
+  /** Requests the status of the server at an address. Rejects if that does not answer in time. */
   readonly ask: (address: string) => Promise<ClusterStatus>;
   /** Must end the process at once, and prevent further use of the directory (copy-mark.ts). */
   readonly stop: (reason: string) => void;
@@ -62,7 +63,8 @@ export class CopyAlarm {
     }
   }
 
-  /** Called when a server with this server's own key answers at an address. */
+  /** Called when a server with this server's own key answers at an address. Compares run ids to
+   * find out whether that is this process itself, or one on a copy of its data directory. */
   ownKeyAt(address: string): void {
     const { clock } = this.#deps;
     if (clock.monotonicMillis() < (this.#notBefore.get(address) ?? 0)) return;
@@ -91,7 +93,8 @@ export class CopyAlarm {
     // A process that has served no client can end without harm. If both have served clients, it is
     // unknown whose writes count.
     const mayGoOn = self.run?.hasServed === true && other.self.run?.hasServed !== true;
-    // Other members can decide better: they are connected to both.
+    // In a cluster with other members, this server only reports the copy. Those members can decide
+    // better which process must end, because they are connected to both.
     const hasOtherMembers = members.length > 1;
     if (self.memberId === null || hasOtherMembers || mayGoOn) {
       const todo = 'stop that one, and start it with an empty data directory';

@@ -17,25 +17,29 @@ import { syncDirectory } from '../../storage/store/store-files.js';
 
 const markSchema = v.object({ incarnation: v.string(), reason: v.string() });
 
-/** The contents of the mark. Its time is only for people. */
+/** The contents of ran-twice.json, which marks a data directory of which a copy was in use. The
+ * time is only for people. */
 type Mark = v.InferOutput<typeof markSchema> & { readonly time?: string };
 
 const nameOf = (directory: string): string => `${directory}/ran-twice.json`;
 
-/** Marks the directory, synchronously: the process must send nothing more, and ends afterwards. */
+/** Writes the file that marks a data directory as copied. It is synchronous, because the process
+ * must send nothing more, and ends afterwards. */
 export function markCopied(directory: string, mark: Mark, log: Log): void {
   try {
     const text = `${JSON.stringify(mark, null, 2)}\n`;
     fs.writeFileSync(nameOf(directory), text, { mode: 0o600, flush: true });
     syncDirectory(directory);
   } catch (error) {
-    // Ending the process matters more.
+    // The error is only logged, because the caller must still end the process, which matters more
+    // than the mark.
     log.error({ error: (error as Error).message }, 'the data directory could not be marked');
   }
 }
 
 /**
- * Rejects a marked directory, unless an operator has removed the mark.
+ * Refuses a data directory that is marked because a copy of it was in use. An operator may remove
+ * the mark.
  * @throws QuorateError with one line that says what to do.
  */
 export function rejectIfCopied(directory: string, incarnation: string): void {
@@ -51,7 +55,8 @@ export function rejectIfCopied(directory: string, incarnation: string): void {
   );
 }
 
-/** Null: the mark is unreadable, so it may be of this incarnation. */
+/** Reads the mark of a copied data directory. Returns null if the mark is unreadable; the caller
+ * must then assume that it applies. */
 function readMark(path: string): Mark | null {
   try {
     return parseJson(markSchema, fs.readFileSync(path), path);

@@ -57,11 +57,12 @@ import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
 import { removeState, stateDirectories, withState } from './snapshots.js';
 import { storeScrub } from './store-scrub.js';
 
-/** The directory and its expected owner. */
+/** The path of a data directory, and the server and cluster to which it must belong. */
 export interface DirectoryOptions {
   readonly path: string;
   readonly serverName: string;
-  /** Null: it was given no name, so the directory may be of any cluster. */
+  /** The cluster that the directory must belong to; null: the settings name none, so any is
+   * accepted. */
   readonly clusterName: string | null;
   /** Rate at which files are checked for damage while a member runs. @default 0: never */
   readonly scrubBytesPerSecond?: number;
@@ -111,7 +112,8 @@ export async function openDataDirectory(
   }
 }
 
-/** What is held while the directory is open. */
+/** The dependencies of an open data directory, with the lock and the disk that it releases when it
+ * closes. */
 interface HeldDeps extends DirectoryDeps {
   readonly lock: DirectoryLock;
   readonly disk: NodeDisk;
@@ -148,7 +150,8 @@ async function newIdentity(): Promise<Identity> {
   return { privateKey: await generatePeerKey(), incarnation: randomHex(), membership: null };
 }
 
-/** A server writes its identity first. So without one, these files are not its own to delete. */
+/** Throws if a directory without identity.json has a log or a state. A server writes its identity
+ * first, so such files are not its own, and a new server must not delete them. */
 function rejectUnownedFiles(path: string): void {
   if (fs.existsSync(`${path}/log`)) {
     throw new QuorateError(
@@ -165,23 +168,25 @@ function rejectUnownedFiles(path: string): void {
 
 /** A data directory that this process has opened and locked. */
 export class OpenDirectory implements DataDirectory, BootstrapStore {
-  /** What this incarnation has signed to create a cluster with others; null: nothing. */
+  /** The bootstrap record that this server has signed to create a cluster with others; null:
+   * none. */
   readonly signed: SignedBootstrap | null;
-  /** The store that was opened last. It may be closed by now. */
+  /** The LMDB store that was opened last, which may be closed by now; null: none was opened yet. */
   store: LmdbStore | null = null;
-  /** Last known addresses of peers, as the previous run saved them. */
+  /** The last known addresses of peers. At the start they come from peers.json. */
   addresses: readonly PeerAddresses[];
-  /** Size of a segment of its log, bytes. */
+  /** The size of one segment file of the write-ahead log, bytes. */
   readonly segmentBytes: number;
-  /** How much of the log its disk can keep for servers that are behind, bytes. */
+  /** How much of the log the disk can keep for servers that are behind, bytes. */
   readonly keptBytesMax: number;
   readonly #options: DirectoryOptions;
   readonly #deps: HeldDeps;
   readonly #files: ReturnType<typeof directoryAt>;
   #identity: Identity;
-  /** Whether the identity is on disk. */
+  /** Whether identity.json exists. A new server has its identity only in memory at first. */
   #isWritten: boolean;
-  /** Resolves when no small file is being written. */
+  /** Resolves when all queued writes of the small JSON files (identity, bootstrap, peers) have
+   * ended. */
   #writing: Promise<void> = Promise.resolve();
   #isClosed = false;
 
@@ -258,7 +263,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
 
   /** Creates an empty log, then makes this server the member that owns it, durably. */
   async initializeLog(membership: Membership, base: LogBase): Promise<OpenedLog> {
-    // A log without an identity would be a damaged directory.
+    // The identity is written first. After a crash, a log without an identity would count as a
+    // damaged directory.
     await promised((done) => this.keepIdentity(done));
     const opened = await promised<OpenedLog>((done) => this.createLog(membership, base, done));
     await promised((done) => this.saveMembership(membership, done));
@@ -310,7 +316,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void {
     installSnapshot(this.#files, this.#walOptions(membership), this.#walDeps(), (error) => {
-      // Ignores the mark of `distrust`, so that a member found wrong meanwhile can end in order.
+      // This bypasses the check in `openLog` for the mark that `distrust` writes. So a member whose
+      // state was found wrong during the installation can still shut down in order.
       this.#openLog(membership, signal).then(
         (opened) => done(error, opened),
         (problem: unknown) => done(diskErrorOf(problem), null),
@@ -325,10 +332,12 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     );
   }
 
-  /** Lets this server start over, with a new incarnation. Renames its log, which must be closed. If
-   * this is interrupted, the next opening of the directory completes it.
-   * @param privateKey a new one if the cluster does not know that the old member is gone: two
-   * members cannot have one key. */
+  /**
+   * Lets this server start over as a new one, with a new incarnation. Renames its log, which must
+   * be closed. If this is interrupted, the next opening of the directory completes it.
+   * @param privateKey a new key if the cluster does not know that the old member is gone, because
+   * two members cannot have one key
+   */
   async setAside(membership: Membership, privateKey = this.#identity.privateKey): Promise<void> {
     const { clusterName, clusterId, memberId } = membership;
     const { clock, log } = this.#deps;
@@ -340,9 +349,12 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     setLogAside(this.#options.path, former, log);
   }
 
-  /** Makes this an empty directory again, durably, after its server has given up its cluster. The
-   * log must be closed. It is deleted when the next one is created. The key is new, because a copy
-   * of this directory may give up its cluster too. @param giveUp ends a wait for disk space */
+  /**
+   * Gives the directory a new identity without a cluster, durably, after its server has abandoned
+   * an unused cluster. The log must be closed; it is deleted when the next log is created. The key
+   * is new, because a copy of this directory may abandon its cluster too.
+   * @param giveUp ends a wait for disk space
+   */
   async reset(giveUp: AbortSignal): Promise<void> {
     const empty = await newIdentity();
     const save = (done: (error: DiskError | null, result: null) => void): void => {
@@ -354,13 +366,15 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     await promised((done) => new SpaceWaiter(this, this.#deps).repeat(save, done, giveUp));
   }
 
-  /** Marks the directory, durably: until `setAside`, no start may continue from it.
-   * @param error the reason, one line. */
+  /** Durably marks the directory's state as wrong. Until `setAside`, `openLog` refuses the
+   * directory.
+   * @param error the reason, in one line */
   distrust(error: string): Promise<void> {
     return promised((done) => this.#saveIdentity((identity) => ({ ...identity, error }), done));
   }
 
-  /** Writes the group of a restored server (cluster/bootstrap/rules/restored-start.ts), durably. */
+  /** Durably records the names of the servers that were restored together with this one
+   * (cluster/bootstrap/rules/restored-start.ts). */
   saveGroup(group: readonly string[], done: Done): void {
     const { restored } = this.#identity;
     assert(restored !== undefined, 'only a restored server has a group');
@@ -373,12 +387,13 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   }
 
   saveIncarnation(incarnation: string, done: Done): void {
-    // The record that the old incarnation signed stays in its file, but is void from now on.
+    // The bootstrap record that the old incarnation signed need not be deleted: `readBootstrap`
+    // ignores a record of another incarnation.
     this.#saveIdentity((identity) => ({ ...identity, incarnation }), done);
   }
 
   saveAddresses(addressBook: readonly PeerAddresses[]): void {
-    // The last addresses may arrive when another process already uses the directory.
+    // Addresses may still arrive after `close`, when another process may already use the directory.
     if (this.#isClosed) return;
     this.addresses = addressBook;
     const saveIfLatest: Step = (done) => {
@@ -390,8 +405,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     });
   }
 
-  /** Releases the directory when nothing is written there any more: the next process uses the same
-   * names. The log must be closed before. */
+  /** Waits for pending writes, and then releases the directory's lock. A late write would collide
+   * with the next process, which uses the same file names. The log must be closed before. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#writing;
@@ -403,12 +418,14 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   #write(write: Step, done: Done): void {
     this.#writing = this.#writing.then(async () => {
       const [error] = await attempted(write);
-      // Outside the promise, so that what it throws is an ordinary exception.
+      // `done` runs outside the promise, so that an error that it throws is an ordinary uncaught
+      // exception, and does not break the chain of writes.
       process.nextTick(done, error);
     });
   }
 
-  /** @param change gets the identity that the writes before this one have left */
+  /** Queues a durable change of identity.json.
+   * @param change gets the identity as all earlier queued writes have left it */
   #saveIdentity(change: (identity: Identity) => Identity, done: Done): void {
     this.#write((saved) => {
       const identity = change(this.#identity);
@@ -422,7 +439,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     }, done);
   }
 
-  /** Adds its state to a log, and the scrubber, which checks their files while they are in use. */
+  /** Opens the state that belongs to an opened log, and adds a scrubber, which checks the files of
+   * both for damage while they are in use. */
   async #withState(
     { clusterId }: Membership,
     wal: OpenedWal,

@@ -61,7 +61,8 @@ function makeDirectories(path: string): void {
     fs.mkdirSync(path, { mode: 0o700 });
     syncDirectory(parent);
   } catch (error) {
-    // Another process may have just created it, and this user may be unable to open the parent.
+    // The error is ignored if the directory exists now: another process may have just created it,
+    // or this user may be unable to open the parent for the sync.
     if ((error as NodeJS.ErrnoException).code === 'EIO' || !fs.existsSync(path)) throw error;
   }
 }
@@ -77,8 +78,9 @@ export function lockStopped(path: string): Promise<DirectoryLock> {
   return locked(path, {}, 'BAD_REQUEST', 'stop that server first');
 }
 
-/** Like `lockStopped`, if the directory has one of these files. @throws QuorateError if it has
- * none. */
+/** Takes the lock of a stopped server's data directory, after checking that it has one of the files
+ * in `names`.
+ * @throws QuorateError if it has none, or a server runs on it */
 export function lockDataDirectory(path: string, names = ['identity.json']): Promise<DirectoryLock> {
   if (names.some((name) => fs.existsSync(`${path}/${name}`))) return lockStopped(path);
   const message = `${path} is not the data directory of a server (data/<SERVER_ID>)`;
@@ -104,8 +106,9 @@ async function locked(
   }
 }
 
-/** Finishes a `force-new-cluster` that was committed, and deletes the temporary files of any. The
- * directory must be locked. @throws QuorateError when the disk fails. */
+/** Finishes a `force-new-cluster` that was interrupted after its commit point, and deletes the
+ * temporary files of any such command. The directory must be locked.
+ * @throws QuorateError when the disk fails. */
 export async function settleSwitch(path: string): Promise<void> {
   const { work } = switchPaths(path);
   if (!fs.existsSync(work)) return;

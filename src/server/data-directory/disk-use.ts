@@ -8,10 +8,11 @@ import type { DiskSpace } from '../../replica/part-deps.js';
 
 const refreshMillis = 1000;
 
-/** Gossip sends each new percentage to all members, so it changes once a minute at most. */
+/** The reported percentage of used disk space changes at most this often, milliseconds, because
+ * gossip sends each new value to all members. */
 const percentMillis = 60_000;
 
-/** The last known figures of a disk. */
+/** The last known size and free space of a disk, refreshed in the background. */
 export class DiskUse {
   readonly #path: string;
   #stats: StatsFs | null = null;
@@ -24,7 +25,8 @@ export class DiskUse {
     this.#refresh();
   }
 
-  /** Null: unknown. Some network file systems do not report their size. */
+  /** The disk's total and free bytes; null: unknown. Some network file systems do not report their
+   * size. */
   space(): DiskSpace | null {
     this.#refresh();
     if (this.#stats === null || this.#stats.blocks === 0) return null;

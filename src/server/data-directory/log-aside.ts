@@ -11,10 +11,11 @@ import * as fs from 'node:fs';
 import type { Log } from '../../base/log.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
 
-/** How many are kept: the newest, and one more to compare it with. */
+/** How many logs that were set aside are kept: the newest, and one more to compare it with. */
 const keptMax = 2;
 
-/** An operator's archive or renamed copy of such a log does not match. */
+/** Matches the directory name of a log that was set aside. It is strict, so that an operator's
+ * archive or renamed copy of such a log is never deleted. */
 const namePattern = /^put-out-(.{10}T)(..)-(..)-(.{7})-member-\d+$/;
 
 /** A name for the log of a member that is set aside in `directory`. Names sort by age, even if the
@@ -25,21 +26,23 @@ export function asideName(directory: string, memberId: number, wallMillis: numbe
   return `put-out-${when.toISOString().replaceAll(':', '-')}-member-${memberId}`;
 }
 
-/** The time in a name, milliseconds since 1970; 0: none. */
+/** The time in the name of a log that was set aside, milliseconds since 1970; 0: the name has
+ * none. */
 function millisOf(name: string): number {
   const [, day = '', ...time] = namePattern.exec(name) ?? [];
   return Date.parse(day + time.join(':')) || 0;
 }
 
-/** The names of all logs that were set aside there, oldest first. */
+/** The names of all logs that were set aside in a data directory, oldest first. */
 function namesAside(directory: string): readonly string[] {
   const names = fs.readdirSync(directory);
   return names.filter((name) => namePattern.test(name)).sort();
 }
 
 /**
- * Moves `log` to its new place in the data directory, unless that exists. Durable when it returns.
- * A log that appears later belongs to a new attempt to join, and stays.
+ * Renames the subdirectory `log` to `former.log`, unless that name exists. The rename is durable
+ * when this returns. A `log` that appears after the rename belongs to a new attempt to join, and
+ * stays.
  * @throws Error of the file system.
  */
 export function setLogAside(directory: string, former: { readonly log: string }, log: Log): void {
@@ -50,7 +53,8 @@ export function setLogAside(directory: string, former: { readonly log: string },
     fs.renameSync(from, to);
     log.info({ log: to }, 'log set aside');
   }
-  // Needed even if the log was already moved: that may not be on disk yet.
+  // The sync is needed even if an earlier process has moved the log, because that rename may not be
+  // on disk yet.
   syncDirectory(directory);
   deleteOldest(directory, log);
 }
@@ -65,10 +69,11 @@ function deleteOldest(directory: string, log: Log): void {
   }
 }
 
-/** Whether the disk has space for a new log like this one, and as much again to work with. */
+/** Whether the disk has free space for twice the size of the log at `path`: for a new log, and as
+ * much again to work with. */
 function hasSpaceLike(path: string): boolean {
   const sizes = fs.readdirSync(path).map((name) => fs.lstatSync(`${path}/${name}`).size);
   const { blocks, bavail, bsize } = fs.statfsSync(path);
-  // Some network file systems do not report their size.
+  // Some network file systems report 0 blocks. They count as having enough space.
   return blocks === 0 || bavail * bsize >= 2 * sizes.reduce((sum, bytes) => sum + bytes, 0);
 }

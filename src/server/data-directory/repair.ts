@@ -7,9 +7,9 @@
  *
  * Invariant: nothing is set aside before a leader of that cluster has answered. The leader must
  * have this server as a member, and a majority without it must have confirmed the leader since the
- * request: one that has not yet noticed the loss of its majority may need this very log. Without a
- * leader, the log may be needed for `force-new-cluster`. So the server keeps asking, since the
- * others may still be starting, and can be stopped at any time.
+ * request: a leader that has not yet noticed the loss of its majority may need this very log.
+ * Without a leader, the log may be needed for `force-new-cluster`. So the server keeps asking,
+ * since the others may still be starting, and can be stopped at any time.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -25,7 +25,8 @@ import type { ServerConfig } from '../settings/config.js';
 import { seedSources } from '../settings/seed-sources.js';
 import type { OpenDirectory } from './data-directory.js';
 
-/** Time between two rounds of requests, milliseconds: an election takes no longer. */
+/** Time between two rounds of asking the other members for a leader, milliseconds. An election
+ * takes no longer. */
 const pauseMillis = 1000;
 
 /** How often to log what the server waits for, milliseconds. */
@@ -34,7 +35,7 @@ const reportMillis = 60_000;
 export interface RepairDeps {
   readonly clock: Clock;
   readonly log: Log;
-  /** Where other members may be. */
+  /** The addresses at which other members may be reached. */
   readonly seeds: Seeds;
   /** Requests the status of a server, after a majority has confirmed its leader. Rejects on a
    * timeout, or when `giveUp` is aborted. */
@@ -43,7 +44,8 @@ export interface RepairDeps {
   readonly setAside: () => Promise<void>;
 }
 
-/** What the status of another server means for the damaged one. */
+/** What a damaged server has learned from another server: who leads, and whether the damaged server
+ * is still a member. */
 interface Answer {
   /** Name of the leader. */
   readonly leader: string;
@@ -113,7 +115,8 @@ async function firstAnswer(
   return null;
 }
 
-/** Evaluates a status; null: it reports no leader of that cluster. */
+/** Reads from another server's status who leads, and whether this server is still a member. Returns
+ * null if the status shows no other leader of this cluster, or may be out of date. */
 function answerIn(
   { clusterId, leader, members, self }: ClusterStatus,
   membership: Membership,
@@ -121,7 +124,8 @@ function answerIn(
   if (clusterId !== membership.clusterId || leader === null) return null;
   if (leader.memberId === membership.memberId) return null;
   const isMember = members.some(({ memberId }) => memberId === membership.memberId);
-  // A follower may not have applied the admission yet; the leader has.
+  // Only the leader's status proves that this server is no member. A follower may not have applied
+  // this server's admission yet.
   const isSure = isMember || self.memberId === leader.memberId;
   return isSure ? { leader: leader.name, isMember } : null;
 }
@@ -138,7 +142,7 @@ function pause(clock: Clock, giveUp: AbortSignal): Promise<void> {
   });
 }
 
-/** How many addresses an evicted server asks in each round. */
+/** Most addresses at which an evicted or damaged server looks for its cluster. */
 const seedsMax = 64;
 
 /**
@@ -153,7 +157,7 @@ export async function repairDirectory(
   { config, directory, log }: { config: ServerConfig; directory: OpenDirectory; log: Log },
   giveUp: AbortSignal,
 ): Promise<boolean> {
-  // The cluster in a restored directory has no other members.
+  // A cluster that was just restored from a backup has no other members from which to repair.
   if (!config.repair || directory.identity.restored !== undefined) return false;
   const { membership } = directory;
   const sources = seedSources(config);
@@ -171,7 +175,8 @@ export async function repairDirectory(
   return await setAsideIfClusterWorks(error, membership, deps, giveUp).finally(() => seeds.stop());
 }
 
-/** Where an evicted server looks for its cluster: it may have been started without PEERS. */
+/** The addresses at which an evicted or damaged server looks for its cluster. They include its
+ * address book, because it may have been started without the setting `peers`. */
 export function seedsOf(
   { peers }: ServerConfig,
   { addresses, identity }: Pick<OpenDirectory, 'addresses' | 'identity'>,

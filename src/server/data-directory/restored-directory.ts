@@ -19,29 +19,32 @@ import type { OpenDirectory } from './data-directory.js';
 export interface RestoredDirectoryDeps {
   readonly directory: OpenDirectory;
   readonly log: Log;
-  /** The server may run as the only member of the restored cluster. */
+  /** Called when the server may run as the only member of the restored cluster. */
   readonly started: (membership: Membership, opened: OpenedLog) => void;
-  /** The log is set aside: the server must start over, and join at these addresses. */
+  /** Called after the restored log was set aside: the server must start over, and join the cluster
+   * at these addresses. */
   readonly setAside: (addresses: readonly string[]) => void;
   readonly fatal: (reason: string) => void;
 }
 
-/** A restored directory whose server may not be the only restored one. */
+/** Holds a data directory that was restored from a backup, while its server finds out whether other
+ * servers were restored too. */
 export class RestoredDirectory {
-  /** What the replica needs to look for the others. */
+  /** The options with which the replica looks for other restored servers. */
   readonly options: Required<Pick<ReplicaOptions, 'seeds' | 'restored'>>;
-  /** What the handshakes of this server say about it. */
+  /** The field that tells peers, in this server's handshakes, what it has restored. */
   readonly self: Pick<ReplicaOptions['self'], 'restored'>;
   readonly #membership: Membership;
   readonly #deps: RestoredDirectoryDeps;
-  /** Null while the log is closed, and once a member has it. */
+  /** The restored log; null while it is closed, and after it was handed to the running member. */
   #opened: OpenedLog | null = null;
-  /** The last write to the directory. */
+  /** Resolves when the latest write to the directory has ended. */
   #writing: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  /** Null if the server starts at once: it was not just restored, cannot meet another server, or
-   * has --leader. */
+  /** Creates a `RestoredDirectory` if the server must first look for other restored servers.
+   * Returns null if it starts at once: it was not just restored, cannot meet another server, or has
+   * --leader. */
   static of(config: ServerConfig, deps: RestoredDirectoryDeps): RestoredDirectory | null {
     const { membership, restored } = deps.directory.identity;
     if (membership === null || restored === undefined || config.leader) return null;
@@ -68,7 +71,8 @@ export class RestoredDirectory {
     this.options = {
       seeds: peers,
       restored: {
-        // It waits for all its seeds anyway.
+        // `srv` (as many servers as SRV records) needs no count here, because a restored server
+        // waits for all of its seed addresses anyway.
         expect: expect === 'srv' ? null : expect,
         saveGroup: (group, saved) => {
           const saving = promised((done) => deps.directory.saveGroup(group, done));
@@ -80,12 +84,13 @@ export class RestoredDirectory {
     };
   }
 
-  /** Takes the open log, which has shown that the directory is intact and this server's. */
+  /** Holds the opened log until the server starts the cluster or joins another. Opening it has
+   * shown that the directory is intact and belongs to this server. */
   hold(opened: OpenedLog): void {
     this.#opened = opened;
   }
 
-  /** Waits for the last write, and closes the log unless a member has it. */
+  /** Waits for the last write, and closes the log unless it was handed to the running member. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#writing;
@@ -116,7 +121,8 @@ export class RestoredDirectory {
     this.#write(moved, () => setAside(addresses));
   }
 
-  /** Goes on after a write, unless the server is being stopped. */
+  /** Calls `then` after a write to the directory, unless the server is being stopped. A failed
+   * write is fatal. */
   #write(write: Promise<unknown>, then: () => void): void {
     this.#writing = write
       .then(() => {

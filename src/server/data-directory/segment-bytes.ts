@@ -8,11 +8,12 @@ import { QuorateError } from '../../base/errors.js';
 import { mebibyte } from '../../base/text/units.js';
 import { segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 
-/** Disks of 2 GiB and more get segments of 64 MiB. The minimum suffices for elections on a full
- * disk. */
+/** A log segment takes at most 1/32 of the disk, so disks of 2 GiB and more get the full 64 MiB.
+ * The minimum size suffices for elections on a full disk. */
 const diskShare = 32;
 const segmentBytesMin = 4 * mebibyte;
-/** Three segments, one more to rewrite the last one at a start, and a reserve. */
+/** The smallest disk that a server accepts, bytes: three log segments, one more to rewrite the last
+ * segment at a start, and one in reserve. */
 const diskBytesMin = 5 * segmentBytesMin;
 
 /** How much of the log in this directory may be kept for servers that are behind, bytes: a quarter
@@ -27,7 +28,7 @@ export function keptBytesMaxFor(directory: string): number {
  * @throws QuorateError when the disk is too small. */
 export function segmentBytesFor(directory: string, bytesMax = segmentBytesMaxDefault): number {
   const { blocks, bsize } = statfsSync(directory);
-  // Some network file systems do not report their size.
+  // Some network file systems report a size of 0. They count as large enough.
   const diskBytes = blocks * bsize || Number.POSITIVE_INFINITY;
   if (diskBytes < diskBytesMin) {
     const has = Math.floor(diskBytes / mebibyte);

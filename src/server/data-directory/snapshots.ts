@@ -26,11 +26,11 @@ import { directoryAt } from './directory-access.js';
 /** Name of the store's directory within the data directory. */
 export const storeName = 'store';
 
-/** The directories that `removeState` deletes. */
+/** The subdirectories of a data directory that hold the state. `removeState` deletes them. */
 export const stateDirectories = [storeName, snapshotsDirectory, incomingDirectory] as const;
 
 /**
- * Adds its state to an opened log. After an error the log is closed.
+ * Opens the state machine's state that belongs to an opened log. After an error the log is closed.
  * @throws QuorateError when neither the store, a snapshot nor the log gives the state.
  */
 export async function withState(

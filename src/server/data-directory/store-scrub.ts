@@ -1,5 +1,6 @@
 /**
- * The scrubber's step for the store. Damage there ends in a repair, like damage that a read finds.
+ * Lets the scrubber, which checks files for damage in the background, check the LMDB store. Damage
+ * that it finds there leads to a repair, like damage that a read finds.
  */
 
 import type { Log } from '../../base/log.js';
@@ -7,7 +8,8 @@ import type { GuardedStore } from '../../replica/checkpoints/guarded-store.js';
 import type { StoreScrub } from '../../storage/offline/scrubber.js';
 import type { LmdbStore } from '../../storage/store/lmdb-store.js';
 
-/** Scrubs `engine`, and reports its damage to the store around it. */
+/** Makes the function that checks all of `engine` for damage, and reports damage to `store`, the
+ * wrapper through which the server uses the engine. */
 export function storeScrub(
   engine: Pick<LmdbStore, 'scrub'>,
   store: GuardedStore,

@@ -1,6 +1,7 @@
 /**
  * Checks that a server is protected if other machines can reach it. Each such address needs a
- * secret, or the setting `open`. For the further ports, trusted authorities are enough.
+ * secret, or the setting `open`. For the additional ports (etcd, ZooKeeper, metrics), trusted
+ * authorities are enough.
  */
 
 import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
@@ -22,7 +23,8 @@ const dangers = {
   'metrics-listen': 'see the status and the metrics',
 } as const;
 
-/** The first setting and its host at which other machines need no proof; null: there is none. */
+/** The first listen setting, with its host, at which other machines are served without
+ * authentication; null: there is none. */
 function unprotected(config: Exposed): readonly [keyof typeof dangers, host: string] | null {
   if (config.secret !== null) return null;
   if (!isLoopbackHost(config.host)) return ['listen', config.host];
@@ -42,7 +44,8 @@ function unprotected(config: Exposed): readonly [keyof typeof dangers, host: str
   return null;
 }
 
-/** Why a server must not start with these settings, and two solutions; null: it may start. */
+/** Refuses settings that let other machines in without a secret, unless `open` allows that.
+ * @returns the error, with two solutions; null: the server may start */
 export function validateExposure(config: Exposed): string | null {
   const [setting, host] = unprotected(config) ?? [];
   if (setting === undefined || config.open) return null;
@@ -64,7 +67,8 @@ export function openness(config: Exposed): string | null {
   return "anyone who can reach this server can use ZooKeeper's protocol: only ACLs protect znodes";
 }
 
-/** The warning to log at each start; null: none. */
+/** The warning about unauthenticated access that a server logs at each start; null: none is
+ * needed. */
 export function exposureWarning(config: Exposed): string | null {
   const open = openness(config);
   if (open !== null) return `this server is open: ${open}`;

@@ -14,9 +14,11 @@ const lastLineMillisMax = 300;
 
 export interface LogOutputDeps {
   readonly stream: Writable;
-  /** Lines are written again. @param lines how many were dropped before */
+  /** Called when writing works again after lines were dropped.
+   * @param lines how many were dropped */
   readonly dropped: (lines: number) => void;
-  /** Writes directly, past the stream. @returns false: it cannot be written yet. */
+  /** Writes text at once, bypassing the stream's buffer.
+   * @returns false: the output is full, so try again later */
   readonly writeNow: (text: string) => boolean;
 }
 
@@ -27,7 +29,8 @@ export class LogOutput {
 
   constructor(deps: LogOutputDeps) {
     this.#deps = deps;
-    // Each write receives its own error, and a pipe may get another reader.
+    // Errors of the stream are ignored, so that a closed pipe does not end the server. Each write
+    // gets its own error in its callback, and a pipe may get another reader.
     deps.stream.removeAllListeners('error').on('error', () => {});
   }
 
@@ -50,12 +53,14 @@ export class LogOutput {
     });
   }
 
-  /** Called when the process ends: writes the last line before all that wait. */
+  /** Called when the process ends. If lines still wait for a slow reader, writes the last line
+   * ahead of them, because it may say why the process ends. */
   end(): void {
     const { stream, writeNow } = this.#deps;
     if (stream.writableLength === 0) return;
     const pause = new Int32Array(new SharedArrayBuffer(4));
-    // The previous write may have ended in the middle of a line.
+    // The line gets a line end before it, because the previous write may have ended in the middle
+    // of a line.
     for (let millis = 0; millis < lastLineMillisMax; millis += 10) {
       if (writeNow(`\n${this.#lastLine}`)) return;
       Atomics.wait(pause, 0, 0, 10);

@@ -16,17 +16,18 @@ export interface LoggerOptions {
   readonly level: string;
   /** The server's name, on every line. */
   readonly name: string;
-  /** `text` for people, or `json`; null: text on a terminal. */
+  /** `text` for people, or `json`; null: text on a terminal, and JSON otherwise. */
   readonly format: string | null;
 }
 
 /** The log of a process. */
 export interface ProcessLog extends Log {
-  /** As in the settings. It may be changed at any time. */
+  /** The log level, with the values of the setting `log-level`. It may be changed at any time. */
   level: string;
   /** Logs the last line: why the process cannot start or continue, and what to do. */
   fatal(event: string): void;
-  /** Writes the last line, when the process ends. */
+  /** Call this just before the process exits, so that the last line gets out even if the reader is
+   * slow. */
   end(): void;
 }
 
@@ -49,7 +50,7 @@ export function createLogger(options: LoggerOptions): ProcessLog {
 
 /** Logs warnings of Node and of libraries, and uncaught errors. @param fatal ends the process */
 export function logProcessEvents(log: Log, fatal: (reason: string) => void): void {
-  // Node's own listener prints them.
+  // Node's own listener is removed, because it would print each warning again, in another format.
   process.removeAllListeners('warning');
   process.on('warning', ({ name, message }) => log.warn({ type: name }, message));
   process.on('uncaughtException', (error: unknown) => {
@@ -61,7 +62,8 @@ export function logProcessEvents(log: Log, fatal: (reason: string) => void): voi
 /** Standard error, set so that writes never block. Node itself does that for pipes and sockets. */
 function standardError(): NodeJS.WriteStream {
   const stream = process.stderr;
-  // After Ctrl-S, a terminal would block until Ctrl-Q.
+  // A terminal is made non-blocking. Otherwise, after Ctrl-S, a log message would stop the server
+  // until Ctrl-Q.
   const { _handle: handle } = stream as unknown as {
     readonly _handle?: { setBlocking?(isBlocking: boolean): void };
   };
@@ -69,9 +71,11 @@ function standardError(): NodeJS.WriteStream {
   return stream;
 }
 
-/** See `LogOutputDeps.writeNow`. */
+/** Writes to standard error at once, bypassing the stream's buffer.
+ * @returns false: the pipe is full, so try again later */
 function writeNow(text: string): boolean {
-  // The stream of a terminal uses another descriptor; this one may block for ever.
+  // Nothing is written to a terminal. Node's stream uses another descriptor for it, so this
+  // descriptor is still blocking, and the write might never return.
   if (process.stderr.isTTY) return true;
   try {
     writeSync(process.stderr.fd, text);
@@ -81,13 +85,14 @@ function writeNow(text: string): boolean {
   }
 }
 
-/** Formats lines as text. Loads its 30 files only when needed. */
+/** Returns a function that turns a JSON log line into text for people. pino-pretty has 30 files, so
+ * it is loaded only when needed. */
 function formForPeople(isTerminal: boolean): (line: string) => string {
   const pretty = createRequire(import.meta.url)('pino-pretty') as typeof import('pino-pretty');
   return pretty.prettyFactory({
     colorize: isTerminal && process.env['NO_COLOR'] === undefined,
     ignore: 'name',
-    // The same format as in JSON.
+    // Times stay in ISO 8601, the same format as in JSON logs.
     translateTime: false,
     messageFormat: '{name}: {msg}',
     singleLine: true,

@@ -6,11 +6,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Log } from '../../base/log.js';
 
-/** Files for the server itself. A busy cluster of five needs 24 for Node and the listener, 16
- * segments open for reading, and up to 20 for snapshots, connections, dials and metrics. */
+/** File descriptors that are reserved for the server itself. In a busy cluster of five, a server
+ * needs 24 for Node and the listener, 16 for log segments that are open for reading, and up to 20
+ * for snapshots, connections, dials and metrics. */
 const ownMax = 64;
 
-/** Enough for 1,000 clients. Few servers have more. */
+/** Below this limit of open files, the server logs a warning. It is enough for 1,000 clients, and
+ * few servers have more. */
 const wanted = 2048;
 
 /** The maximum number of incoming connections. Logs a warning if that is low. */
@@ -33,13 +35,15 @@ export function openFiles(): { readonly open: number; readonly most: number } | 
   }
 }
 
-/** Node has already raised its own limit to the maximum. */
+/** The limit of open files of this process; Infinity: none is known. Node has already raised the
+ * soft limit to the hard limit. */
 function openFilesMax(): number {
   try {
     const limits = readFileSync('/proc/self/limits', 'utf8');
     return limitOf(/^Max open files +(\S+)/m.exec(limits)?.[1]);
   } catch {
-    // Not Linux. The report takes about 30 ms.
+    // Systems other than Linux have no /proc. Node's diagnostic report has the limit too, but takes
+    // about 30 ms.
     const report = process.report.getReport() as {
       readonly userLimits?: { readonly open_files?: { readonly soft?: number | string } };
     };

@@ -1,16 +1,16 @@
 /**
  * Checks that a server can listen on its address before it writes anything durable. Otherwise a
  * start that creates a cluster and then fails because of its port would leave a cluster of one in
- * the data directory. The next start, now with PEERS, would continue that cluster instead of
- * joining the others. The check does not reserve the port: it may be in use when the transport
- * listens.
+ * the data directory. The next start, now with the setting `peers`, would continue that cluster
+ * instead of joining the others. The check does not reserve the port: it may be in use when the
+ * transport listens.
  */
 
 import * as net from 'node:net';
 import { listenError } from '../../transport/network/listen-error.js';
 
 /**
- * Listens for a moment.
+ * Checks that a port is free, by listening on it for a moment.
  * @param port 0: any free port.
  * @throws QuorateError with one line that names the address and says what to do.
  */

@@ -9,8 +9,8 @@ import { NetworkSecret } from '../../transport/network/network-secret.js';
 import type { ConfigResult, ServerConfig } from '../settings/config.js';
 import { settingName } from '../settings/settings.js';
 
-/** Applies a setting, for each that can change. If a function throws or rejects, the old value is
- * kept. */
+/** For each setting that can change without a restart, the function that applies a new value. If
+ * the function throws or rejects, the old value is kept. */
 export type Reloadable = {
   readonly [Name in keyof ServerConfig]?: (value: ServerConfig[Name]) => Promise<void> | void;
 };
@@ -32,7 +32,8 @@ export class Reloader {
     this.#log = log;
   }
 
-  /** Runs reloads one after the other. Never rejects; the result is in the log. */
+  /** Reads the settings again, and applies the changes through `target`. Reloads run one after the
+   * other. Never rejects; the result is in the log. */
   reload(target: Reloadable): Promise<void> {
     this.#last = this.#last.then(() => this.#reload(target));
     return this.#last;

@@ -26,7 +26,8 @@ import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';
 import { type Reloadable, Reloader } from './reload.js';
 import { notifySystemd } from './systemd.js';
 
-/** Time for a clean stop after the first signal, without that for backups, milliseconds. */
+/** The time limit for a clean stop after the first signal, milliseconds. A server with continuous
+ * backups gets `finishMillisMax` more. */
 const stopMillisUsual = 3000;
 
 /** Signals that stop a server. */
@@ -58,7 +59,8 @@ export async function runServer(
   const { config } = read;
   for (const warning of warnings) log.warn({}, warning);
   limitHeapGrowth(memoryBudget(config.memoryBytesMax));
-  // One listener for the whole run: a signal that arrives while listeners change is lost.
+  // Each signal has one listener for the life of the process, and only `stop` is replaced. A signal
+  // that arrives while listeners are exchanged would be lost.
   let stop = (): void => abandonStart(log);
   for (const signal of signals) process.on(signal, () => stop());
   const starting = startServer(config, { log, fatal: (reason) => die(log, reason) });
@@ -78,11 +80,13 @@ export async function runServer(
     return 1;
   }
   stop = stopper(server, stopMillisUsual + (config.backupTo === null ? 0 : finishMillisMax), log);
-  // Must be last: a process that waits for this line may send a signal at once.
+  // The line "listening" must come after `stop` is set, because a process that waits for the line
+  // may send a signal at once.
   announce(server, config, log);
   void notifySystemd(log);
   await server.ended;
-  // The exporter of traces may still wait for a collector that does not answer.
+  // With traces, the process exits explicitly. Their exporter may still wait for a collector that
+  // does not answer, and would keep the process alive.
   return wantsTraces() ? quit(log, 0) : 0;
 }
 
@@ -107,7 +111,8 @@ function reloadable(
       log.level = level;
     },
     secretFile: async (path) => {
-      // The first secret, or none, is used only after a restart: see below.
+      // Adding the first secret or removing the last one needs a restart, so the backup commands
+      // keep their old file in those cases.
       if (secret !== null && path !== null) (await starting).useSecretFile(path);
     },
     secret: (next) => {
@@ -126,8 +131,8 @@ function announce(server: Server, config: ServerConfig, log: Log): void {
     log.info({ secretIds: secret.ids }, 'only servers and clients with the secret can connect');
 }
 
-/** Ends a server of `quorate dev` with it, even if that was killed: then the channel between them
- * closes. */
+/** Ends this process when its parent ends, if it has an IPC channel to the parent, as under
+ * `quorate dev`. The channel closes even if the parent is killed. */
 function endWithParent(log: ProcessLog): void {
   if (process.send === undefined) return;
   if (!process.connected) quit(log, 1);
@@ -141,8 +146,9 @@ function abandonStart(log: ProcessLog): never {
   quit(log, 0);
 }
 
-/** The first signal stops the server cleanly, within a time limit. Later ones are ignored: a signal
- * for a process group arrives twice if a parent such as make passes it on. */
+/** Makes the signal handler of a running server. The first signal stops the server cleanly, within
+ * a time limit. Later signals are ignored, because a signal for a process group arrives twice if a
+ * parent such as make passes it on. */
 function stopper(server: Server, stopMillisMax: number, log: ProcessLog): () => void {
   let asked = false;
   return () => {

@@ -47,9 +47,10 @@ channel.sendmsg([b'%d\n' % os.fstat(own.fileno()).st_ino], [rights])
 os.read(0, 1)`;
 
 /**
- * Debian and Ubuntu always have Perl; Red Hat's systems have Python. Each script connects a socket,
- * sends it with its inode number over Node's channel (descriptor 3), and ends with its input. The
- * socket does not block: a receiver with a full queue must not stop the server.
+ * The helper scripts that create the socket for systemd, tried in order. Debian and Ubuntu always
+ * have Perl; Red Hat's systems have Python. Each script connects a socket, sends it with its inode
+ * number over Node's channel (descriptor 3), and ends with its input. The socket does not block: a
+ * receiver with a full queue must not stop the server.
  */
 const scripts: readonly (readonly [string, readonly string[]])[] = [
   ['perl', ['-e', perlScript, String(sendmsgNumbers[process.arch] ?? 0)]],
@@ -68,14 +69,17 @@ export async function notifySystemd(log: Log): Promise<void> {
   }
 }
 
-/** @returns whether the message was sent */
+/** Runs a helper script that passes this process a socket to systemd, and sends READY=1 on that
+ * socket.
+ * @returns whether the message was sent */
 async function notifyWith(program: string, args: readonly string[]): Promise<boolean> {
   const child = spawn(program, args, { stdio: ['pipe', 'ignore', 'ignore', 'ipc'] });
   try {
     const inode = await new Promise((resolve, reject) => {
       child.once('message', resolve).once('error', reject).once('close', reject);
     });
-    // Node has no handle for this kind of socket, but keeps it open as long as the channel.
+    // Node gives us no object for a datagram socket that it receives, but keeps its descriptor open
+    // as long as the IPC channel. So the descriptor is found by its inode.
     const descriptor = readdirSync('/proc/self/fd').find((name) => {
       const file = statSync(`/proc/self/fd/${name}`, { throwIfNoEntry: false });
       return file?.isSocket() && file.ino === inode;

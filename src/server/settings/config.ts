@@ -38,7 +38,8 @@ export type ConfigResult =
   | {
       readonly ok: false;
       readonly errors: readonly string[];
-      /** Settings needed to log the errors; an invalid one has its default. */
+      /** The settings that are needed to log the errors. If one of them is invalid, it has its
+       * default. */
       readonly readable: Pick<ServerConfig, 'id' | 'logFormat'>;
     };
 
@@ -47,7 +48,8 @@ export interface ConfigSources {
   /** Flags by setting name in camelCase; `config` names the YAML file. */
   readonly flags: RawConfig;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Options of a program that embeds a server, by setting name in camelCase. They win. */
+  /** Options of a program that embeds a server, by setting name in camelCase. They override all
+   * other sources. */
   readonly options?: RawConfig;
   /** The text of a secret, from a program that does not keep it in a file. */
   readonly secret?: string | undefined;
@@ -76,7 +78,8 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   return { ok: true, config: Object.freeze(withMissedHeartbeats(config)) };
 }
 
-/** The same settings, for a program that may change its working directory. */
+/** Makes all paths in a configuration absolute, because a program that embeds a server may change
+ * its working directory. */
 export function withAbsolutePaths(config: ServerConfig): ServerConfig {
   const values: Record<string, unknown> = { ...config };
   for (const [name, { placeholder }] of Object.entries(settings)) {
@@ -116,7 +119,8 @@ function secretOf(
   }
 }
 
-/** The value of the source that wins, and that source's name for errors; null: none has one. */
+/** Finds a setting in the source with the highest priority. Returns its raw value, and the source's
+ * name for errors; null: no source has the setting. */
 function findValue(
   name: string,
   { fallback }: Setting,
@@ -126,7 +130,8 @@ function findValue(
   const option = options[name];
   // Null in a program's options means that the setting is not given.
   if (option !== undefined && option !== null) {
-    // An empty list from a program is intended, not an unset variable.
+    // An empty list from a program is intended, and selects the default. The schema of `peers`
+    // would reject it, because from other sources it may come from an unset variable.
     const isNone = Array.isArray(option) && option.length === 0;
     return isNone ? null : { value: option, source: name };
   }
@@ -137,13 +142,14 @@ function findValue(
   // An empty variable counts as unset: make passes on unset variables as empty ones.
   if (value !== undefined && value !== '') return { value, source: variable };
   const inFile = file[settingName(name)];
-  // A list or a source of peers without a value is an error: it probably had an empty variable.
+  // In the file, a key without a value normally counts as unset. For a list or `peers-command` it
+  // is an error, because the file was probably made with an empty variable.
   const needsValue = Array.isArray(fallback) || name === 'peersCommand';
   if (inFile === undefined || (inFile === null && !needsValue)) return null;
   return { value: inFile ?? '', source: `config file: ${settingName(name)}` };
 }
 
-/** The file with settings; null: there is none. */
+/** The path of the YAML file with settings; null: none was given. */
 export function configPath({ flags, environment }: ConfigSources): string | null {
   return String(flags['config'] ?? environment['QUORATE_CONFIG'] ?? '') || null;
 }
@@ -153,7 +159,8 @@ function readFile(sources: ConfigSources, errors: string[]): RawConfig {
   if (path === null) return {};
   try {
     const text = readFileSync(path, 'utf8');
-    // Loaded only when needed: it has 72 files, and most starts read no file.
+    // The YAML parser is loaded only here, because it has 72 files, and most starts read no config
+    // file.
     const yaml = createRequire(import.meta.url)('yaml') as typeof import('yaml');
     const read: unknown = yaml.parse(text);
     if (read === null) return {};
@@ -224,7 +231,8 @@ function validateCombinations(config: ServerConfig): string[] {
     errors.push(`metrics-listen: port ${port} is that of listen: choose another`);
   }
   const exposed = validateExposure(config);
-  // If the secret file cannot be read, report only that.
+  // If a secret file was given but cannot be read, that error is enough. Advice to use a secret
+  // would mislead.
   if (exposed !== null && config.secretFile === null) errors.push(exposed);
   errors.push(...validateBackups(config), ...validateTls(config));
   if (config.zookeeperTimeoutMax < config.zookeeperTimeoutMin) {
@@ -255,7 +263,8 @@ function validateCombinations(config: ServerConfig): string[] {
   return errors;
 }
 
-/** Applies MAX_MISSED_HEARTBEATS to the election timeout. */
+/** Raises both election timeouts, if the shortest is below `max-missed-heartbeats` heartbeats.
+ * Their distance stays the same. */
 function withMissedHeartbeats(config: ServerConfig): ServerConfig {
   const least = config.heartbeatInterval * config.maxMissedHeartbeats;
   if (least <= config.electionTimeoutMin) return config;

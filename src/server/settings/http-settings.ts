@@ -24,7 +24,7 @@ import { readCertificates } from '../auth/certificate-files.js';
 import type { ServerConfig } from './config.js';
 import { memoryBudget } from './memory-budget.js';
 
-/** The hash from which etcd's ids of clusters and members come. */
+/** SHA-256 of a text. The cluster and member ids that etcd's clients see are derived with it. */
 export function hashText(text: string): Uint8Array {
   return createHash('sha256').update(text).digest();
 }
@@ -57,8 +57,8 @@ export function hostNamesOf(config: ServerConfig): readonly string[] {
   return all.map((name) => name.toLowerCase());
 }
 
-/** TLS for the port of the metrics. A client without a certificate is served as it is without TLS,
- * unless the handshake requires one. */
+/** TLS for the metrics port. A client without a certificate need not log in, just as without TLS,
+ * but the handshake itself may require a certificate. */
 export function metricsTlsOf(certificates: Certificates): MetricsTls {
   const protection = { certificates, hasSecret: false, hasUsers: false };
   return {
@@ -77,7 +77,7 @@ export function usesTls(config: Pick<ServerConfig, 'tls' | 'autoTls' | 'certFile
 export async function certificatesOf(config: ServerConfig, log: Log): Promise<Certificates | null> {
   const { tls, secret, certUsers: namesAreUsers } = config;
   if (config.certFile !== null || !usesTls(config)) return readCertificates(config, log);
-  // Loaded only here, because the encoding of certificates is large.
+  // The module is loaded only here, because the library that encodes certificates is large.
   const { ownCertificates, unverifiableCertificates } = await import('../auth/own-certificates.js');
   if (!tls) return unverifiableCertificates(hostNamesOf(config), nodeClock);
   if (secret === null) {

@@ -14,14 +14,17 @@ import type { OpenDirectory } from '../data-directory/data-directory.js';
 import type { ServerConfig } from './config.js';
 import { memoryBudget } from './memory-budget.js';
 
-/** Ticks of the core in one heartbeat: enough that two candidates seldom draw the same timeout. */
+/** Raft ticks in one heartbeat interval: enough that two candidates seldom draw the same election
+ * timeout. */
 const ticksPerHeartbeat = 5;
 
-/** `RaftOptions.unanimousTicks`, in longest election timeouts. A running voter needs one of them to
- * campaign, and up to a second to connect to a server that has started. */
+/** For this many longest election timeouts after its start, a server that knows no leader campaigns
+ * only with the pre-votes of all voters. A running voter needs one timeout to campaign, and up to a
+ * second to connect to a server that has started. */
 const unanimousTimeouts = 3;
 
-/** `RaftOptions.idlePauseTicks`, milliseconds. It is no setting, because all servers must agree. */
+/** The extra time between the heartbeats of an idle cluster, milliseconds. It is no setting,
+ * because all servers must agree on it. */
 const idlePauseMillis = 200;
 
 export function memberOptions(config: ServerConfig, directory: OpenDirectory): MemberOptions {

@@ -15,49 +15,53 @@ import { mebibyte } from '../../base/text/units.js';
 /** The least memory that a server should have, bytes. */
 export const memoryBytesAdvised = 512 * mebibyte;
 
-/** What this process can have, bytes. */
+/** The memory that is available to this process, bytes. */
 export interface Memory {
   readonly machine: number;
-  /** Limit of the container. Without a limit it is 0, or more than the machine has. */
+  /** The memory limit of the container. Without a limit it is 0, or more than the machine has. */
   readonly container: number;
   /** V8 ends the process when its heap reaches this size. */
   readonly heap: number;
 }
 
-/** The limits that follow from the setting, bytes. */
+/** The memory limits of a server's parts, derived from the setting `memory-bytes-max`, bytes. */
 export interface MemoryBudget {
-  /** The setting, or its default. */
+  /** The memory of the whole server: the setting `memory-bytes-max`, or its default. */
   readonly total: number;
-  /** The parts of the state that are not in the store: leases, streams, groups and users. */
+  /** The limit for the parts of the state that live on the heap, not in the store: leases, streams,
+   * groups and users. */
   readonly stateHeap: number;
   /** Dead objects and buffers that may gather between two full collections. */
   readonly garbage: number;
-  /** V8's young generation. */
+  /** The limit for the size of V8's young generation. */
   readonly youngGeneration: number;
-  /** Commands that wait for a majority. */
+  /** The limit for proposed commands that wait to be committed by a majority. */
   readonly uncommitted: number;
-  /** Applied entries that stay in memory for followers. */
+  /** The limit for applied log entries that stay in memory for followers. */
   readonly logTail: number;
-  /** Each queue of entries or of forwarded commands to another server. */
+  /** The limit for each send queue of entries or of forwarded commands to another server. */
   readonly peerQueue: number;
-  /** The requests, replies and watches of all clients. See `ClientMemory`. */
+  /** The limit for the requests, replies and watches of all clients. `ClientMemory` enforces it. */
   readonly clients: number;
 }
 
-/** Looks at this machine and this process. */
+/** Reads the memory of this machine, and the limits of this process's container and heap. */
 export function availableMemory(): Memory {
   const { heap_size_limit: heap } = getHeapStatistics();
   return { machine: totalmem(), container: process.constrainedMemory(), heap };
 }
 
-/** @param wanted `memory-bytes-max`; null: the container's limit, or else half of the machine */
+/** Divides a server's memory among its parts.
+ * @param wanted `memory-bytes-max`; null: the container's limit, or else half of the machine */
 export function memoryBudget(wanted: number | null, memory = availableMemory()): MemoryBudget {
   const { machine, container, heap } = memory;
   const total = wanted ?? (container > 0 && container < machine ? container : machine / 2);
-  /** Buffers stop growing where more would not make a server faster. */
+  /** A share of the total for a buffer, capped at the size above which the buffer would not make a
+   * server faster. */
   const buffer = (share: number, mebibytesMax: number): number =>
     Math.floor(Math.min(total * share, mebibytesMax * mebibyte));
-  /** Node.js has fixed the limit of the heap before it runs our code. */
+  /** A share of the total for data on the heap. It is also bounded by V8's heap limit, which
+   * Node.js fixes before it runs our code. */
   const onHeap = (share: number): number => Math.floor(Math.min(total, 2 * heap) * share);
   return {
     total: Math.floor(total),
@@ -71,8 +75,9 @@ export function memoryBudget(wanted: number | null, memory = availableMemory()):
   };
 }
 
-/** The anonymous memory of this process. Empty on systems other than Linux, which only report it
- * together with the pages of the store. @param wanted see `memoryBudget` */
+/** The anonymous memory that this process uses, and its limit. Empty on systems other than Linux,
+ * which only report it together with the mapped pages of the store.
+ * @param wanted the setting `memory-bytes-max`; null: its default */
 export function memoryUsages(wanted: number | null): readonly Usage[] {
   const path = '/proc/self/status';
   const status = existsSync(path) ? readFileSync(path, 'latin1') : '';

@@ -2,8 +2,8 @@
  * The sources of peers for networks without multicast: DNS SRV records, and a command that prints
  * addresses. cluster/discovery/seeds.ts decides when they are asked.
  *
- * Invariant: an answer has at least one address. A question that is given up leaves nothing that
- * keeps this process alive.
+ * Invariant: an answer has at least one address. A lookup that is aborted leaves nothing that keeps
+ * this process alive.
  */
 
 import { spawn } from 'node:child_process';
@@ -14,7 +14,7 @@ import type { SeedSource } from '../../cluster/discovery/seeds.js';
 import { portDefault } from './setting-kinds.js';
 import type { SettingValues } from './settings.js';
 
-/** How long a name server may take at first, milliseconds, and how often each is asked. */
+/** The first timeout for a name server, milliseconds, and how often each name server is asked. */
 const resolverOptions = { timeout: 2000, tries: 2 };
 
 /** The most that a command may print, bytes: enough for thousands of addresses. */
@@ -41,7 +41,7 @@ export function hasPeers(settings: PeerSettings): boolean {
   return settings.peers.length > 0 || seedSources(settings).length > 0;
 }
 
-/** The sources that the settings name. */
+/** The sources of peer addresses that the settings name: DNS SRV records, and a shell command. */
 export function seedSources({ peersSrv, peersCommand }: PeerSettings): readonly SeedSource[] {
   const sources: SeedSource[] = [];
   if (peersSrv.length > 0) {
@@ -54,9 +54,11 @@ export function seedSources({ peersSrv, peersCommand }: PeerSettings): readonly 
   return sources;
 }
 
-/** The targets of all names. As in etcd, it is enough if one of the names has any. */
+/** Resolves the SRV records of all names to `host:port`. As in etcd, it is enough if one of the
+ * names has records. */
 async function srvAddresses(names: readonly string[], giveUp: AbortSignal): Promise<string[]> {
-  // A new resolver reads the system's settings again, and can be cancelled alone.
+  // Each lookup gets a new resolver, which reads the system's settings again, and can be cancelled
+  // without affecting other lookups.
   const resolver = new Resolver(resolverOptions);
   giveUp.addEventListener('abort', () => resolver.cancel());
   const answers = await Promise.allSettled(names.map((name) => resolver.resolveSrv(name)));
@@ -74,13 +76,15 @@ async function srvAddresses(names: readonly string[], giveUp: AbortSignal): Prom
   throw new Error(reasons.join(', '));
 }
 
-/** Reads a command's output. One wrong word rejects all of it, since it may be an error message. */
+/** Parses the addresses that `peers-command` has printed. One invalid word rejects the whole
+ * output, since that may be an error message. */
 function addressesIn(output: string): string[] {
   const words = output.split(/[\s,]+/).filter((word) => word !== '');
   if (words.length === 0) throw new Error('it prints no address');
   return words.map((word) => {
     const parsed = parseTypedAddress(word, { port: portDefault });
-    // Tools print `None` or `null` for a missing value, and these would be valid host names.
+    // A word needs a dot or a colon. Tools print `None` or `null` for a missing value, and these
+    // would be valid host names.
     if (parsed.ok && /[.:]/.test(word)) return formatAddress(parsed.address);
     throw new Error(`it prints ${JSON.stringify(word.slice(0, 40))}, which is not host:port`);
   });
@@ -89,7 +93,7 @@ function addressesIn(output: string): string[] {
 /** Runs a command in the shell. Rejects if it fails, prints too much, or is given up. */
 function outputOf(command: string, giveUp: AbortSignal): Promise<string> {
   return new Promise((resolve, reject) => {
-    // In a process group of its own, so that all parts of a pipeline can be ended.
+    // The command gets a process group of its own, so that all parts of a pipeline can be killed.
     const detached = process.platform !== 'win32';
     const child = spawn(command, { shell: true, detached, stdio: ['ignore', 'pipe', 'pipe'] });
     child.on('error', (error) => reject(new Error(`it cannot be started: ${error.message}`)));
@@ -103,7 +107,7 @@ function outputOf(command: string, giveUp: AbortSignal): Promise<string> {
       try {
         process.kill(detached ? -pid : pid, 'SIGKILL');
       } catch {
-        // It has ended already.
+        // The command has ended already, so there is nothing to kill.
       }
     };
     const abort = (): void => end(tooSlow);

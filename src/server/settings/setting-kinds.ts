@@ -15,13 +15,14 @@ import {
 import { formatDuration, formatSize, parseDuration, parseSize } from '../../base/text/units.js';
 import { listingLimits } from '../../state/commands/cluster-commands.js';
 
-/** A kind of value. */
+/** A kind of value that a setting can have, such as a duration or a file: how it is parsed, and how
+ * the help shows it. */
 export interface SettingKind<Value> {
   /** Stands for the value in the help, such as `time`; null: the flag takes no value. */
   readonly placeholder: string | null;
   /** The limits of the value, such as `1 to 99`. */
   readonly range?: string;
-  /** All values, for a kind that has few. */
+  /** All allowed values, for a kind of setting that has only a few. */
   readonly choices?: readonly string[];
   /** Reads text from a flag or a variable, or any value from YAML or a program. The published
    * types cannot name valibot, because it is not installed with the package. @internal */
@@ -34,7 +35,8 @@ export const portDefault = 5555;
 const anyText = v.pipe(v.unknown(), v.transform(String));
 const trimmed = v.pipe(v.string(), v.trim());
 
-/** Reads any value as text. An error quotes that text, and continues with `complaint`. */
+/** Wraps a schema for text, so that it takes any value, converted to text. Its error message quotes
+ * that text, and continues with `complaint`. */
 function quoting<Value>(complaint: string, schema: v.GenericSchema<string, Value>) {
   const withMessage = v.lazy((text) => v.message(schema, `"${text}" ${complaint}`));
   return v.pipe(anyText, withMessage);
@@ -61,7 +63,8 @@ function path(placeholder: string, what: string): SettingKind<string> {
   return { placeholder, schema: v.pipe(schema, v.notValue('-', notStandardInput)) };
 }
 
-/** A place for backups. Other URLs would be taken for directories. */
+/** The location of backups: an `s3://` URL or a directory. Other URLs are rejected, because they
+ * would be taken for directories. */
 export const location: SettingKind<string> = {
   placeholder: 'location',
   schema: quoting(
@@ -88,7 +91,7 @@ export const hostPattern: SettingKind<string> = {
   ),
 };
 
-/** Yes or no. */
+/** A boolean setting. It accepts true, 1, yes and on, or false, 0, no and off. */
 export const yesOrNo: SettingKind<boolean> = {
   placeholder: null,
   schema: quoting(
@@ -100,7 +103,7 @@ export const yesOrNo: SettingKind<boolean> = {
   ),
 };
 
-/** One of these words, in any case. */
+/** A setting whose value is one of `choices`, in upper or lower case. */
 export function oneOf<Choice extends string>(
   placeholder: string,
   choices: readonly Choice[],
@@ -110,7 +113,8 @@ export function oneOf<Choice extends string>(
   return { placeholder, choices, schema: quoting(complaint, schema) };
 }
 
-/** @param parse returns null for text that is no such number */
+/** A schema that reads text as a whole number from `min` to `max`.
+ * @param parse returns null for text that is no such number */
 function numberIn(min: number, max: number, parse: (text: string) => number | null) {
   const number = v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max));
   return v.pipe(trimmed, v.nonEmpty(), v.transform(parse), number);
@@ -154,7 +158,8 @@ export function size(min: number, max: number, unitBytes = 1): SettingKind<numbe
   return { placeholder: unitBytes === 1 ? 'size' : 'n', range, schema };
 }
 
-/** A number or a time. It stays text, because another setting decides what a number means. */
+/** The kind of `auto-compaction-retention`: a number or a time. The value stays text, because
+ * `auto-compaction-mode` decides what a number means. */
 export const retention: SettingKind<string> = {
   placeholder: 'n',
   schema: quoting(
@@ -193,14 +198,15 @@ const url = v.pipe(
   v.check((text) => addressOf(text) !== null),
 );
 
-/** URLs that etcd's clients are told. */
+/** A list of URLs that etcd's clients get from `MemberList`. */
 export const urls = listOf(
   { placeholder: 'url', schema: quoting('is not a URL such as http://10.0.0.4:2379', url) },
   listingLimits.urls,
   'URLs',
 );
 
-/** @param defaults for the parts that the text omits */
+/** A schema that reads text as a host and a port.
+ * @param defaults for the parts that the text omits */
 function address(defaults: Parameters<typeof parseTypedAddress>[1]) {
   return v.rawTransform<string, Address>(({ dataset, addIssue, NEVER }) => {
     const parsed = parseTypedAddress(dataset.value, defaults);
@@ -210,8 +216,9 @@ function address(defaults: Parameters<typeof parseTypedAddress>[1]) {
   });
 }
 
-/** An address to listen on. Its type is part of `ServerConfig`, and `Address` is not public.
- * @param port the default */
+/** An address to listen on. The type is spelled out, because it is part of the public
+ * `ServerConfig`, and `Address` is not public.
+ * @param port the default port */
 export function listener(port: number): SettingKind<Readonly<{ host: string; port: number }>> {
   const noTls = 'https:// does not turn TLS on: write host:port, and see tls and cert-file';
   const schema = v.pipe(
@@ -248,7 +255,8 @@ export const advertised = listOf(
   'addresses',
 );
 
-/** Addresses of other servers. An empty list would create a cluster by accident. */
+/** Addresses of other servers. An empty list is an error, because the server would create a new
+ * cluster by accident. */
 export const peers: SettingKind<readonly string[]> = {
   placeholder: 'host:port,...',
   schema: v.pipe(

@@ -12,17 +12,20 @@ import type { ServerConfig } from './config.js';
 import { hashText } from './http-settings.js';
 import { settingName, settings } from './settings.js';
 
-/** Of these, only a departure from the default counts: paths may differ between machines, and
- * even a hash of a digest would help to guess its password. */
+/** The settings for which the summary only says whether they differ from the default, without their
+ * value. Paths may differ between machines, and even a hash of a digest would help to guess its
+ * password. */
 const switches = [
   ...['tls', 'requireClientCert', 'autoTls', 'certFile', 'trustedCaFile', 'clientCrlFile'],
   ...['certUsers', 'auditLog', 'zookeeperOpen', 'zookeeperSuperDigest', 'zookeeperJaasFile'],
 ] as const;
 
-/** Enough of a hash to tell the values of one cluster apart, bytes. */
+/** How much of a value's hash goes into the summary, bytes: enough to tell the values within one
+ * cluster apart. */
 const hashBytes = 4;
 
-/** See `MemberRecord.settings`. */
+/** Summarises the settings for backups and security that differ from the default, as words `name`
+ * or `name=hash`. The result goes into the record that the server gossips. */
 export async function settingsSummary(config: ServerConfig): Promise<string> {
   const { backupTo, backupRetention, backupKeyFile } = config;
   const compared = {
@@ -40,8 +43,9 @@ export async function settingsSummary(config: ServerConfig): Promise<string> {
   return [...hashes, ...changed].join(' ');
 }
 
-/** A file with a private key equals a file with its public key. A bad file does not stop the
- * server: the agent for backups raises the alarm. */
+/** The public keys of a backup key file, as text to compare. So a file with a private key equals a
+ * file with its public key. An unusable file does not stop the server, because the backup agent
+ * raises an alarm for it. */
 async function publicKeysOf(file: string): Promise<string> {
   try {
     const keys = await publicKeysIn(String(await readInTime(file, nodeClock)));

@@ -57,13 +57,14 @@ interface Description {
   readonly byDefault?: string | undefined;
 }
 
-/** A setting. */
+/** The definition of one setting: its kind of value, its description and its default. */
 export interface Setting<Value = unknown> extends SettingKind<unknown>, Description {
-  /** The value if no source has one. */
+  /** The default: the value if no flag, variable or file gives one. */
   readonly fallback: Value;
 }
 
-/** @param initial the default as people would write it; null or an empty list: there is none */
+/** Defines a setting.
+ * @param initial the default as people would write it; null or an empty list: there is none */
 function setting<Value, Initial extends string | null | readonly never[]>(
   kind: SettingKind<Value>,
   initial: Initial,
@@ -421,7 +422,8 @@ export type SettingValues = {
   readonly [Name in keyof typeof settings]: (typeof settings)[Name]['fallback'];
 };
 
-/** The name of a setting in files and flags. */
+/** Converts a setting's name from camel case to the form in files and flags, such as
+ * `log-level`. */
 export function settingName(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }

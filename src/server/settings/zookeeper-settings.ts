@@ -21,13 +21,13 @@ import type { ServerConfig } from './config.js';
  * other clients. */
 const socketShare = 0.9;
 
-/** What the front end gets from the server. */
+/** What the ZooKeeper front end, which serves that protocol, gets from the server. */
 interface Given extends Omit<ZooKeeperDeps, 'hash' | 'randomBytes' | 'superDigest' | 'describe'> {
-  /** Most open connections of all kinds. */
+  /** The server's limit for open connections of all kinds. */
   readonly sockets: number;
 }
 
-/** Creates the front end of a server. */
+/** Creates the part of a server that serves ZooKeeper's protocol. */
 export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKeeperFront {
   const settings = {
     timeoutMillisMin: config.zookeeperTimeoutMin,
@@ -53,14 +53,16 @@ export function createZooKeeperFront(config: ServerConfig, given: Given): ZooKee
   });
 }
 
-/** The pages of the AdminServer. HTTP is also served to clients that must log in first, but some of
- * these pages need no login. So they follow the rules of the four-letter words. */
+/** The HTTP pages of ZooKeeper's AdminServer, with access checks. HTTP is also served to clients
+ * that have yet to log in, but some of these pages need no login. So the pages follow the access
+ * rules of ZooKeeper's four-letter words. */
 export function adminServerOf(
   config: Pick<ServerConfig, 'zookeeperOpen' | 'tls' | 'trustedCaFile' | 'secret'>,
   { pages }: Pick<ZooKeeperFront, 'pages'>,
   { authorizer }: Pick<Backend, 'authorizer'>,
 ): Api {
-  // With authorities, a client of HTTP has shown its certificate, or must log in.
+  // With trusted authorities, clients on any machine may be served: an HTTP client has then shown
+  // its certificate, or must log in.
   const servesAll = config.zookeeperOpen || config.tls || config.trustedCaFile !== null;
   const isClosed = () => config.secret !== null || authorizer.hasUsers;
   const error = "only clients on the server's machine are served: see zookeeper-open";

@@ -25,7 +25,8 @@ import { programVersion } from '../program-version.js';
 import type { ServerConfig } from '../settings/config.js';
 import { SpanTracer } from './span-tracer.js';
 
-/** How long a stopping server waits for the collector, milliseconds. It has 3 s in all. */
+/** How long a stopping server waits for the trace collector, milliseconds. The whole stop may take
+ * 3 s. */
 const flushMillisMax = 1000;
 
 /** The traces of a server. */
@@ -68,7 +69,8 @@ export function startTraces(
   };
 }
 
-/** Logs the first of a row of failures. The library itself is silent. */
+/** Wraps an exporter, so that the first of consecutive failures is logged. OpenTelemetry's library
+ * itself logs nothing. */
 function withWarnings(exporter: SpanExporter, log: Log): SpanExporter {
   let isFailing = false;
   return {

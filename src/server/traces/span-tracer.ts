@@ -12,14 +12,17 @@ import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import type { Clock } from '../../base/clock.js';
 import type { MethodName, RequestTrace, Tracer } from '../../base/metrics/tracer.js';
 
-/** Most traces each second: that many of its own, and that many which clients have begun. With four
- * spans each, the library's queue of 2,048 spans lasts for a collector that takes two seconds. */
+/** Most traces a second. The limit applies twice: to traces that the server begins, and to traces
+ * that clients have begun. With four spans in each trace, the library's queue of 2,048 spans lasts
+ * for a collector that takes two seconds. */
 const tracesPerSecond = 100;
 
-/** Entries whose times are kept. A request behind more entries than that has only its own span. */
+/** How many of the newest log entries have their times kept. If a request's entry is older when the
+ * request ends, its trace has no child spans. */
 const entriesKept = 16_384;
 
-/** The errors that are an error of the server. For gRPC, the conventions list them. */
+/** For each protocol, the error codes that mark a span as failed, because the fault is the
+ * server's. For gRPC, OpenTelemetry's conventions list them. */
 const serverErrors: Readonly<Record<MethodName['protocol'], RegExp>> = {
   grpc: /^(UNKNOWN|DEADLINE_EXCEEDED|UNIMPLEMENTED|INTERNAL|UNAVAILABLE|DATA_LOSS)$/,
   batch: /^(TIMEOUT|NO_LEADER|LEADER_CHANGED|DISCONNECTED|BEHIND|STOPPING|DISK_FAILED)$/,
@@ -36,17 +39,20 @@ const headerGetter: otel.TextMapGetter<readonly string[]> = {
   },
 };
 
-/** What has happened to a log entry at this server. Monotonic milliseconds; 0: not yet. */
+/** When a log entry was written, committed and applied at this server. Monotonic milliseconds; 0:
+ * not yet. */
 interface EntryTimes {
   readonly index: number;
-  /** Shared by the entries of one write. */
+  /** The start and end of the disk write that held the entry, and its number of entries. All
+   * entries of one write share this object. */
   readonly write: { readonly from: number; to: number; readonly entries: number };
   committedAt: number;
   applyingAt: number;
   appliedAt: number;
 }
 
-/** A step of a request. */
+/** A phase of a request, such as commit or apply, that becomes a child span. Times are monotonic
+ * milliseconds. */
 interface Step {
   readonly name: string;
   readonly from: number;
@@ -55,7 +61,7 @@ interface Step {
   readonly part?: Step;
 }
 
-/** Allows `tracesPerSecond`, and as many at once after a pause. */
+/** A rate limit for traces: `tracesPerSecond` on average, and as many in a burst after a pause. */
 class Budget {
   #spentUntil = Number.NEGATIVE_INFINITY;
 
@@ -74,7 +80,8 @@ export class SpanTracer implements Tracer {
   readonly #clock: Pick<Clock, 'monotonicMillis' | 'wallMillis'>;
   readonly #budgets = { own: new Budget(), continued: new Budget() };
   readonly #entries = new Array<EntryTimes | undefined>(entriesKept).fill(undefined);
-  /** What ends requests at this moment. */
+  /** The log entry or the read index that the server is handling at this moment. Requests that end
+   * now get their child spans from it. */
   #entry: EntryTimes | undefined;
   #readIndex: Step | undefined;
 
@@ -88,7 +95,8 @@ export class SpanTracer implements Tracer {
     const budget = this.#budgets[context === otel.ROOT_CONTEXT ? 'own' : 'continued'];
     const begunAt = this.#clock.monotonicMillis();
     if (!budget.allows(begunAt)) return null;
-    // All times of a trace get the same offset, so that they fit together.
+    // The offset from monotonic to wall time is taken once for the whole trace, so that its spans
+    // fit together even if the wall clock jumps.
     const offset = this.#clock.wallMillis() - begunAt;
     const system = protocol === 'batch' ? 'quorate' : protocol;
     const name = `${service || system}/${method}`;
@@ -132,7 +140,8 @@ export class SpanTracer implements Tracer {
 
   replying(index: number): void {
     const entry = this.#find(index);
-    // A server that is behind passes on the leader's reply before it has applied the entry.
+    // A server that is behind passes on the leader's reply before it has applied the entry itself.
+    // It then has no times for child spans.
     this.#entry = entry?.appliedAt ? entry : undefined;
   }
 
@@ -152,13 +161,15 @@ export class SpanTracer implements Tracer {
     return entry?.index === index ? entry : undefined;
   }
 
-  /** What a request that ends now has waited for. */
+  /** The phases that a request which ends now has gone through, as child spans: read index and
+   * read, or commit and apply. */
   #steps(begunAt: number, now: number): readonly Step[] {
     const readIndex = this.#readIndex;
     if (readIndex !== undefined && readIndex.from >= begunAt) {
       return [readIndex, { ...readIndex, name: 'read', from: readIndex.to, to: now }];
     }
-    // A request that began after the entry was written has not caused it.
+    // A request that began after the entry was written has not caused that entry, and must not get
+    // its spans.
     if (this.#entry === undefined || this.#entry.write.from < begunAt) return [];
     const { index, write, committedAt, applyingAt, appliedAt } = this.#entry;
     const attributes = { 'quorate.log.index': index };
@@ -167,7 +178,8 @@ export class SpanTracer implements Tracer {
       ...write,
       attributes: { 'quorate.log.entries': write.entries },
     };
-    // The other voters can commit an entry before the disk of this server has it.
+    // The other voters can commit an entry before this server's disk has it. The sync has no end
+    // yet in that case, and gets no span.
     const part = write.to === 0 ? {} : { part: sync };
     return [
       { name: 'commit', from: write.from, to: committedAt || applyingAt, attributes, ...part },
@@ -184,7 +196,8 @@ export class SpanTracer implements Tracer {
 }
 
 function setResult(span: otel.Span, protocol: MethodName['protocol'], error: string | null): void {
-  // The metrics have Go's names of gRPC's codes, such as `DeadlineExceeded` and `Canceled`.
+  // The error comes with Go's name of a gRPC code, as in the metrics (`DeadlineExceeded`,
+  // `Canceled`). Spans need the standard form (`DEADLINE_EXCEEDED`, `CANCELLED`).
   const name = error === 'Canceled' ? 'Cancelled' : (error ?? 'OK');
   const code = name.replace(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase();
   span.setAttribute('rpc.response.status_code', code);

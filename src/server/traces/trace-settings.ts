@@ -10,12 +10,14 @@ import type { Traces } from './otlp-traces.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The specification treats an empty variable as missing, and ignores the case of such words. */
+/** Reads the variable `OTEL_<name>` in lower case; '' if it is not set. OpenTelemetry's
+ * specification treats an empty variable as missing, and ignores the case of such values. */
 function word(environment: Environment, name: string): string {
   return environment[`OTEL_${name}`]?.trim().toLowerCase() ?? '';
 }
 
-/** A setting of the exporter. The one for traces comes before the one for all signals. */
+/** Reads a setting of the OTLP exporter. The variable for traces overrides the variable for all
+ * kinds of telemetry. */
 function otlp(environment: Environment, name: string): string {
   const ofTraces = word(environment, `EXPORTER_OTLP_TRACES_${name}`);
   return ofTraces || word(environment, `EXPORTER_OTLP_${name}`);
