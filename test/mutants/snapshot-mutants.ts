@@ -75,7 +75,7 @@ export const snapshotMutants: readonly Mutant[] = [
   {
     name: 'snapshot-named-before-its-sync',
     traps: [41],
-    file: 'src/storage/snapshots/snapshot-writer.ts',
+    file: 'src/storage/snapshots/snapshot-files.ts',
     from: '  yield (next) => file.sync(next);\n',
     to: '',
     killer: {

@@ -5,12 +5,24 @@
  * Invariant: a snapshot has its name only when all of it is on disk.
  */
 
+import { encode } from '../../base/encoding/format.js';
+import { lengthOf } from '../../base/encoding/join-bytes.js';
 import type { Log } from '../../base/log.js';
 import type { Index } from '../../raft/types.js';
-import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
-import { type DiskError, type Done, inSequence, type Step, stepsOf } from '../disk/disk.js';
+import { encodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.js';
+import {
+  type Checksum,
+  type Disk,
+  type DiskError,
+  type DiskFile,
+  type Done,
+  inSequence,
+  type Step,
+  stepsOf,
+} from '../disk/disk.js';
 import { createFile } from '../segments/segment-files.js';
 import { dropIncoming } from './incoming-files.js';
+import { FrameChain, frameKind, snapshotCounts, snapshotFile } from './snapshot-format.js';
 import {
   type Admit,
   type ReadSnapshot,
@@ -18,8 +30,6 @@ import {
   type SnapshotReadDeps,
 } from './snapshot-reader.js';
 import type { ChunkSource, SnapshotSink, SnapshotStore, Spool } from './snapshot-store.js';
-import { encodeSnapshot, writeFrames } from './snapshot-writer.js';
-import { SpoolFile } from './spool-file.js';
 
 /** Name of the snapshots' directory within the data directory. */
 export const snapshotsDirectory = 'snapshots';
@@ -137,4 +147,101 @@ export function listSnapshots(
     });
     inSequence(steps, () => done(null, listed));
   });
+}
+
+/** Yields the preamble, then each frame. A chunk is made only when its frame is wanted. */
+export function* encodeSnapshot(
+  header: SnapshotHeader,
+  source: ChunkSource,
+  checksum: Checksum,
+): Generator<Uint8Array, void> {
+  const frames = new FrameChain(snapshotFile, checksum);
+  yield frames.preamble();
+  yield frames.encode(frameKind.header, encodeSnapshotHeader(header));
+  let [chunks, bytes] = [0, 0];
+  for (let chunk = source.next(); chunk !== null; chunk = source.next()) {
+    chunks += 1;
+    bytes += chunk.length;
+    yield frames.encode(frameKind.chunk, chunk);
+  }
+  const counts = { chunks, bytes, rows: source.count };
+  yield frames.encode(frameKind.end, encode(snapshotCounts, counts));
+}
+
+/** The steps that write frames to a new file, and sync it. */
+function* writeFrames(file: DiskFile, frames: Iterable<Uint8Array>): Generator<Step> {
+  let at = 0;
+  for (const frame of frames) {
+    yield (next) => file.write([frame], at, next);
+    at += frame.length;
+  }
+  yield (next) => file.sync(next);
+}
+
+/**
+ * A temporary file with the rest of a snapshot that is being sent. It is never synced: the receiver
+ * verifies all bytes, and a start removes what a crash has left (`SnapshotFiles.clear`).
+ *
+ * Invariant: its operations run one after the other, so the file is never closed during a read or
+ * write.
+ */
+class SpoolFile implements Spool {
+  readonly #disk: Disk;
+  readonly #path: string;
+  /** The operation that runs, and those that wait. */
+  readonly #steps: Step[] = [];
+  #file: DiskFile | null = null;
+  #openError: DiskError | null = null;
+  #length = 0;
+
+  /** Creates the file, and its directory if that is missing. */
+  constructor(disk: Disk, directory: string, name: string) {
+    this.#disk = disk;
+    this.#path = `${directory}/${name}`;
+    this.#inTurn((next) => disk.makeDirectory(directory, next));
+    this.#inTurn((next) => {
+      disk.open(this.#path, { create: true, write: true, dataSync: false }, (error, file) => {
+        [this.#openError, this.#file] = [error, file];
+        next(null);
+      });
+    });
+  }
+
+  append(parts: readonly Uint8Array[], done: Done): void {
+    const position = this.#length;
+    this.#length += lengthOf(parts);
+    this.#withFile((file, next) => file.write(parts, position, next), done);
+  }
+
+  read(into: Uint8Array, position: number, done: Done): void {
+    const short = { code: 'EIO', message: `${this.#path}: it ends too early` };
+    this.#withFile((file, next) => {
+      file.read(into, position, (error, count) => {
+        next(error ?? (count === into.length ? null : short));
+      });
+    }, done);
+  }
+
+  remove(): void {
+    this.#withFile((file, next) => file.close(() => this.#disk.remove(this.#path, next)));
+  }
+
+  #withFile(work: (file: DiskFile, next: Done) => void, done?: Done): void {
+    this.#inTurn((next) => {
+      const finish: Done = (error) => {
+        next(null);
+        done?.(error);
+      };
+      if (this.#file === null) finish(this.#openError);
+      else work(this.#file, finish);
+    });
+  }
+
+  #inTurn(step: Step): void {
+    const next = (): void => {
+      this.#steps.shift();
+      this.#steps[0]?.(next);
+    };
+    if (this.#steps.push(step) === 1) step(next);
+  }
 }

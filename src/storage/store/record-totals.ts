@@ -15,7 +15,7 @@ export interface Tally {
 
 /** The first record: four doubles, little-endian. It does not count itself. */
 export interface Totals extends Tally {
-  /** The number of the next node for long keys (row-reader.ts). */
+  /** The number of the next node for long keys (row-trie.ts). */
   nextNode: number;
   /** The transaction that wrote this. */
   transaction: number;

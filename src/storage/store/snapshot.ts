@@ -8,7 +8,7 @@ import type { RowReader, Scan, StoreView } from '../../base/store.js';
 import type { LmdbFile } from './lmdb-file.js';
 import { RecordCursor } from './record-cursor.js';
 import { readTotals } from './record-totals.js';
-import { getRow, scanRows } from './row-reader.js';
+import { getRow, scanRows } from './row-trie.js';
 
 /** No key has such a character. LMDB would get only its low byte, and the wrong answer would look
  * like damage. A mistake in a read must not cost a server its data. */

@@ -16,7 +16,7 @@ import { checkBeforeOpening, pageBytes } from './lmdb-pages.js';
 import { RecordCursor, totalsKey } from './record-cursor.js';
 import { addTo, isSameTally, readTotals, type Tally, walkRecords } from './record-totals.js';
 import { changeRecords, type RecordWriter } from './record-writer.js';
-import { putRow, removeRow } from './row-writer.js';
+import { putRow, removeRow } from './row-trie.js';
 import { storeError, toThrow } from './store-error.js';
 import {
   createNewFile,

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Rng } from '../../../src/base/rng.js';
 import type { RowChanges, RowReader, Store, StoreError } from '../../../src/base/store.js';
-import { segmentLength } from '../../../src/storage/store/row-reader.js';
+import { segmentLength } from '../../../src/storage/store/row-trie.js';
 
 /** A change of a row. */
 export type Change = readonly [key: string, value: Uint8Array | null];

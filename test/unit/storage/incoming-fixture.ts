@@ -10,11 +10,11 @@ import type { DiskError } from '../../../src/storage/disk/disk.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
 import { openIncoming } from '../../../src/storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../../src/storage/snapshots/installing.js';
+import { encodeSnapshot } from '../../../src/storage/snapshots/snapshot-files.js';
 import type {
   IncomingSnapshot,
   SnapshotOffer,
 } from '../../../src/storage/snapshots/snapshot-store.js';
-import { encodeSnapshot } from '../../../src/storage/snapshots/snapshot-writer.js';
 import { Bench } from '../../support/state/fixtures.js';
 import { MemoryDisk } from '../../support/storage/memory-disk.js';
 import { base, checksum, commands, WalFixture } from '../../support/storage/wal-fixture.js';

@@ -1,5 +1,5 @@
 /**
- * Reads rows from records. LMDB limits the length of keys, so the rows form a trie. A key is cut
+ * Reads and writes rows as records. LMDB limits the length of keys, so the rows form a trie. A key is cut
  * into segments of `segmentLength`, and a last one that is shorter, perhaps empty. The key of a
  * record is the name of a node followed by one segment. With a last segment, it holds the row's
  * value. With a full one, it is a branch, and holds the name of the node where such keys continue.
@@ -10,25 +10,26 @@
 
 import type { RowSpan, Scan } from '../../base/store.js';
 import type { RecordCursor } from './record-cursor.js';
+import type { RecordWriter } from './record-writer.js';
 
 /** An inner page of LMDB still holds four keys of this length. */
 export const segmentLength = 1000;
 
 /** The name of the root. */
-export const rootNode = '\x02';
+const rootNode = '\x02';
 
 /** Follows all segments. */
 const segmentsEnd = '\xff'.repeat(segmentLength + 1);
 
 /** The name of another node: a prefix, and its number in 6 bytes. */
-export function nodeName(number: number): Buffer {
+function nodeName(number: number): Buffer {
   const name = Buffer.alloc(7, 3);
   name.writeUIntBE(number, 1, 6);
   return name;
 }
 
 /** The node to which the branch at the cursor leads. */
-export function childNode(cursor: RecordCursor): string {
+function childNode(cursor: RecordCursor): string {
   return String.fromCharCode(...cursor.payload);
 }
 
@@ -116,4 +117,42 @@ function isBeyond(key: string, { from, end }: RowSpan, isUp: boolean): boolean {
 /** Whether it ends before all keys of a branch. That saves the way down to a long one. */
 function isBranchBeyond(segment: string, { stop }: Level, isUp: boolean): boolean {
   return stop !== null && (isUp ? segment > stop : segment < stop);
+}
+
+/** Adds or replaces a row. */
+export function putRow(records: RecordWriter, key: string, value: Uint8Array): void {
+  let node = rootNode;
+  let offset = 0;
+  for (; key.length - offset >= segmentLength; offset += segmentLength) {
+    const branch = node + key.slice(offset, offset + segmentLength);
+    if (records.cursor.seek(branch)) {
+      node = childNode(records.cursor);
+    } else {
+      // Numbers in sequence keep the nodes of one long key on neighbouring pages.
+      const name = nodeName(records.totals.nextNode++);
+      records.put(branch, name);
+      node = name.toString('latin1');
+    }
+  }
+  records.put(node + key.slice(offset), value);
+}
+
+/** Removes a row if it exists, and the branches to nodes that it leaves empty. */
+export function removeRow(records: RecordWriter, key: string): void {
+  const { cursor } = records;
+  const path: { branch: string; child: string }[] = [];
+  let node = rootNode;
+  let offset = 0;
+  for (; key.length - offset >= segmentLength; offset += segmentLength) {
+    const branch = node + key.slice(offset, offset + segmentLength);
+    if (!cursor.seek(branch)) return;
+    node = childNode(cursor);
+    path.push({ branch, child: node });
+  }
+  records.remove(node + key.slice(offset));
+  for (const { branch, child } of path.reverse()) {
+    cursor.seek(child);
+    if (cursor.key.startsWith(child)) return;
+    records.remove(branch);
+  }
 }
