@@ -5,7 +5,7 @@
  */
 
 import { decodeUtf8 } from '../text/utf8.js';
-import { WireError } from './wire-error.js';
+import { checkLength, WireError } from './wire-error.js';
 
 const two32 = 0x1_0000_0000;
 
@@ -103,7 +103,7 @@ export class ByteReader {
    * @throws WireError when the length is above `bytesMax` or beyond the end.
    */
   bytes(bytesMax: number, name: string): Uint8Array {
-    return this.raw(this.#length(bytesMax, name));
+    return this.raw(checkLength(this.u32(), bytesMax, name));
   }
 
   /**
@@ -111,7 +111,7 @@ export class ByteReader {
    * @throws WireError when it is too long, beyond the end or not well-formed UTF-8.
    */
   utf8(bytesMax: number, name: string): string {
-    const count = this.#length(bytesMax, name);
+    const count = checkLength(this.u32(), bytesMax, name);
     const at = this.#step(count);
     const text = decodeUtf8(this.#bytes, at, at + count);
     if (text === null) throw new WireError(`${name} is not well-formed UTF-8`);
@@ -126,14 +126,6 @@ export class ByteReader {
   /** @throws WireError when bytes are left: the message has another form, or a newer version. */
   expectEnd(name: string): void {
     if (this.#at !== this.#end) throw new WireError(`${name} has ${this.remaining} bytes too many`);
-  }
-
-  #length(bytesMax: number, name: string): number {
-    const count = this.u32();
-    if (count > bytesMax) {
-      throw new WireError(`${name} has ${count} bytes, more than the ${bytesMax} allowed`);
-    }
-    return count;
   }
 
   #step(count: number): number {

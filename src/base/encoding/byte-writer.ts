@@ -6,7 +6,7 @@
  */
 
 import { encodeUtf8, utf8Length } from '../text/utf8.js';
-import { WireError } from './wire-error.js';
+import { checkLength, WireError } from './wire-error.js';
 
 const two32 = 0x1_0000_0000;
 
@@ -137,8 +137,7 @@ export class ByteWriter {
    * @throws WireError when there are more than `bytesMax`.
    */
   bytes(value: Uint8Array, bytesMax: number, name: string): void {
-    if (value.length > bytesMax) throw tooLong(name, value.length, bytesMax);
-    this.u32(value.length);
+    this.u32(checkLength(value.length, bytesMax, name));
     this.raw(value);
   }
 
@@ -148,8 +147,7 @@ export class ByteWriter {
    * @throws WireError when it takes more than `bytesMax` bytes.
    */
   utf8(value: string, bytesMax: number, name: string): void {
-    const count = utf8Length(value);
-    if (count > bytesMax) throw tooLong(name, count, bytesMax);
+    const count = checkLength(utf8Length(value), bytesMax, name);
     this.u32(count);
     this.ensure(count);
     this.#at = encodeUtf8(value, this.#bytes, this.#at);
@@ -172,8 +170,4 @@ function checkRange(value: number, max: number): void {
   if (!(Number.isSafeInteger(value) && value >= 0 && value <= max)) {
     throw new WireError(`${value} is not a whole number in 0 … ${max}`);
   }
-}
-
-function tooLong(name: string, count: number, bytesMax: number): WireError {
-  return new WireError(`${name} has ${count} bytes, more than the ${bytesMax} allowed`);
 }

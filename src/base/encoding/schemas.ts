@@ -7,7 +7,7 @@
 import * as v from 'valibot';
 import { isOneLine } from '../text/one-line.js';
 import { decodeUtf8, utf8Length } from '../text/utf8.js';
-import { WireError } from './wire-error.js';
+import { checkLength, WireError } from './wire-error.js';
 
 /** Checks a value, and returns it as a `T`. */
 export type Schema<T> = v.GenericSchema<unknown, T>;
@@ -35,8 +35,8 @@ export function parseJson<T>(schema: Schema<T>, json: Uint8Array | string, name:
 
 /** @throws WireError if there are more than `bytesMax` */
 export function withinSize(bytes: Uint8Array, bytesMax: number, name: string): Uint8Array {
-  if (bytes.length <= bytesMax) return bytes;
-  throw new WireError(`${name} has ${bytes.length} bytes, more than the ${bytesMax} allowed`);
+  checkLength(bytes.length, bytesMax, name);
+  return bytes;
 }
 
 /** A whole number from `min` to 2⁵³−1. */

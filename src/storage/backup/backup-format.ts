@@ -14,6 +14,8 @@
 import * as v from 'valibot';
 import { ByteReader } from '../../base/encoding/byte-reader.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
+import { encode, u64 } from '../../base/encoding/format.js';
+import { joinBytes } from '../../base/encoding/join-bytes.js';
 import { counter, label, parseJson, withinSize } from '../../base/encoding/schemas.js';
 import { WireError } from '../../base/encoding/wire-error.js';
 import { frameBytesMax } from '../../base/limits.js';
@@ -119,7 +121,7 @@ export async function* encodeBackup(
       yield hashed(part.bytes);
     }
   }
-  yield frames.encode(backupFrame.end, encodeBackupEnd(entries, hash.digest()));
+  yield frames.encode(backupFrame.end, joinBytes([encode(u64, entries), hash.digest()]));
 }
 
 /** Decodes the payload of the first frame. @throws WireError when fields are missing. */
@@ -149,14 +151,6 @@ export function decodeBackupEntries(payload: Uint8Array): BackupEntries {
   }
   if (last > upTo) throw new WireError(`entries up to ${last}, not ${upTo}`);
   return { after, upTo, entries };
-}
-
-/** Encodes the payload of the last frame. */
-function encodeBackupEnd(entries: number, hash: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(8 + hashBytes);
-  writer.u64(entries);
-  writer.raw(hash);
-  return writer.finish();
 }
 
 /** Decodes the payload of the last frame. @throws WireError when it has another length. */

@@ -7,15 +7,9 @@
 import { WireError } from '../../base/encoding/wire-error.js';
 import { toHex } from '../../base/text/hex.js';
 import type { Entry } from '../../raft/types.js';
-import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
+import { type Done, type FileReader, type ResultDone, readFile } from '../disk/disk.js';
 import {
-  type DiskFile,
-  type Done,
-  type FileReader,
-  type ResultDone,
-  readFile,
-} from '../disk/disk.js';
-import {
+  type Admit,
   FrameReading,
   type FrameSource,
   type Next,
@@ -23,7 +17,6 @@ import {
   type SnapshotReadDeps,
   SnapshotReading,
 } from '../snapshots/snapshot-reader.js';
-import type { SnapshotSink } from '../snapshots/snapshot-store.js';
 import {
   type BackupAbout,
   type BackupChecksums,
@@ -41,7 +34,7 @@ export interface BackupSink {
   /** Processes the next entries, in ascending order. They are views, valid until `done`. */
   entries(entries: readonly Entry[], done: Done): void;
   /** Returns the receiver of the state, or the reason not to use it. */
-  state(header: SnapshotHeader): SnapshotSink | string;
+  readonly state: Admit;
   /** Called with the bytes read so far, and their total. */
   progress(bytes: number, total: number): void;
 }
@@ -127,7 +120,7 @@ class BackupReading extends FrameReading<ReadBackup> {
     const start = this.position;
     const bytes = this.size - backupEndBytes - start;
     const part = partOf(this.file, start, (piece) => this.passed(piece));
-    const admit = (header: SnapshotHeader): SnapshotSink | string => this.#sink.state(header);
+    const admit: Admit = (header) => this.#sink.state(header);
     new SnapshotReading({ file: part, size: bytes }, this.deps, admit).run((error, read) => {
       if (read === null) return this.failed(error);
       this.#state = read;
@@ -155,10 +148,10 @@ class BackupReading extends FrameReading<ReadBackup> {
 
 /** A part of a file, readable like a separate file from beginning to end. */
 function partOf(
-  file: Pick<DiskFile, 'path' | 'read'>,
+  file: FrameSource['file'],
   start: number,
   seen: (piece: Uint8Array) => void,
-): Pick<DiskFile, 'path' | 'read'> {
+): FrameSource['file'] {
   return {
     path: file.path,
     read: (into, position, done) => {

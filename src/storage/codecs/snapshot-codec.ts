@@ -10,7 +10,7 @@ import type { LogBase } from '../../raft/types.js';
 import { logBaseFromJson, logBaseToJson } from './configuration-codec.js';
 
 /** Longest cluster id, bytes. */
-const clusterIdBytesMax = 128;
+export const clusterIdBytesMax = 128;
 
 /** Longest base, bytes of JSON. */
 const baseBytesMax = 4 * 1024 * 1024;

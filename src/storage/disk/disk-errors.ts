@@ -3,7 +3,7 @@
  * and advice. They are for starts, stops and tools: the simulator does not run promises.
  */
 
-import { type ErrorCode, QuorateError } from '../../base/errors.js';
+import { QuorateError } from '../../base/errors.js';
 import { type DiskError, isOutOfSpace } from './disk.js';
 
 /** An operation on the disk. */
@@ -23,7 +23,9 @@ export async function promised<T = void>(
   if (error === null) return value as T;
   const next = advice[error.code] ?? (isOutOfSpace(error) ? makeSpace : undefined);
   const message = next ? `${error.message}; ${next}` : error.message;
-  throw Object.assign(new QuorateError(codeOf(error), message), { cause: error });
+  const code =
+    error.code === 'DAMAGED' || error.code === 'WRONG_CLUSTER' ? error.code : 'DISK_FAILED';
+  throw Object.assign(new QuorateError(code, message), { cause: error });
 }
 
 /** Converts an error of `promised` back to an error of the disk. */
@@ -44,10 +46,4 @@ export function logErrorText(error: DiskError): string {
     `the log cannot be written (${error.code}): ${error.message}; check the disk before ` +
     'you start this server again'
   );
-}
-
-function codeOf(error: DiskError): ErrorCode {
-  if (error.code === 'DAMAGED') return 'DAMAGED';
-  if (error.code === 'WRONG_CLUSTER') return 'WRONG_CLUSTER';
-  return 'DISK_FAILED';
 }

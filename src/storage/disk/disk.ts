@@ -36,6 +36,9 @@ export function isOutOfSpace({ code }: DiskError): boolean {
 /** Callback of an operation. `error` is null if it succeeded. */
 export type Done = (error: DiskError | null) => void;
 
+/** Callback of an operation whose result is a number of bytes. */
+export type BytesDone = (error: DiskError | null, bytes: number) => void;
+
 /** Callback of an operation with a result, which is null after an error. */
 export type ResultDone<T> = (error: DiskError | null, result: T | null) => void;
 
@@ -47,12 +50,8 @@ export interface DiskFile {
    * disk only if the file was opened with `dataSync`.
    */
   write(parts: readonly Uint8Array[], position: number, done: Done): void;
-  /** Reads from `position` until `into` is full or the file ends. `count` is the bytes read. */
-  read(
-    into: Uint8Array,
-    position: number,
-    done: (error: DiskError | null, count: number) => void,
-  ): void;
+  /** Reads from `position` until `into` is full or the file ends. `done` gets the bytes read. */
+  read(into: Uint8Array, position: number, done: BytesDone): void;
   /** All data written so far, and the size, is on disk when done (fdatasync). */
   sync(done: Done): void;
   truncate(size: number, done: Done): void;
@@ -72,7 +71,7 @@ export interface OpenOptions {
 export interface Disk {
   open(path: string, options: OpenOptions, done: ResultDone<DiskFile>): void;
   /** Size in bytes. */
-  size(path: string, done: (error: DiskError | null, bytes: number) => void): void;
+  size(path: string, done: BytesDone): void;
   /** Names in a directory, sorted. */
   list(path: string, done: (error: DiskError | null, names: readonly string[]) => void): void;
   /** Makes a directory and its parents, mode 0700. */
@@ -80,7 +79,7 @@ export interface Disk {
   rename(from: string, to: string, done: Done): void;
   remove(path: string, done: Done): void;
   /** Free bytes on the disk of `path`. This is a hint, because it ignores quotas. */
-  space(path: string, done: (error: DiskError | null, bytes: number) => void): void;
+  space(path: string, done: BytesDone): void;
   /** When done, names that were created, renamed or removed in the directory are on disk. */
   syncDirectory(path: string, done: Done): void;
 }
@@ -104,6 +103,28 @@ export function inSequence(steps: Iterable<Step>, done: Done): void {
     else step(next);
   };
   next(null);
+}
+
+/** Runs asynchronous tasks one at a time, in the order in which they were added. */
+export class TaskQueue {
+  /** The running task first, then the waiting tasks. */
+  readonly #tasks: (() => void)[] = [];
+
+  /** Runs `task` after all earlier tasks. Its result goes to `done`, after the next task has
+   * started. */
+  add<Result extends unknown[]>(
+    task: (ended: (...result: Result) => void) => void,
+    done?: (...result: Result) => void,
+  ): void {
+    const run = (): void => {
+      task((...result) => {
+        this.#tasks.shift();
+        this.#tasks[0]?.();
+        done?.(...result);
+      });
+    };
+    if (this.#tasks.push(run) === 1) run();
+  }
 }
 
 /** One step for each item. */

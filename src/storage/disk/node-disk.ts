@@ -7,7 +7,15 @@
 
 import * as fs from 'node:fs';
 import { lengthOf } from '../../base/encoding/join-bytes.js';
-import type { Disk, DiskError, DiskFile, Done, OpenOptions, ResultDone } from './disk.js';
+import type {
+  BytesDone,
+  Disk,
+  DiskError,
+  DiskFile,
+  Done,
+  OpenOptions,
+  ResultDone,
+} from './disk.js';
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = fs.constants;
 
@@ -60,7 +68,7 @@ export class NodeDisk implements Disk {
     );
   }
 
-  size(path: string, done: (error: DiskError | null, bytes: number) => void): void {
+  size(path: string, done: BytesDone): void {
     fs.stat(path, (error, stats) => {
       if (error) done(failure('stat', path, error), 0);
       else done(null, stats.size);
@@ -99,7 +107,7 @@ export class NodeDisk implements Disk {
     fs.unlink(path, reporting('unlink', path, done));
   }
 
-  space(path: string, done: (error: DiskError | null, bytes: number) => void): void {
+  space(path: string, done: BytesDone): void {
     fs.statfs(path, (error, stats) => {
       if (error) done(failure('statfs', path, error), 0);
       else done(null, stats.bavail * stats.bsize);
@@ -198,11 +206,7 @@ class NodeFile implements DiskFile {
     });
   }
 
-  read(
-    into: Uint8Array,
-    position: number,
-    done: (error: DiskError | null, count: number) => void,
-  ): void {
+  read(into: Uint8Array, position: number, done: BytesDone): void {
     this.#readFrom(into, 0, position, done);
   }
 
@@ -236,12 +240,7 @@ class NodeFile implements DiskFile {
   }
 
   /** The system may return fewer bytes than requested (a signal, 2 GiB). Only 0 means the end. */
-  #readFrom(
-    into: Uint8Array,
-    filled: number,
-    position: number,
-    done: (error: DiskError | null, count: number) => void,
-  ): void {
+  #readFrom(into: Uint8Array, filled: number, position: number, done: BytesDone): void {
     const wanted = into.length - filled;
     fs.read(this.#descriptor, into, filled, wanted, position + filled, (error, count) => {
       if (error) done(failure('read', this.path, error), filled);

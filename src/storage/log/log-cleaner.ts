@@ -15,7 +15,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import type { Index, LogBase } from '../../raft/types.js';
-import { type Checksum, type Disk, type DiskError, type Done, isOutOfSpace } from '../disk/disk.js';
+import { type Disk, type DiskError, type Done, isOutOfSpace, TaskQueue } from '../disk/disk.js';
 import {
   type ArchivedSegment,
   cleanedSegmentsFrom,
@@ -24,19 +24,17 @@ import {
   readManifest,
   saveManifest,
 } from '../segments/manifest.js';
-import { type SegmentPool, segmentPath } from '../segments/segment-files.js';
+import { segmentPath } from '../segments/segment-files.js';
 import type { LogIndex, SegmentRange } from '../segments/segment-index.js';
 import { ForeignSegments } from '../snapshots/foreign-segments.js';
 import { LogArchive } from './log-archive.js';
 import type { Archive, ArchiveCopy, ArchiveSurvey, IndexRange } from './log-store.js';
 import type { WalOptions } from './wal-options.js';
+import type { BatchFiles } from './wal-reader.js';
 
 /** Dependencies of `LogCleaner`. */
-export interface LogCleanerDeps {
+export interface LogCleanerDeps extends BatchFiles {
   readonly disk: Disk;
-  readonly directory: string;
-  readonly pool: SegmentPool;
-  readonly checksum: Checksum;
   readonly clock: Clock;
   readonly log: Log;
   readonly options: Required<WalOptions>;
@@ -54,9 +52,6 @@ export interface LiveLog {
   readonly newestSegment: number;
 }
 
-/** A change of the files. It calls `finished` at its end. */
-type Change = (finished: () => void) => void;
-
 /** Compacts one log. */
 export class LogCleaner implements Archive {
   readonly archive: LogArchive;
@@ -67,8 +62,8 @@ export class LogCleaner implements Archive {
   /** The current base. It is ahead of the manifest while that is being written, and while there is
    * no segment to remove. */
   #base: LogBase;
-  /** The changes of the files that wait. The first one is running. */
-  readonly #changes: Change[] = [];
+  /** Runs the changes of the files, one at a time. */
+  readonly #changes = new TaskQueue();
   #isClosed = false;
   /** The file that the cleaner is writing, and the id of the newest such file. */
   #copy: ForeignSegments | null = null;
@@ -157,21 +152,7 @@ export class LogCleaner implements Archive {
     change: (ended: (...result: Result) => void) => void,
     done: (...result: Result) => void,
   ): void {
-    if (this.#isClosed) return;
-    this.#changes.push((finished) => {
-      change((...result) => {
-        finished();
-        done(...result);
-      });
-    });
-    if (this.#changes.length === 1) this.#runNext();
-  }
-
-  #runNext(): void {
-    this.#changes[0]?.(() => {
-      this.#changes.shift();
-      this.#runNext();
-    });
+    if (!this.#isClosed) this.#changes.add(change, done);
   }
 
   #compact(

@@ -104,6 +104,9 @@ export interface Scrub {
   stop(): void;
 }
 
+/** Callback of `LogStore.read`. */
+export type ReadDone = (error: DiskError | null, entries: readonly Entry[]) => void;
+
 /** Callback of `LogStore.readRecords`. */
 export type RecordsDone = (error: DiskError | null, entries: readonly (Entry | null)[]) => void;
 
@@ -170,12 +173,7 @@ export interface LogStore {
    * least one entry). It is empty if `firstIndex` is not in the log: the archive is never read,
    * because its entries may be incomplete. A damaged entry is an error with file and offset.
    */
-  read(
-    firstIndex: Index,
-    lastIndex: Index,
-    bytesMax: number,
-    done: (error: DiskError | null, entries: readonly Entry[]) => void,
-  ): void;
+  read(firstIndex: Index, lastIndex: Index, bytesMax: number, done: ReadDone): void;
   /**
    * Reads committed entries for their records, from the log or the archive. They may lack all but
    * their kept records, and so must never be applied or replicated.

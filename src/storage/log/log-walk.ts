@@ -183,7 +183,7 @@ export class LogImage {
    * `configurations`. */
   termRuns: TermRun[] = [];
   configurations: ConfigurationAt[] = [];
-  readonly index = new LogIndex(0);
+  readonly index = new LogIndex();
   /** The last batch has contents, and so no later batch proves that they were on disk. */
   needsMark = false;
   readonly #isCompacted: boolean;

@@ -15,23 +15,17 @@ import {
 } from '../segments/batch.js';
 import { type SegmentPool, segmentPath } from '../segments/segment-files.js';
 import type { LogIndex } from '../segments/segment-index.js';
-
-/** Callback of a read. */
-export type ReadDone = (error: DiskError | null, entries: readonly Entry[]) => void;
+import type { IndexRange, ReadDone } from './log-store.js';
 
 /** The entries to read: `first` … `last`, limited by `bytesMax`. */
-export interface ReadRange {
-  readonly first: Index;
-  readonly last: Index;
+export interface ReadRange extends IndexRange {
   readonly bytesMax: number;
 }
 
 /** A batch in a segment, and its entries that are in the log. Offset and length are bytes. */
-export interface BatchExtent {
+export interface BatchExtent extends IndexRange {
   readonly offset: number;
   readonly length: number;
-  readonly first: Index;
-  readonly last: Index;
 }
 
 /** Bytes that were read from a segment, from `start` on. */

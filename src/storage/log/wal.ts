@@ -28,13 +28,14 @@ import type {
   IndexRange,
   LogBatch,
   LogStore,
+  ReadDone,
   RecordsDone,
   Shortage,
   WriteTimes,
 } from './log-store.js';
 import { nothingFor, readScattered } from './scattered-reader.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
-import { type BatchFiles, type ReadDone, readEntries } from './wal-reader.js';
+import { type BatchFiles, readEntries } from './wal-reader.js';
 import type { RecoveredFiles } from './wal-recovery.js';
 import { WriteTimer } from './write-timer.js';
 

@@ -11,6 +11,7 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import {
+  type BytesDone,
   type Checksum,
   type Disk,
   type DiskError,
@@ -262,12 +263,7 @@ export class Scrubber implements Scrub {
   }
 
   /** Reads a part of a segment. Once the scrubber is stopped, `done` is not called. */
-  #read(
-    segmentId: number,
-    into: Uint8Array,
-    position: number,
-    done: (error: DiskError | null, count: number) => void,
-  ): void {
+  #read(segmentId: number, into: Uint8Array, position: number, done: BytesDone): void {
     if (this.#listener === null) return;
     this.#deps.disk.open(
       segmentPath(this.#logDirectory, segmentId),

@@ -13,6 +13,7 @@ import { ByteReader } from '../../base/encoding/byte-reader.js';
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { record, text, u32, u64, type ValueOf } from '../../base/encoding/format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { clusterIdBytesMax } from '../codecs/snapshot-codec.js';
 import type { Checksum } from '../disk/disk.js';
 
 /**
@@ -23,9 +24,6 @@ export const sectorBytes = 512;
 
 /** The format this code writes. */
 const walFormat = 1;
-
-/** Longest cluster id, bytes of UTF-8. */
-const clusterIdBytesMax = 128;
 
 const magic = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x41, 0x57, 0x41, 0x4c);
 const crcAt = sectorBytes - 4;
@@ -63,10 +61,8 @@ export function encodeSegmentHeader(header: SegmentHeader, checksum: Checksum): 
   writer.u32(walFormat);
   headerFields.write(writer, header);
   writer.raw(new Uint8Array(crcAt - writer.length));
-  const body = writer.finish();
-  writer.u32(checksum(body, 0));
-  writer.finish();
-  return new Uint8Array(body.buffer, body.byteOffset, sectorBytes);
+  writer.u32(checksum(writer.unfinished(), 0));
+  return writer.finish();
 }
 
 /** Reads the header in the first sector of `bytes`. */

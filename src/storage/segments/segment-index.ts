@@ -85,12 +85,7 @@ export interface SegmentRange {
 /** The index of the whole log: one `SegmentIndex` per segment, and the last entry. */
 export class LogIndex {
   readonly #segments: SegmentIndex[] = [];
-  #lastIndex: Index;
-
-  /** @param baseIndex the last index before the log. */
-  constructor(baseIndex: Index) {
-    this.#lastIndex = baseIndex;
-  }
+  #lastIndex: Index = 0;
 
   get lastIndex(): Index {
     return this.#lastIndex;

@@ -13,7 +13,7 @@ import { assert } from '../../base/assert.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { encodeEntries } from '../codecs/entry-codec.js';
 import type { CheckedDirectory } from '../disk/checked-file.js';
-import type { DiskError, DiskFile, Done } from '../disk/disk.js';
+import type { DiskFile, Done, ResultDone } from '../disk/disk.js';
 import { WriteBuilder } from '../segments/batch.js';
 import { segmentPath } from '../segments/segment-files.js';
 import type { LogOwner } from '../segments/segment-header.js';
@@ -76,7 +76,7 @@ export class ForeignSegments {
   }
 
   /** Starts the next segment. Its name is on disk before its first entry is written. */
-  #begin(done: (error: DiskError | null, file: DiskFile | null) => void): void {
+  #begin(done: ResultDone<DiskFile>): void {
     const { directory, logDirectory } = this.#target;
     const { disk } = directory;
     const path = segmentPath(logDirectory, this.#nextSegment);

@@ -14,6 +14,7 @@ import { counter, label, type Schema } from '../../base/encoding/schemas.js';
 import { frameBytesMax } from '../../base/limits.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { logBase } from '../codecs/configuration-codec.js';
+import { clusterIdBytesMax } from '../codecs/snapshot-codec.js';
 import {
   type CheckedDirectory,
   type CheckedDone,
@@ -51,10 +52,7 @@ import { type IncomingSnapshot, type SnapshotOffer, waitingBytesMax } from './sn
 export const incomingSnapshotName = 'snapshot';
 
 /** Where the snapshot is written, and how much of it is there. */
-export interface IncomingTarget extends ForeignTarget {
-  /** The data directory. */
-  readonly directory: CheckedDirectory;
-  readonly signal?: AbortSignal;
+export interface IncomingTarget extends IncomingLocation, Omit<ForeignTarget, 'directory'> {
   readonly offer: SnapshotOffer;
   /** The snapshot's file, truncated to whole frames. */
   readonly file: DiskFile;
@@ -124,9 +122,6 @@ export const incomingDirectory = 'incoming';
 
 const fileName = 'state';
 const format = 1;
-
-/** Longest cluster id, bytes. */
-const clusterIdBytesMax = 128;
 
 /**
  * Progress of an incoming snapshot, in the checked file `state` of the directory `incoming`. With

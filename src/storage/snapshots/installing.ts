@@ -14,7 +14,7 @@
 
 import type { HardState, Index, LogBase } from '../../raft/types.js';
 import type { CheckedDirectory } from '../disk/checked-file.js';
-import { type DiskError, type Done, inSequence, type Step } from '../disk/disk.js';
+import { type Done, inSequence, type Step } from '../disk/disk.js';
 import type { LogImage } from '../log/log-walk.js';
 import { completeWalOptions, type WalDeps, type WalOptions } from '../log/wal-options.js';
 import { type RecoveredFiles, recoverWal } from '../log/wal-recovery.js';
@@ -120,7 +120,7 @@ function swap(location: CheckedDirectory, log: string, manifest: Manifest, done:
       disk.rename(`${incoming}/${incomingSnapshotName}`, path, (error) => {
         if (error?.code !== 'ENOENT') return next(error);
         // An interrupted attempt may have moved it already.
-        disk.size(path, (missing: DiskError | null) => next(missing));
+        disk.size(path, (missing) => next(missing));
       });
     },
     (next) => disk.syncDirectory(snapshots, next),

@@ -19,6 +19,7 @@ import {
   inSequence,
   type Step,
   stepsOf,
+  TaskQueue,
 } from '../disk/disk.js';
 import { createFile } from '../segments/segment-files.js';
 import { dropIncoming } from './incoming-files.js';
@@ -127,7 +128,7 @@ export type ListedSnapshot =
  */
 export function listSnapshots(
   parent: string,
-  deps: Omit<SnapshotFilesDeps, 'log'>,
+  deps: SnapshotReadDeps,
   admit: (header: SnapshotHeader, index: Index) => SnapshotSink | string,
   done: (error: DiskError | null, snapshots: readonly ListedSnapshot[]) => void,
 ): void {
@@ -188,8 +189,7 @@ function* writeFrames(file: DiskFile, frames: Iterable<Uint8Array>): Generator<S
 class SpoolFile implements Spool {
   readonly #disk: Disk;
   readonly #path: string;
-  /** The operation that runs, and those that wait. */
-  readonly #steps: Step[] = [];
+  readonly #operations = new TaskQueue();
   #file: DiskFile | null = null;
   #openError: DiskError | null = null;
   #length = 0;
@@ -198,8 +198,8 @@ class SpoolFile implements Spool {
   constructor(disk: Disk, directory: string, name: string) {
     this.#disk = disk;
     this.#path = `${directory}/${name}`;
-    this.#inTurn((next) => disk.makeDirectory(directory, next));
-    this.#inTurn((next) => {
+    this.#operations.add((next: Done) => disk.makeDirectory(directory, next));
+    this.#operations.add((next: Done) => {
       disk.open(this.#path, { create: true, write: true, dataSync: false }, (error, file) => {
         [this.#openError, this.#file] = [error, file];
         next(null);
@@ -227,21 +227,10 @@ class SpoolFile implements Spool {
   }
 
   #withFile(work: (file: DiskFile, next: Done) => void, done?: Done): void {
-    this.#inTurn((next) => {
-      const finish: Done = (error) => {
-        next(null);
-        done?.(error);
-      };
-      if (this.#file === null) finish(this.#openError);
-      else work(this.#file, finish);
-    });
-  }
-
-  #inTurn(step: Step): void {
-    const next = (): void => {
-      this.#steps.shift();
-      this.#steps[0]?.(next);
+    const operation: Step = (next) => {
+      if (this.#file === null) next(this.#openError);
+      else work(this.#file, next);
     };
-    if (this.#steps.push(step) === 1) step(next);
+    this.#operations.add(operation, done);
   }
 }

@@ -68,18 +68,6 @@ export const snapshotCounts = record({ chunks: u64, bytes: u64, rows: u64 });
 /** The values of `snapshotCounts`. */
 export type SnapshotCounts = ValueOf<typeof snapshotCounts>;
 
-/** Encodes the preamble. */
-function encodePreamble({ magic, seed }: FramedFile, checksum: Checksum): Uint8Array {
-  const writer = new ByteWriter(preambleBytes);
-  writer.raw(magic);
-  writer.u32(format);
-  writer.u32(format);
-  const body = writer.finish();
-  writer.u32(checksum(body, seed));
-  writer.finish();
-  return new Uint8Array(body.buffer, 0, preambleBytes);
-}
-
 /** Checks a preamble. `older`, `newer`: only such a version of the program can read the file. */
 export function validatePreamble(
   bytes: Uint8Array,
@@ -123,7 +111,12 @@ export class FrameChain {
 
   /** The bytes before the first frame. */
   preamble(): Uint8Array {
-    return encodePreamble(this.#file, this.#checksum);
+    const writer = new ByteWriter(preambleBytes);
+    writer.raw(this.#file.magic);
+    writer.u32(format);
+    writer.u32(format);
+    writer.u32(this.#checksum(writer.unfinished(), this.#file.seed));
+    return writer.finish();
   }
 
   /** Encodes the next frame. */

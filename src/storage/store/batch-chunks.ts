@@ -45,8 +45,3 @@ function encodeChunk(changes: readonly RowChange[], bytes: number): ArrayBuffer 
   for (const [key, value] of changes) packRow(run, key, value);
   return run.finish().buffer as ArrayBuffer;
 }
-
-/** The changes. Their values are views of the chunks. */
-export function decodeChunks(chunks: readonly ArrayBuffer[]): RowChanges {
-  return new PackedRows(chunks.map((buffer) => new Uint8Array(buffer)));
-}

@@ -29,11 +29,11 @@ export class Snapshot implements RowReader {
   readonly #transaction: ReturnType<LmdbFile['beginRead']>;
   /** Cursors that no read uses now. The receiver of a scan may read too. */
   readonly #cursors: RecordCursor[] = [];
-  readonly #onEnd: (snapshot: Snapshot) => void;
+  readonly #onEnd: () => void;
   #users = 1;
 
   /** Nothing may be written during the call. @throws StoreDamageError */
-  constructor(file: LmdbFile, onEnd: (snapshot: Snapshot) => void) {
+  constructor(file: LmdbFile, onEnd: () => void) {
     this.file = file;
     this.#onEnd = onEnd;
     this.#transaction = file.beginRead();
@@ -102,7 +102,7 @@ export class Snapshot implements RowReader {
     this.#users = 0;
     for (const cursor of this.#cursors.splice(0)) cursor.raw.close();
     this.#transaction.end();
-    this.#onEnd(this);
+    this.#onEnd();
   }
 
   #takeCursor(): RecordCursor {

@@ -9,8 +9,9 @@
 
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
+import { PackedRows } from '../../base/encoding/packed-rows.js';
+import type { RowChange, RowChanges } from '../../base/store.js';
 import { isOutOfSpace } from '../disk/disk.js';
-import { decodeChunks } from './batch-chunks.js';
 import type { LmdbFile } from './lmdb-file.js';
 import { checkBeforeOpening, pageBytes } from './lmdb-pages.js';
 import { RecordCursor, totalsKey } from './record-cursor.js';
@@ -92,14 +93,14 @@ export class StoreWriter {
 
   #write(chunks: readonly ArrayBuffer[], tallyTo: string): Tally {
     const tally = { count: 0, sum: 0 };
-    const copied: [string, Uint8Array | null][] = [];
+    const copied: RowChange[] = [];
     const copiedTo = this.#copy?.last ?? '';
     changeRecords(this.#file, 'sync', (records) => {
       records.onChange = (key, value, count, sum) => {
         if (key <= tallyTo) addTo(tally, count, sum);
         if (key <= copiedTo) copied.push([key, value]);
       };
-      for (const [key, value] of decodeChunks(chunks)) {
+      for (const [key, value] of new PackedRows(chunks.map((buffer) => new Uint8Array(buffer)))) {
         if (value === null) removeRow(records, key);
         else putRow(records, key, value);
       }
@@ -108,7 +109,7 @@ export class StoreWriter {
     return tally;
   }
 
-  #updateCopy(changes: readonly [string, Uint8Array | null][]): void {
+  #updateCopy(changes: RowChanges): void {
     if (this.#copy === null) return;
     try {
       changeRecords(this.#copy.file, 'no-sync', (records) => {

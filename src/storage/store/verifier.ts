@@ -114,11 +114,7 @@ export class Verifier {
   /** Verifies the pages and the records of a file that nobody writes. */
   async verifyFile(path: string): Promise<void> {
     await this.#start();
-    for (let isLast = false; !isLast; ) {
-      const slice = await this.#ask(path, null);
-      await this.#pace(slice);
-      isLast = slice.isLast;
-    }
+    await this.#untilLast(() => this.#ask(path, null));
     await this.verifyRecords(noProgress(), (slice) => slice(path));
   }
 
@@ -133,11 +129,7 @@ export class Verifier {
       if (!slice.isLast || isSameTally(progress.tally, totals)) return slice;
       throw damageIn(path, 'records are out of date');
     };
-    for (let isLast = false; !isLast; ) {
-      const slice = await betweenBatches(verifySlice);
-      await this.#pace(slice);
-      isLast = slice.isLast;
-    }
+    await this.#untilLast(() => betweenBatches(verifySlice));
   }
 
   async stop(): Promise<void> {
@@ -174,11 +166,16 @@ export class Verifier {
     return response;
   }
 
-  async #pace({ bytes, isLast }: Slice): Promise<void> {
+  /** Verifies slices up to the last, with pauses that keep the rate at `bytesPerSecond`. */
+  async #untilLast(nextSlice: () => Promise<Slice>): Promise<void> {
     const { bytesPerSecond, onProgress, signal } = this.#options;
-    onProgress?.(bytes);
-    const millis = bytesPerSecond === undefined || isLast ? 0 : (1000 * bytes) / bytesPerSecond;
-    await sleep(millis, undefined, { signal });
+    for (;;) {
+      const { bytes, isLast } = await nextSlice();
+      onProgress?.(bytes);
+      const millis = bytesPerSecond === undefined || isLast ? 0 : (1000 * bytes) / bytesPerSecond;
+      await sleep(millis, undefined, { signal });
+      if (isLast) return;
+    }
   }
 }
 
