@@ -19,10 +19,10 @@ class NodeTimer implements Timer {
   /** Starts a timer. A delay over the limit takes several timers, one after the other. */
   #start(delayMillis: number, then: () => void, keepsAlive: boolean) {
     const isLong = delayMillis > timerMillisMax;
-    const goOn = () => {
+    const restart = () => {
       this.#handle = this.#start(delayMillis - timerMillisMax, then, keepsAlive);
     };
-    const handle = isLong ? setTimeout(goOn, timerMillisMax) : setTimeout(then, delayMillis);
+    const handle = isLong ? setTimeout(restart, timerMillisMax) : setTimeout(then, delayMillis);
     if (!keepsAlive) handle.unref();
     return handle;
   }

@@ -91,7 +91,7 @@ export const storageMutants: readonly Mutant[] = [
     name: 'tail-not-written-anew',
     traps: [41],
     file: 'src/storage/log/wal-recovery.ts',
-    from: "if (order.made === null || tail === 'torn') steps.push(rewrite(order));",
+    from: "if (repair.made === null || tail === 'torn') steps.push(rewrite(repair));",
     to: 'if (tornBytes > 0) steps.push(rewrite(order));',
     killer: {
       file: 'unit/storage/log/wal.test.ts',
@@ -128,7 +128,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: 'segment-made-twice',
     file: 'src/storage/log/disk-space-guard.ts',
-    from: 'return this.#lookLater();\n      if (error === null',
+    from: 'return this.#checkLater();\n      if (error === null',
     to: 'void 0;\n      if (error === null',
     killer: { file: 'unit/storage/log/space-races.test.ts', test: 'nobody makes it a second time' },
     why: 'an empty file takes the place of a segment in which entries were acknowledged',

@@ -69,7 +69,7 @@ const silenceMillisDefault = 8000;
 
 /** How often a holder checks and renews its lock, milliseconds. */
 const renewMillis = 1000;
-const lookMillis = 250;
+const pollMillis = 250;
 
 /** Longest socket path that all systems support, bytes. Node truncates longer ones. */
 const socketPathBytesMax = 100;
@@ -141,7 +141,7 @@ class OwnClaim implements DirectoryLock {
 
   constructor(directory: string) {
     this.#directory = directory;
-    this.#location = aside(directory, this.id);
+    this.#location = stagingDirectory(directory, this.id);
   }
 
   /** Creates the complete claim beside its place. */
@@ -158,17 +158,17 @@ class OwnClaim implements DirectoryLock {
   /** Checks and renews the claim from now on. It must be in its place. */
   hold(lost: (reason: string) => void): void {
     this.#location = lockDirectoryOf(this.#directory);
-    const look = (count: number): void => {
+    const scheduleCheck = (count: number): void => {
       this.#timer = setTimeout(() => {
-        void this.#look(count, lost).then(() => this.#isClosed || look(count + 1));
+        void this.#check(count, lost).then(() => this.#isClosed || scheduleCheck(count + 1));
       }, renewMillis).unref();
     };
-    look(1);
+    scheduleCheck(1);
     try {
       // Where supported, this reports a removal before another process reads the directory.
       const watching = { persistent: false };
       this.#watcher = fs.watch(this.#location, watching, (event) => {
-        if (event === 'rename') void this.#look(0, lost);
+        if (event === 'rename') void this.#check(0, lost);
       });
       this.#watcher.on('error', () => {});
     } catch {
@@ -213,7 +213,7 @@ class OwnClaim implements DirectoryLock {
   }
 
   /** Checks that the claim still exists. If `count` is above 0, also renews it where needed. */
-  async #look(count: number, lost: (reason: string) => void): Promise<void> {
+  async #check(count: number, lost: (reason: string) => void): Promise<void> {
     const path = this.#path('holder');
     try {
       if (count > 0 && this.#holder?.isRenewed === true) {
@@ -255,7 +255,7 @@ class LockDirectory implements ClaimStore {
 
   async enter(claim: string): Promise<boolean> {
     try {
-      await rename(aside(this.#directory, claim), lockDirectoryOf(this.#directory));
+      await rename(stagingDirectory(this.#directory, claim), lockDirectoryOf(this.#directory));
       return true;
     } catch (error) {
       if (['ENOTEMPTY', 'EEXIST', 'ENOTDIR'].includes(codeOf(error))) return false;
@@ -284,7 +284,7 @@ class LockDirectory implements ClaimStore {
 
   async holder(claim: string): Promise<string | null> {
     const lockDirectory = lockDirectoryOf(this.#directory);
-    const answer = await ask(pathOf(lockDirectory, claim, 'socket'));
+    const answer = await probeSocket(pathOf(lockDirectory, claim, 'socket'));
     const path = pathOf(lockDirectory, claim, 'holder');
     const text = await textOf(path);
     const holder = parse(text);
@@ -313,8 +313,8 @@ class LockDirectory implements ClaimStore {
   /** Watches a file for `silenceMillisMax`. @returns whether its owner renews it. */
   async #isRenewed(path: string, before: string): Promise<boolean> {
     const { silenceMillisMax = silenceMillisDefault } = this.#options;
-    for (let millis = 0; millis < silenceMillisMax; millis += lookMillis) {
-      await pause(lookMillis);
+    for (let millis = 0; millis < silenceMillisMax; millis += pollMillis) {
+      await pause(pollMillis);
       const now = await textOf(path);
       if (now !== before) return now !== null;
     }
@@ -323,7 +323,7 @@ class LockDirectory implements ClaimStore {
 }
 
 /** Whether a process of this kernel listens on a socket. */
-async function ask(socketPath: string): Promise<'alive' | 'dead' | 'unknown'> {
+async function probeSocket(socketPath: string): Promise<'alive' | 'dead' | 'unknown'> {
   try {
     await withSocketPath(socketPath, (path) => {
       return new Promise<void>((connected, failed) => {
@@ -356,7 +356,7 @@ async function withSocketPath<T>(path: string, use: (path: string) => Promise<T>
 
 async function removeAbandoned(directory: string): Promise<void> {
   const names = await readdir(directory).catch(() => []);
-  for (const name of names.filter(isAside)) {
+  for (const name of names.filter(isStaging)) {
     const path = `${directory}/${name}`;
     const since = await stat(path).catch(() => null);
     if (since === null || Date.now() - since.mtimeMs < abandonedMillis) continue;
@@ -365,19 +365,19 @@ async function removeAbandoned(directory: string): Promise<void> {
 }
 
 const lockName = 'lock';
-const asidePrefix = '.lock-';
+const stagingPrefix = '.lock-';
 
 /** Whether a file in a data directory belongs to its lock. */
 export function isOfLock(name: string): boolean {
-  return name === lockName || isAside(name);
+  return name === lockName || isStaging(name);
 }
 
-function isAside(name: string): boolean {
-  return name.startsWith(asidePrefix) && /^[0-9a-f]{16}$/.test(name.slice(asidePrefix.length));
+function isStaging(name: string): boolean {
+  return name.startsWith(stagingPrefix) && /^[0-9a-f]{16}$/.test(name.slice(stagingPrefix.length));
 }
 
-function aside(directory: string, claim: string): string {
-  return `${directory}/${asidePrefix}${claim}`;
+function stagingDirectory(directory: string, claim: string): string {
+  return `${directory}/${stagingPrefix}${claim}`;
 }
 
 function lockDirectoryOf(directory: string): string {

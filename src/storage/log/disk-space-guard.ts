@@ -31,7 +31,7 @@ import { segmentName } from '../segments/segment-header.js';
 import type { Shortage } from './log-store.js';
 
 /** How often the guard checks for free space during a shortage, milliseconds. */
-const lookMillis = 2000;
+const checkMillis = 2000;
 
 /** Time from opening a log to creating its next segment and its reserve, milliseconds. A starting
  * server has more urgent writes. */
@@ -41,7 +41,7 @@ const reserveAfterMillis = 5000;
  * The pause doubles up to this, milliseconds, if the disk reports free space but has none (a
  * quota). Each try fills the space that is left, and so takes it from others for a moment.
  */
-const lookMillisMax = 60_000;
+const checkMillisMax = 60_000;
 
 /** Options of `DiskSpaceGuard`. */
 export interface DiskSpaceGuardOptions {
@@ -96,13 +96,13 @@ export class DiskSpaceGuard {
   #shortage: Shortage | null = null;
   #watcher: ((shortage: Shortage | null) => void) | null = null;
   /** Set while the log waits for its next segment. */
-  #taker: FileDone | null = null;
+  #segmentWaiter: FileDone | null = null;
   /** Repeats a write that found no space. */
-  #again: (() => void) | null = null;
+  #retryWrite: (() => void) | null = null;
   /** Why a file could not be created, except for lack of space. Reported when the log needs one. */
   #error: DiskError | null = null;
   #timer: Timer | null = null;
-  #pauseMillis = lookMillis;
+  #pauseMillis = checkMillis;
   /** The log will soon need its next segment. */
   #isSpareDue = false;
   /** Why the next segment or the reserve could not be created; null once both exist. */
@@ -116,8 +116,8 @@ export class DiskSpaceGuard {
   /** The reserve is becoming the next segment. */
   #isReserveGiven = false;
   /** The store waits for space. */
-  #isStoreShort = false;
-  #isAsking = false;
+  #isStoreWaiting = false;
+  #isQueryingSpace = false;
   #isStopped = false;
   /** Set by `close`, which waits for the operations in progress. */
   #closed: (() => void) | null = null;
@@ -132,7 +132,7 @@ export class DiskSpaceGuard {
     this.#nextSegmentId = start.nextSegmentId;
     this.#reserve = start.hasReserve ? 'there' : 'none';
     if (start.hasSpare) this.#makeSpare(null);
-    if (!start.hasSpare || !start.hasReserve) this.#lookLater(reserveAfterMillis);
+    if (!start.hasSpare || !start.hasReserve) this.#checkLater(reserveAfterMillis);
   }
 
   /** Whether the log waits for space, which may take long. */
@@ -156,14 +156,14 @@ export class DiskSpaceGuard {
   prepare(): void {
     this.#isSpareDue = true;
     if (this.#spare !== 'none' || this.#error !== null || this.#isStopped) return;
-    // After a lack of space, `#look` tries again.
+    // After a lack of space, `#check` tries again.
     if (this.#noSpace !== null || this.#shortage !== null) this.#updateShortage();
     else this.#makeSpare(this.#writeZeros);
   }
 
   /** Passes the next segment to `done` as soon as it is ready. */
   take(done: FileDone): void {
-    this.#taker = done;
+    this.#segmentWaiter = done;
     this.#isSpareDue = true;
     this.#serve();
   }
@@ -173,10 +173,10 @@ export class DiskSpaceGuard {
    * `again` to repeat the write; false if the error is fatal.
    */
   waitForSpace(error: DiskError, again: () => void): boolean {
-    if (!this.#isShort(error) || this.#isStopped) return false;
-    this.#begin(error);
+    if (!this.#mayWaitAfter(error) || this.#isStopped) return false;
+    this.#beginShortage(error);
     if (this.#isStopped) return true;
-    this.#again = again;
+    this.#retryWrite = again;
     this.#hasWriteFailed = true;
     if (this.#reserve === 'there') this.#removeReserve(() => this.#reserveSpent());
     else this.#getStuck();
@@ -185,11 +185,11 @@ export class DiskSpaceGuard {
 
   /** Deletes the reserve to make space for a small file that is needed to delete large ones. The
    * reserve is created again later. @param done receives whether there was one. */
-  freeSpace(done: (isMade: boolean) => void): void {
+  freeSpace(done: (wasThere: boolean) => void): void {
     if (this.#reserve !== 'there' || this.#isStopped) return done(false);
     this.#removeReserve(() => {
       done(true);
-      this.#lookLater();
+      this.#checkLater();
       this.#reserveSpent();
     });
   }
@@ -197,9 +197,9 @@ export class DiskSpaceGuard {
   /** See `LogStore.reportShortage`. */
   reportShortage(error: DiskError | null): void {
     if (this.#isStopped) return;
-    this.#isStoreShort = error !== null;
-    if (error === null) return this.#lookLater();
-    this.#begin(error);
+    this.#isStoreWaiting = error !== null;
+    if (error === null) return this.#checkLater();
+    this.#beginShortage(error);
     this.freeSpace(() => {});
   }
 
@@ -222,7 +222,7 @@ export class DiskSpaceGuard {
       recycleFile(this.#deps.disk, path, { directory, name, bytes: segmentBytesMax }, made);
     };
     // The reserve comes second, and not while the store waits for the space.
-    const mayBeReserve = typeof this.#spare === 'object' && !this.#isStoreShort;
+    const mayBeReserve = typeof this.#spare === 'object' && !this.#isStoreWaiting;
     if (this.#spare === 'none' && !this.#isReserveGiven) this.#makeSpare(reuse, done);
     else if (this.#reserve === 'none' && mayBeReserve) this.#makeReserve(reuse, done);
     else return false;
@@ -232,8 +232,8 @@ export class DiskSpaceGuard {
   /** Stops all further tries. */
   stop(): void {
     this.#isStopped = true;
-    this.#taker = null;
-    this.#again = null;
+    this.#segmentWaiter = null;
+    this.#retryWrite = null;
     this.#timer?.cancel();
     this.#timer = null;
   }
@@ -249,22 +249,22 @@ export class DiskSpaceGuard {
 
   /** Gives the log its next segment, if it waits for one and there is a way to get it. */
   #serve(): void {
-    const taker = this.#taker;
-    if (taker === null) return;
-    if (this.#error !== null) return this.#give(taker, this.#error, null);
+    const waiter = this.#segmentWaiter;
+    if (waiter === null) return;
+    if (this.#error !== null) return this.#give(waiter, this.#error, null);
     const spare = this.#spare;
     if (spare === 'preparing') return;
     if (spare !== 'none') {
       this.#spare = 'none';
-      return this.#give(taker, null, spare);
+      return this.#give(waiter, null, spare);
     }
     if (this.#shortage === null) return this.#makeSpare(this.#writeZeros);
-    if (this.#reserve === 'there') return this.#giveReserve(taker);
+    if (this.#reserve === 'there') return this.#giveReserve(waiter);
     this.#getStuck();
   }
 
   /** Turns the reserve into the next segment. After an error it may be gone too. */
-  #giveReserve(taker: FileDone): void {
+  #giveReserve(waiter: FileDone): void {
     const { disk } = this.#deps;
     const { directory } = this.#options;
     const path = segmentPath(directory, this.#nextSegmentId);
@@ -278,32 +278,32 @@ export class DiskSpaceGuard {
       this.#reserve = 'none';
       this.#isReserveGiven = false;
       if (this.#maybeFinishClose()) return file?.close(() => {});
-      if (error !== null && this.#isShort(error)) this.#getStuck();
-      else this.#give(taker, error, file);
+      if (error !== null && this.#mayWaitAfter(error)) this.#getStuck();
+      else this.#give(waiter, error, file);
       this.#reserveSpent();
     });
   }
 
   /** The reserve was used or deleted. Continues what had to wait for that. */
   #reserveSpent(): void {
-    if (this.#shortage !== null) this.#lookLater();
+    if (this.#shortage !== null) this.#checkLater();
     this.#tryAgain();
   }
 
-  #give(taker: FileDone, error: DiskError | null, file: DiskFile | null): void {
+  #give(waiter: FileDone, error: DiskError | null, file: DiskFile | null): void {
     if (this.#isStopped) return file?.close(() => {});
-    this.#taker = null;
+    this.#segmentWaiter = null;
     this.#isStuck = false;
     this.#isSpareDue = false;
     if (file !== null) this.#nextSegmentId++;
-    taker(error, file);
+    waiter(error, file);
     if (this.#timer === null) this.#refill();
   }
 
   #tryAgain(): void {
-    const again = this.#again;
+    const again = this.#retryWrite;
     if (again === null) return;
-    this.#again = null;
+    this.#retryWrite = null;
     this.#isStuck = false;
     again();
   }
@@ -315,12 +315,12 @@ export class DiskSpaceGuard {
 
   // ---- shortage ----
 
-  #isShort(error: DiskError): boolean {
+  #mayWaitAfter(error: DiskError): boolean {
     return this.#options.waitsForDiskSpace && isOutOfSpace(error);
   }
 
-  #begin({ code, message }: DiskError): void {
-    this.#lookLater();
+  #beginShortage({ code, message }: DiskError): void {
+    this.#checkLater();
     if (this.#shortage !== null) return;
     this.#shortage = { code, directory: this.#options.directory, message };
     this.#watcher?.(this.#shortage);
@@ -329,13 +329,13 @@ export class DiskSpaceGuard {
 
   #foundNoSpace(error: DiskError): void {
     this.#noSpace = error;
-    this.#lookLater();
+    this.#checkLater();
     this.#updateShortage();
   }
 
   /** Begins a shortage if there is no space for a file that is needed now, or ends the shortage. */
   #updateShortage(): void {
-    if (this.#isStopped || this.#isStoreShort || this.#again !== null) return;
+    if (this.#isStopped || this.#isStoreWaiting || this.#retryWrite !== null) return;
     const hasSpare = typeof this.#spare === 'object';
     if (hasSpare && this.#reserve === 'there') {
       this.#noSpace = null;
@@ -345,7 +345,8 @@ export class DiskSpaceGuard {
     if (this.#shortage === null) {
       const lacksSpare = this.#isSpareDue && this.#spare === 'none';
       const lacksReserve = this.#reserve === 'none' && !this.#hasFreePages;
-      if (this.#noSpace !== null && (lacksSpare || lacksReserve)) this.#begin(this.#noSpace);
+      if (this.#noSpace !== null && (lacksSpare || lacksReserve))
+        this.#beginShortage(this.#noSpace);
     } else if (hasSpare && (this.#reserve === 'there' || this.#hasFreePages)) {
       this.#shortage = null;
       this.#watcher?.(null);
@@ -357,18 +358,18 @@ export class DiskSpaceGuard {
     return !this.#hasWriteFailed && this.#freePagesBytes >= this.#options.segmentBytesMax;
   }
 
-  #lookLater(pauseMillis = this.#pauseMillis): void {
+  #checkLater(pauseMillis = this.#pauseMillis): void {
     if (this.#timer !== null || this.#isStopped || !this.#options.waitsForDiskSpace) return;
     this.#timer = this.#deps.clock.after(pauseMillis, () => {
       this.#timer = null;
-      this.#look();
+      this.#check();
     });
   }
 
-  #look(): void {
-    if (this.#again !== null) {
+  #check(): void {
+    if (this.#retryWrite !== null) {
       // Repeating the write shows whether there is space. Files are created at the next look.
-      this.#lookLater();
+      this.#checkLater();
       this.#tryAgain();
     } else this.#refill();
   }
@@ -377,25 +378,25 @@ export class DiskSpaceGuard {
   #refill(): void {
     const { disk } = this.#deps;
     const { directory, segmentBytesMax, waitsForDiskSpace } = this.#options;
-    if (!waitsForDiskSpace || this.#isStopped || this.#isAsking) return;
-    if (this.#again !== null || this.#error !== null) return;
-    if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#lookLater();
+    if (!waitsForDiskSpace || this.#isStopped || this.#isQueryingSpace) return;
+    if (this.#retryWrite !== null || this.#error !== null) return;
+    if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#checkLater();
     // Free space goes to the store first, unless the log waits for it.
-    if (this.#isStoreShort && this.#taker === null) return this.#lookLater();
+    if (this.#isStoreWaiting && this.#segmentWaiter === null) return this.#checkLater();
     const wantsSpare = this.#spare === 'none';
     const wantsReserve = this.#reserve === 'none';
     if (!wantsSpare && !wantsReserve) return this.#updateShortage();
     // Wait until a shortage can end, to leave some space to others. A waiting log needs one file.
     const needsBoth = wantsSpare && wantsReserve && this.#shortage !== null && !this.#hasFreePages;
-    const wanted = (needsBoth && this.#taker === null ? 2 : 1) * segmentBytesMax;
-    this.#isAsking = true;
+    const wanted = (needsBoth && this.#segmentWaiter === null ? 2 : 1) * segmentBytesMax;
+    this.#isQueryingSpace = true;
     disk.space(directory, (error, space) => {
-      this.#isAsking = false;
+      this.#isQueryingSpace = false;
       if (this.#isStopped) return;
       // Meanwhile the log may have continued, with the reserve as its next segment.
-      if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#lookLater();
+      if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#checkLater();
       if (error === null && space < wanted) {
-        this.#pauseMillis = lookMillis;
+        this.#pauseMillis = checkMillis;
         const message = `${directory}: space for ${space} bytes, ${wanted} are wanted`;
         this.#foundNoSpace({ code: 'ENOSPC', message });
       } else if (this.#spare === 'none') this.#makeSpare(this.#writeZeros);
@@ -469,15 +470,15 @@ export class DiskSpaceGuard {
   /** Handles the result of creating a file. */
   #finished(error: DiskError | null): void {
     if (error === null) {
-      this.#pauseMillis = lookMillis;
+      this.#pauseMillis = checkMillis;
       this.#serve();
       this.#updateShortage();
       if (this.#shortage !== null || this.#timer === null || this.#isSpareDue) this.#refill();
       return;
     }
-    if (this.#isShort(error)) {
+    if (this.#mayWaitAfter(error)) {
       const isRetry = this.#noSpace !== null;
-      if (isRetry) this.#pauseMillis = Math.min(2 * this.#pauseMillis, lookMillisMax);
+      if (isRetry) this.#pauseMillis = Math.min(2 * this.#pauseMillis, checkMillisMax);
       this.#foundNoSpace(error);
     } else {
       this.#error = error;

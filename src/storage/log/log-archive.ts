@@ -15,18 +15,18 @@ import type { SegmentIndex, SegmentRange } from '../segments/segment-index.js';
 import { scanArchived } from '../segments/segment-scan.js';
 import type { ArchiveFile, RecordsDone } from './log-store.js';
 import { nothingFor, readScattered, type WantedEntries } from './scattered-reader.js';
-import type { BatchFiles } from './wal-reader.js';
+import type { SegmentFiles } from './wal-reader.js';
 
-interface ArchiveDeps extends BatchFiles {
+interface ArchiveDeps extends SegmentFiles {
   readonly disk: Disk;
 }
 
 /** Number of archived ranges whose index stays in memory. One takes kilobytes, or 2 MB if all
  * batches have the smallest size. */
-const knownMax = 16;
+const cachedMax = 16;
 
 /** The index of a range, the damage found in it, or the callbacks that wait for either. */
-type Known =
+type CachedIndex =
   | { readonly index: SegmentIndex }
   | { readonly error: DiskError }
   | { readonly waiting: ResultDone<SegmentIndex>[] };
@@ -36,7 +36,7 @@ export class LogArchive {
   readonly #deps: ArchiveDeps;
   #ranges: readonly ArchivedSegment[];
   /** By segment id, in the order of last use. */
-  readonly #known = new Map<number, Known>();
+  readonly #cache = new Map<number, CachedIndex>();
   /** The lengths of the files, which never change. */
   readonly #sizes = new WeakMap<ArchivedSegment, number>();
 
@@ -54,7 +54,7 @@ export class LogArchive {
   replace(ranges: readonly ArchivedSegment[]): void {
     this.#ranges = ranges;
     const ids = new Set(ranges.map(({ segmentId }) => segmentId));
-    for (const id of this.#known.keys()) if (!ids.has(id)) this.#known.delete(id);
+    for (const id of this.#cache.keys()) if (!ids.has(id)) this.#cache.delete(id);
   }
 
   /** Lists the files with their lengths. */
@@ -101,33 +101,33 @@ export class LogArchive {
 
   #load(range: SegmentRange, done: ResultDone<SegmentIndex>): void {
     const { segmentId } = range;
-    const known = this.#known.get(segmentId);
-    if (known !== undefined) {
-      this.#known.delete(segmentId);
-      this.#known.set(segmentId, known);
-      if ('waiting' in known) known.waiting.push(done);
-      else if ('index' in known) done(null, known.index);
-      else done(known.error, null);
+    const cached = this.#cache.get(segmentId);
+    if (cached !== undefined) {
+      this.#cache.delete(segmentId);
+      this.#cache.set(segmentId, cached);
+      if ('waiting' in cached) cached.waiting.push(done);
+      else if ('index' in cached) done(null, cached.index);
+      else done(cached.error, null);
       return;
     }
     const waiting = [done];
-    this.#known.set(segmentId, { waiting });
+    this.#cache.set(segmentId, { waiting });
     scanArchived(range, this.#deps, (error, index) => {
-      if (index !== null) this.#learn(segmentId, { index });
+      if (index !== null) this.#remember(segmentId, { index });
       // Other errors may pass, so they are not remembered.
-      else if (error?.code === 'DAMAGED') this.#learn(segmentId, { error });
-      else this.#known.delete(segmentId);
+      else if (error?.code === 'DAMAGED') this.#remember(segmentId, { error });
+      else this.#cache.delete(segmentId);
       for (const each of waiting) each(error, index);
     });
   }
 
-  #learn(segmentId: number, known: Known): void {
+  #remember(segmentId: number, cached: CachedIndex): void {
     // The range may have been removed meanwhile.
-    if (!this.#known.has(segmentId)) return;
-    this.#known.set(segmentId, known);
-    for (const [oldest, held] of this.#known) {
-      if (this.#known.size <= knownMax) return;
-      if (!('waiting' in held)) this.#known.delete(oldest);
+    if (!this.#cache.has(segmentId)) return;
+    this.#cache.set(segmentId, cached);
+    for (const [oldest, held] of this.#cache) {
+      if (this.#cache.size <= cachedMax) return;
+      if (!('waiting' in held)) this.#cache.delete(oldest);
     }
   }
 }

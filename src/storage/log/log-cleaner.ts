@@ -30,17 +30,17 @@ import { ForeignSegments } from '../snapshots/foreign-segments.js';
 import { LogArchive } from './log-archive.js';
 import type { Archive, ArchiveCopy, ArchiveSurvey, IndexRange } from './log-store.js';
 import type { WalOptions } from './wal-options.js';
-import type { BatchFiles } from './wal-reader.js';
+import type { SegmentFiles } from './wal-reader.js';
 
 /** Dependencies of `LogCleaner`. */
-export interface LogCleanerDeps extends BatchFiles {
+export interface LogCleanerDeps extends SegmentFiles {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly log: Log;
   readonly options: Required<WalOptions>;
   readonly meters?: Meters | undefined;
   /** Deletes the reserve to free space. @param done receives whether there was one. */
-  readonly freeSpace: (done: (isMade: boolean) => void) => void;
+  readonly freeSpace: (done: (wasThere: boolean) => void) => void;
   /** See `DiskSpaceGuard.recycle`. */
   readonly recycle: (path: string, bytes: number, done: () => void) => boolean;
 }
@@ -241,8 +241,8 @@ export class LogCleaner implements Archive {
   #save(manifest: Manifest, willFree: boolean, done: Done): void {
     saveManifest(this.#deps, manifest, (error) => {
       if (error === null || !willFree || !isOutOfSpace(error)) return done(error);
-      this.#deps.freeSpace((isMade) => {
-        if (isMade) saveManifest(this.#deps, manifest, done);
+      this.#deps.freeSpace((wasThere) => {
+        if (wasThere) saveManifest(this.#deps, manifest, done);
         else done(error);
       });
     });

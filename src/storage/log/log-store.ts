@@ -16,7 +16,7 @@ import type { DamagedRange, DiskError, Done } from '../disk/disk.js';
 export const segmentBytesMaxDefault = 64 * 1024 * 1024;
 
 /** A write of the core: truncates from `truncateFrom` on, then stores hard state and entries. */
-export interface LogBatch {
+export interface LogAppend {
   readonly truncateFrom: Index | null;
   readonly hardState: HardState | null;
   readonly entries: readonly Entry[];
@@ -167,7 +167,7 @@ export interface LogStore {
    * ones are on disk. On a full disk, this waits for space (`watchSpace`). Any other failed write
    * or sync is fatal: it calls `onFatal` of `WalDeps` once, and no `done` is called any more.
    */
-  append(batch: LogBatch, done: () => void): void;
+  append(request: LogAppend, done: () => void): void;
   /**
    * Reads entries firstIndex … lastIndex. The result may end early: after `bytesMax` (but it has at
    * least one entry). It is empty if `firstIndex` is not in the log: the archive is never read,

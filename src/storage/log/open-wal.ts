@@ -101,8 +101,8 @@ function start(
       const { termRuns, configurations } = image;
       const { tornBytes } = files;
       const { origin } = manifest;
-      const said = { hardState, origin, base, termRuns, configurations, lastIndex };
-      return { store, recovered: { ...said, tail, tornBytes } };
+      const state = { hardState, origin, base, termRuns, configurations, lastIndex };
+      return { store, recovered: { ...state, tail, tornBytes } };
     };
     const first = Math.max(base.index + 1, index.tailStart(options.tailBytesMax));
     if (first > lastIndex) return done(null, opened([]));

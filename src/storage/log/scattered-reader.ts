@@ -9,7 +9,7 @@
 import type { Entry, Index } from '../../raft/types.js';
 import type { SegmentIndex } from '../segments/segment-index.js';
 import type { IndexRange, RecordsDone } from './log-store.js';
-import { type BatchExtent, type BatchFiles, checkedEntries } from './wal-reader.js';
+import { type BatchExtent, checkedEntries, type SegmentFiles } from './wal-reader.js';
 
 /** Batches further apart than this are read separately, bytes: a read costs about as much. */
 const gapBytesMax = 32 * 1024;
@@ -33,7 +33,7 @@ interface WantedBatch extends BatchExtent {
 /** Reads the first of the wanted entries, which must be in the segment's range, and those after it
  * that are near. */
 export function readScattered(
-  files: BatchFiles,
+  files: SegmentFiles,
   segment: IndexedSegment,
   wanted: WantedEntries,
   done: RecordsDone,

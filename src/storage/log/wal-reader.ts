@@ -36,7 +36,7 @@ export interface SegmentBytes {
 }
 
 /** The segments of one log. */
-export interface BatchFiles {
+export interface SegmentFiles {
   readonly pool: SegmentPool;
   readonly directory: string;
   readonly checksum: Checksum;
@@ -44,7 +44,7 @@ export interface BatchFiles {
 
 /** Checks a batch that was read. @returns all its entries, or the damage. */
 export function checkedEntries(
-  { directory, checksum }: BatchFiles,
+  { directory, checksum }: SegmentFiles,
   { segmentId, start, memory }: SegmentBytes,
   { offset, length, first, last }: BatchExtent,
 ): readonly Entry[] | DiskError {
@@ -63,7 +63,7 @@ export function checkedEntries(
 
 /** Reads a range that is in the log. Returns at least its first entry. */
 export function readEntries(
-  files: BatchFiles,
+  files: SegmentFiles,
   index: LogIndex,
   range: ReadRange,
   done: ReadDone,

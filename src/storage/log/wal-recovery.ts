@@ -88,7 +88,7 @@ export function recoverWal(
 }
 
 /** The directory of a log, and how to open it. */
-interface Found {
+interface Recovery {
   readonly names: readonly string[];
   readonly manifest: Manifest | null;
   readonly made: JustMade | null;
@@ -96,16 +96,16 @@ interface Found {
   readonly deps: WalDeps;
 }
 
-function recoverFiles(found: Found, done: RecoveryDone): void {
-  const { names, manifest, made, options, deps } = found;
+function recoverFiles(recovery: Recovery, done: RecoveryDone): void {
+  const { names, manifest, made, options, deps } = recovery;
   const { directory } = options;
   const walk = new LogWalk(directory, options, manifest, deps.checksum);
-  const ordered: RecoveryDone = (failed, files) => {
+  const repaired: RecoveryDone = (failed, files) => {
     const spare = failed !== null && isOutOfSpace(failed) ? spareFile(walk, names) : null;
     if (spare === null) return done(failed, files);
-    deps.disk.remove(`${directory}/${spare}`, (stuck) => {
+    deps.disk.remove(`${directory}/${spare}`, (removeError) => {
       // Start again from the beginning, because part of the repair may be done.
-      if (stuck !== null) done(failed, null);
+      if (removeError !== null) done(failed, null);
       else recoverWal(options, deps, made, done);
     });
   };
@@ -114,13 +114,13 @@ function recoverFiles(found: Found, done: RecoveryDone): void {
   const validate: Done = (failed) => {
     const error = failed ?? walk.finish();
     if (error !== null || walk.last === null) return done(error, null);
-    putInOrder({ ...found, walk, last: walk.last }, ordered);
+    repairEnd({ ...recovery, walk, last: walk.last }, repaired);
   };
   const steps = segments.map(
     (id, at): Step =>
       (next) => {
         reading.moved({ segment: at + 1, of: segments.length });
-        takeSegment(found, walk, id, next);
+        takeSegment(recovery, walk, id, next);
       },
   );
   inSequence(steps, validate);
@@ -133,13 +133,13 @@ function spareFile(walk: LogWalk, names: readonly string[]): string | null {
   return unused === undefined ? null : segmentName(unused.segmentId);
 }
 
-interface Order extends Found {
+interface Repair extends Recovery {
   readonly walk: LogWalk;
   readonly last: StartedSegment;
 }
 
 function takeSegment(
-  { made, options, deps }: Found,
+  { made, options, deps }: Recovery,
   walk: LogWalk,
   segmentId: number,
   done: Done,
@@ -154,8 +154,8 @@ function takeSegment(
   });
 }
 
-function putInOrder(order: Order, done: RecoveryDone): void {
-  const { walk, last, names, manifest, options, deps } = order;
+function repairEnd(repair: Repair, done: RecoveryDone): void {
+  const { walk, last, names, manifest, options, deps } = repair;
   const { directory } = options;
   const { end, tail, tailEnd, nextSequence } = last.scanned;
   const steps: Step[] = [];
@@ -166,7 +166,7 @@ function putInOrder(order: Order, done: RecoveryDone): void {
   }
   let tornBytes = tail === 'torn' ? tailEnd - end : 0;
   if (tornBytes > 0) {
-    steps.push(copyTorn(order, last.segmentId, end, last.bytes.subarray(end, tailEnd)));
+    steps.push(copyTorn(repair, last.segmentId, end, last.bytes.subarray(end, tailEnd)));
   }
   let hasSpare = false;
   for (const { segmentId, bytes, tailEnd: torn } of walk.unstarted) {
@@ -175,12 +175,12 @@ function putInOrder(order: Order, done: RecoveryDone): void {
       hasSpare = true;
       continue;
     }
-    if (torn > 0) steps.push(copyTorn(order, segmentId, 0, bytes.subarray(0, torn)));
+    if (torn > 0) steps.push(copyTorn(repair, segmentId, 0, bytes.subarray(0, torn)));
     tornBytes += torn;
     steps.push((next) => deps.disk.remove(segmentPath(directory, segmentId), next));
   }
   if (steps.length > 0) steps.push((next) => deps.disk.syncDirectory(directory, next));
-  if (order.made === null || tail === 'torn') steps.push(rewrite(order));
+  if (repair.made === null || tail === 'torn') steps.push(rewrite(repair));
   let hasReserve = false;
   if (names.includes(reserveName)) {
     steps.push((next) => {
@@ -194,14 +194,14 @@ function putInOrder(order: Order, done: RecoveryDone): void {
     if (error !== null) return done(error, null);
     const { segmentId } = last;
     const found = { segmentId, end, nextSequence, hasSpare, hasReserve, tornBytes };
-    const needsMark = order.made === null && walk.image.needsMark;
+    const needsMark = repair.made === null && walk.image.needsMark;
     done(null, { image: walk.image, manifest, needsMark, ...found });
   });
 }
 
 /** Copies a torn tail to a file before it is cut off, so that it can be examined. */
-function copyTorn(order: Order, segmentId: number, offset: number, content: Uint8Array): Step {
-  const { options, deps } = order;
+function copyTorn(repair: Repair, segmentId: number, offset: number, content: Uint8Array): Step {
+  const { options, deps } = repair;
   const name = `${segmentName(segmentId)}.${offset}.torn`;
   const { directory } = options;
   return (done) => {
@@ -218,8 +218,8 @@ function copyTorn(order: Order, segmentId: number, offset: number, content: Uint
  * space for the zeros, and no unused file is left to delete, the zeros are omitted. The file then
  * grows with each write.
  */
-function rewrite(order: Order): Step {
-  const { walk, names, last, options, deps } = order;
+function rewrite(repair: Repair): Step {
+  const { walk, names, last, options, deps } = repair;
   // A write that failed may have left a whole batch without the zeros that fill its last sector.
   const { end } = last.scanned;
   const content = last.bytes.subarray(0, end);

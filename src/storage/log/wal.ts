@@ -26,7 +26,7 @@ import { type LiveLog, LogCleaner } from './log-cleaner.js';
 import type {
   Archive,
   IndexRange,
-  LogBatch,
+  LogAppend,
   LogStore,
   ReadDone,
   RecordsDone,
@@ -35,7 +35,7 @@ import type {
 } from './log-store.js';
 import { nothingFor, readScattered } from './scattered-reader.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
-import { type BatchFiles, readEntries } from './wal-reader.js';
+import { readEntries, type SegmentFiles } from './wal-reader.js';
 import type { RecoveredFiles } from './wal-recovery.js';
 import { WriteTimer } from './write-timer.js';
 
@@ -53,7 +53,7 @@ const markDelayMillis = 100;
 
 /** A batch in the queue, and how much of it was passed to a write. */
 interface Pending {
-  readonly batch: LogBatch;
+  readonly request: LogAppend;
   readonly done: () => void;
   /** Entries passed to a write; −1 if truncation and hard state were not passed yet either. */
   taken: number;
@@ -71,8 +71,8 @@ export class Wal implements LogStore {
   readonly #options: Required<WalOptions>;
   readonly #deps: WalDeps;
   readonly #index: LogIndex;
-  readonly #keeper: LogCleaner;
-  readonly #files: BatchFiles;
+  readonly #cleaner: LogCleaner;
+  readonly #files: SegmentFiles;
   readonly #space: DiskSpaceGuard;
   readonly #builder: WriteBuilder;
   readonly #timer: WriteTimer;
@@ -89,7 +89,7 @@ export class Wal implements LogStore {
   #lastAppended: Index;
   #readableLast: Index;
   /** Counts truncations, so that a read detects one that came meanwhile. */
-  #cuts = 0;
+  #truncations = 0;
 
   readonly #queue: Pending[] = [];
   /** The next entry is the first one in a new segment, so it may have any length. */
@@ -119,8 +119,8 @@ export class Wal implements LogStore {
     const { directory } = options;
     const pool = new SegmentPool(disk, directory);
     this.#files = { pool, directory, checksum };
-    const freeSpace = (done: (isMade: boolean) => void): void => this.#space.freeSpace(done);
-    this.#keeper = new LogCleaner(start.manifest, {
+    const freeSpace = (done: (wasThere: boolean) => void): void => this.#space.freeSpace(done);
+    this.#cleaner = new LogCleaner(start.manifest, {
       ...this.#files,
       disk,
       clock,
@@ -142,11 +142,11 @@ export class Wal implements LogStore {
     this.#maybeArmMark();
   }
 
-  append(batch: LogBatch, done: () => void): void {
+  append(request: LogAppend, done: () => void): void {
     if (this.#isDead) return;
     assert(this.#closing === null, 'append to a log that is closing');
-    this.#admit(batch);
-    this.#queue.push({ batch, done, taken: -1 });
+    this.#admit(request);
+    this.#queue.push({ request, done, taken: -1 });
     if (!this.#isWriting) this.#startWrite();
   }
 
@@ -156,8 +156,8 @@ export class Wal implements LogStore {
       this.#deps.clock.afterTurn(() => done(null, []));
       return;
     }
-    const cuts = this.#cuts;
-    const { moves } = this.#keeper;
+    const truncations = this.#truncations;
+    const { moves } = this.#cleaner;
     readEntries(
       this.#files,
       this.#index,
@@ -165,18 +165,20 @@ export class Wal implements LogStore {
       (error, entries) => {
         // Truncated entries must not be returned, and compaction may have removed a segment that
         // cannot be read. In both cases, read again.
-        const isOld = cuts !== this.#cuts || (error !== null && moves !== this.#keeper.moves);
-        if (isOld) this.read(firstIndex, lastIndex, bytesMax, done);
+        const isStale =
+          truncations !== this.#truncations || (error !== null && moves !== this.#cleaner.moves);
+        if (isStale) this.read(firstIndex, lastIndex, bytesMax, done);
         else done(error, entries);
       },
     );
   }
 
   readRecords(indexes: readonly Index[], bytesMax: number, done: RecordsDone): void {
-    const { moves, archive } = this.#keeper;
+    const { moves, archive } = this.#cleaner;
     const ended: RecordsDone = (error, entries) => {
       // The file may have been removed, and its records may be in another one now.
-      if (error !== null && moves !== this.#keeper.moves) this.readRecords(indexes, bytesMax, done);
+      if (error !== null && moves !== this.#cleaner.moves)
+        this.readRecords(indexes, bytesMax, done);
       else done(error, entries);
     };
     const index = indexes[0] as Index;
@@ -196,7 +198,7 @@ export class Wal implements LogStore {
   }
 
   rangesUpTo(baseIndex: Index): readonly IndexRange[] {
-    return this.#keeper.rangesUpTo(baseIndex, this.#live);
+    return this.#cleaner.rangesUpTo(baseIndex, this.#live);
   }
 
   bytesAfter(index: Index): number {
@@ -209,11 +211,11 @@ export class Wal implements LogStore {
     done: (freedBytes: number) => void,
   ): void {
     if (this.#isDead || this.#closing !== null) return;
-    this.#keeper.compact(base, this.#live, holdsRecords, done);
+    this.#cleaner.compact(base, this.#live, holdsRecords, done);
   }
 
   get archive(): Archive {
-    return this.#keeper;
+    return this.#cleaner;
   }
 
   watchSpace(watcher: (shortage: Shortage | null) => void): void {
@@ -270,8 +272,8 @@ export class Wal implements LogStore {
   /** The most that the write in flight and the queue add to the log, bytes. */
   #unwrittenBytes(): number {
     let bytes = this.#isWriting ? this.#builder.bytes : 0;
-    for (const { batch, taken } of this.#queue) {
-      const entries = batch.entries.slice(Math.max(0, taken));
+    for (const { request, taken } of this.#queue) {
+      const entries = request.entries.slice(Math.max(0, taken));
       bytes += batchOverheadBytes;
       for (const { encoded } of entries) bytes += (encoded as Uint8Array).length;
     }
@@ -279,15 +281,15 @@ export class Wal implements LogStore {
   }
 
   /** Checks that the batch continues the log, and updates the last indexes. */
-  #admit(batch: LogBatch): void {
-    const { entries } = batch;
+  #admit(request: LogAppend): void {
+    const { entries } = request;
     encodeEntries(entries);
-    const from = batch.truncateFrom;
+    const from = request.truncateFrom;
     if (from !== null) {
-      assert(from > this.#keeper.base.index, 'a truncation reaches below the base');
+      assert(from > this.#cleaner.base.index, 'a truncation reaches below the base');
       this.#lastAppended = Math.min(this.#lastAppended, from - 1);
       this.#readableLast = Math.min(this.#readableLast, from - 1);
-      this.#cuts++;
+      this.#truncations++;
     }
     for (let i = 0; i < entries.length; i++) {
       const { index } = entries[i] as Entry;
@@ -338,10 +340,10 @@ export class Wal implements LogStore {
   /** Adds as much of one batch to the write as fits. @returns whether all of it fits. */
   #take(pending: Pending, limit: number): boolean {
     const builder = this.#builder;
-    const { truncateFrom, hardState, entries } = pending.batch;
+    const { truncateFrom, hardState, entries } = pending.request;
     if (pending.taken < 0) {
-      const isClosed = builder.bytesMax + 2 * batchOverheadBytes > limit;
-      if (isClosed && !this.#mayOverflow) return false;
+      const isFull = builder.bytesMax + 2 * batchOverheadBytes > limit;
+      if (isFull && !this.#mayOverflow) return false;
       if (truncateFrom !== null) builder.truncate(truncateFrom);
       if (hardState !== null) builder.setHardState(hardState);
       pending.taken = 0;
@@ -350,8 +352,8 @@ export class Wal implements LogStore {
     for (; pending.taken < entries.length; pending.taken++) {
       const entry = entries[pending.taken] as Entry;
       const count = (entry.encoded as Uint8Array).length;
-      const isClosed = builder.bytesMax + batchOverheadBytes + count > limit;
-      if (isClosed && !this.#mayOverflow) return false;
+      const isFull = builder.bytesMax + batchOverheadBytes + count > limit;
+      if (isFull && !this.#mayOverflow) return false;
       builder.addEntry(entry);
       this.#mayOverflow = false;
     }
@@ -401,8 +403,8 @@ export class Wal implements LogStore {
   /** The last readable index, lowered by truncations that are still in the queue. */
   #cutByQueue(last: Index): Index {
     let readable = last;
-    for (const { batch } of this.#queue) {
-      if (batch.truncateFrom !== null) readable = Math.min(readable, batch.truncateFrom - 1);
+    for (const { request } of this.#queue) {
+      if (request.truncateFrom !== null) readable = Math.min(readable, request.truncateFrom - 1);
     }
     return readable;
   }
@@ -459,7 +461,7 @@ export class Wal implements LogStore {
   #closeFiles(): void {
     const done = this.#closing;
     this.#files.pool.close();
-    this.#keeper.close(() => {
+    this.#cleaner.close(() => {
       this.#space.close(() => {
         // After a clean stop all data is on disk. After a failure nothing may be synced any more.
         this.#file.close(() => done?.());

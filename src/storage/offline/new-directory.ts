@@ -43,8 +43,8 @@ export interface NewDirectoryInput {
 
 /** Creates the directory's content; on disk when done. After an error the directory must be
  * emptied. */
-export function writeNewDirectory(order: NewDirectoryInput, done: Done): void {
-  const { directory: location, identity, origin, header } = order;
+export function writeNewDirectory(input: NewDirectoryInput, done: Done): void {
+  const { directory: location, identity, origin, header } = input;
   const { disk, directory, checksum } = location;
   const logDirectory = `${directory}/log`;
   const segments = new ForeignSegments(
@@ -52,7 +52,7 @@ export function writeNewDirectory(order: NewDirectoryInput, done: Done): void {
       directory: location,
       logDirectory,
       owner: identity.membership,
-      segmentBytesMax: order.segmentBytesMax,
+      segmentBytesMax: input.segmentBytesMax,
       ranges: [],
       nextSegment: foreignSegmentsFrom,
     },
@@ -62,9 +62,9 @@ export function writeNewDirectory(order: NewDirectoryInput, done: Done): void {
   const { term } = header.base;
   const steps: Step[] = [
     (next) => disk.makeDirectory(logDirectory, next),
-    (next) => copyEntries(order, segments, next),
-    (next) => (order.addLater ? order.addLater(segments.add.bind(segments), next) : next(null)),
-    (next) => snapshots.write(header, order.chunks, next),
+    (next) => copyEntries(input, segments, next),
+    (next) => (input.addLater ? input.addLater(segments.add.bind(segments), next) : next(null)),
+    (next) => snapshots.write(header, input.chunks, next),
     (next) => {
       const begins = { hardState: { term, vote: 0 }, sequence: 1 };
       const archive = segments.ranges;
@@ -80,20 +80,20 @@ export function writeNewDirectory(order: NewDirectoryInput, done: Done): void {
   });
 }
 
-function copyEntries(order: NewDirectoryInput, segments: ForeignSegments, done: Done): void {
-  const { directory, backup, progress } = order;
+function copyEntries(input: NewDirectoryInput, segments: ForeignSegments, done: Done): void {
+  const { directory, backup, progress } = input;
   if (backup === null) return done(null);
-  let isBehind = false;
+  let hasReachedState = false;
   const sink = {
     entries: (entries: Parameters<ForeignSegments['add']>[0], next: Done): void => {
       if (entries.length === 0) next(null);
       else segments.add(entries, next);
     },
     state: (): string => {
-      isBehind = true;
+      hasReachedState = true;
       return 'only its entries are wanted here';
     },
     progress,
   };
-  readBackup(backup, directory, sink, (error) => done(isBehind ? null : error));
+  readBackup(backup, directory, sink, (error) => done(hasReachedState ? null : error));
 }

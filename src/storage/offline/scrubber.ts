@@ -240,12 +240,12 @@ export class Scrubber implements Scrub {
   #missing(segmentId: number, file: string, done: Done): void {
     readManifest({ ...this.#deps, directory: this.#logDirectory }, (error, manifest) => {
       const range = manifest?.archive.find((one) => one.segmentId === segmentId);
-      const place = { file, offset: 0, reason: 'the file is missing' };
+      const damage = { file, offset: 0, reason: 'the file is missing' };
       if (range !== undefined) {
         const entries = { first: range.first, last: range.last };
-        this.#found({ kind: 'records', ...place, entries });
+        this.#found({ kind: 'records', ...damage, entries });
       } else if (error === null && isLiveSegment(segmentId, manifest)) {
-        this.#found({ kind: 'log', ...place, entries: null });
+        this.#found({ kind: 'log', ...damage, entries: null });
       }
       done(null);
     });

@@ -169,7 +169,7 @@ function* fill(file: DiskFile, { content, bytes }: WholeFile): Generator<Step> {
 /** Maximum number of files kept open for reading. */
 const openFilesMax = 16;
 
-interface Held {
+interface OpenFile {
   readonly file: DiskFile;
   /** Reads in progress. */
   users: number;
@@ -186,7 +186,7 @@ export class SegmentPool {
   readonly #disk: Disk;
   readonly #directory: string;
   /** In the order of last use, because a Map keeps the order of insertion. */
-  readonly #held = new Map<number, Held>();
+  readonly #openFiles = new Map<number, OpenFile>();
   /** How often `forget` was called. */
   #removals = 0;
   #isClosed = false;
@@ -198,19 +198,19 @@ export class SegmentPool {
 
   /** Fills `into` from `position` of a segment. Reaching the end of the file is an error. */
   read(segmentId: number, into: Uint8Array, position: number, done: Done): void {
-    const held = this.#held.get(segmentId);
-    if (held !== undefined) {
-      this.#held.delete(segmentId);
-      this.#held.set(segmentId, held);
-      return this.#readFrom(held, into, position, done);
+    const open = this.#openFiles.get(segmentId);
+    if (open !== undefined) {
+      this.#openFiles.delete(segmentId);
+      this.#openFiles.set(segmentId, open);
+      return this.#readFrom(open, into, position, done);
     }
     const path = segmentPath(this.#directory, segmentId);
     const removals = this.#removals;
     this.#disk.open(path, readOnly, (error, file) => {
       if (file === null) return done(error);
-      const isPooled = !this.#held.has(segmentId) && removals === this.#removals;
-      const opened: Held = { file, users: 0, isPooled };
-      if (opened.isPooled) this.#held.set(segmentId, opened);
+      const isPooled = !this.#openFiles.has(segmentId) && removals === this.#removals;
+      const opened: OpenFile = { file, users: 0, isPooled };
+      if (opened.isPooled) this.#openFiles.set(segmentId, opened);
       this.#readFrom(opened, into, position, done);
     });
   }
@@ -218,11 +218,11 @@ export class SegmentPool {
   /** Closes a segment that is about to be removed. Its space is freed only when no file is open. */
   forget(segmentId: number): void {
     this.#removals += 1;
-    const held = this.#held.get(segmentId);
-    if (held === undefined) return;
-    this.#held.delete(segmentId);
-    held.isPooled = false;
-    if (held.users === 0) held.file.close(() => {});
+    const open = this.#openFiles.get(segmentId);
+    if (open === undefined) return;
+    this.#openFiles.delete(segmentId);
+    open.isPooled = false;
+    if (open.users === 0) open.file.close(() => {});
   }
 
   /** Closes the files without reads in progress. The others close after their last read. */
@@ -231,14 +231,14 @@ export class SegmentPool {
     this.#evict();
   }
 
-  #readFrom(held: Held, into: Uint8Array, position: number, done: Done): void {
-    held.users++;
-    held.file.read(into, position, (error, count) => {
-      held.users--;
-      if (!held.isPooled && held.users === 0) held.file.close(() => {});
+  #readFrom(open: OpenFile, into: Uint8Array, position: number, done: Done): void {
+    open.users++;
+    open.file.read(into, position, (error, count) => {
+      open.users--;
+      if (!open.isPooled && open.users === 0) open.file.close(() => {});
       this.#evict();
       if (error === null && count < into.length) {
-        const message = `${held.file.path}: ends at byte ${position + count}`;
+        const message = `${open.file.path}: ends at byte ${position + count}`;
         return done({ code: 'DAMAGED', message });
       }
       done(error);
@@ -247,12 +247,12 @@ export class SegmentPool {
 
   #evict(): void {
     const keep = this.#isClosed ? 0 : openFilesMax;
-    for (const [segmentId, held] of this.#held) {
-      if (this.#held.size <= keep) return;
-      if (held.users > 0) continue;
-      this.#held.delete(segmentId);
+    for (const [segmentId, open] of this.#openFiles) {
+      if (this.#openFiles.size <= keep) return;
+      if (open.users > 0) continue;
+      this.#openFiles.delete(segmentId);
       // Files are only read: a failing close loses nothing.
-      held.file.close(() => {});
+      open.file.close(() => {});
     }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Reads segments. `offsetsIn` lists the places of a segment: each is a batch with a valid header,
+ * Reads segments. `spansIn` lists the places of a segment: each is a batch with a valid header,
  * or a sector without one. All readers that start at the beginning of a segment use it:
  *
  *  - `scanSegment`, at a start: which batches are whole, and is the rest unwritten space, a torn
@@ -54,7 +54,7 @@ interface SegmentPart {
 }
 
 /** Yields all places from `from` on, in order. Batches begin only on sector boundaries. */
-function* offsetsIn(
+function* spansIn(
   bytes: Uint8Array,
   { segmentId, begin, from }: SegmentPart,
   checksum: Checksum,
@@ -102,7 +102,7 @@ export function scanSegment(
   let nextSequence = segment.firstSequence;
   let wholeEnd = sectorBytes;
   const part = { segmentId, begin: 0, from: sectorBytes };
-  for (const { at, end, header } of offsetsIn(bytes, part, checksum)) {
+  for (const { at, end, header } of spansIn(bytes, part, checksum)) {
     if (header === null || header.sequence !== nextSequence) break;
     if (!isPayloadWhole(bytes, at, header, checksum)) break;
     const payloadStart = at + batchHeaderBytes;
@@ -128,7 +128,7 @@ export function provesDurable(
   { from, beyond }: { readonly from: number; readonly beyond: number },
   checksum: Checksum,
 ): boolean {
-  for (const { header } of offsetsIn(bytes, { segmentId, begin: 0, from }, checksum)) {
+  for (const { header } of spansIn(bytes, { segmentId, begin: 0, from }, checksum)) {
     if (header !== null && header.durableEnd > beyond) return true;
   }
   return false;
@@ -225,9 +225,9 @@ export class SegmentAudit {
     if (begin === 0 && bytes.length >= sectorBytes) this.#readHeader(bytes);
     const part = { segmentId: this.#segmentId, begin, from: this.#at - begin };
     if (this.#at > 0) {
-      for (const { at, end, header } of offsetsIn(bytes, part, this.#checksum)) {
+      for (const { at, end, header } of spansIn(bytes, part, this.#checksum)) {
         if (end > bytes.length) break;
-        if (header === null) this.#look(bytes.subarray(at, end));
+        if (header === null) this.#noteStray(bytes.subarray(at, end));
         else this.#take(bytes, at, header);
         this.#at = begin + end;
       }
@@ -241,9 +241,9 @@ export class SegmentAudit {
     this.#rest = nothing;
     if (this.#at === 0) return this.#report(0, null, 'the file ends within its header');
     const header = readBatchHeader(rest, 0, this.#segmentId, this.#checksum);
-    if (header === null || header.offset !== this.#at) return this.#look(rest);
+    if (header === null || header.offset !== this.#at) return this.#noteStray(rest);
     this.#report(this.#at, entriesOf(header), 'the file ends within a batch');
-    this.#goOn(header, this.#at + rest.length);
+    this.#continueAfter(header, this.#at + rest.length);
   }
 
   #readHeader(bytes: Uint8Array): void {
@@ -270,11 +270,11 @@ export class SegmentAudit {
     }
     const stray = bytes.subarray(at + used, at + end).findIndex((byte) => byte !== 0);
     if (stray >= 0) this.strays.push(offset + used + stray);
-    this.#goOn(header, offset + end);
+    this.#continueAfter(header, offset + end);
   }
 
   /** Continues after a batch whose header is good. */
-  #goOn(header: BatchHeader, end: number): void {
+  #continueAfter(header: BatchHeader, end: number): void {
     this.#onBatch(header);
     this.#end = end;
     this.#strayAt = null;
@@ -283,7 +283,7 @@ export class SegmentAudit {
   }
 
   /** Records the first non-zero byte of a sector without a batch. */
-  #look(sector: Uint8Array): void {
+  #noteStray(sector: Uint8Array): void {
     if (this.#strayAt !== null || endOfNonZero(sector, 0) === 0) return;
     this.#strayAt = this.#at + sector.findIndex((byte) => byte !== 0);
   }

@@ -183,7 +183,7 @@ export interface IncomingLocation {
 }
 
 /** What is already on disk. */
-interface Found {
+interface Received {
   offer: SnapshotOffer;
   readonly ranges: SegmentRange[];
   nextSegment: number;
@@ -193,15 +193,15 @@ interface Found {
 
 /** See `DataDirectory.openIncoming`. */
 export function openIncoming(
-  order: IncomingLocation,
+  where: IncomingLocation,
   offer: SnapshotOffer,
   done: ResultDone<IncomingSnapshot>,
 ): void {
-  const { directory: location } = order;
+  const { directory: location } = where;
   const { disk, directory } = location;
   const incoming = `${directory}/${incomingDirectory}`;
   const path = `${incoming}/${incomingSnapshotName}`;
-  const found: Found = { offer, ranges: [], nextSegment: 0, file: null, fileOffset: 0 };
+  const found: Received = { offer, ranges: [], nextSegment: 0, file: null, fileOffset: 0 };
   let known: IncomingState | null = null;
   const steps: Step[] = [
     (next) => disk.makeDirectory(incoming, next),
@@ -219,14 +219,14 @@ export function openIncoming(
       if (known?.offer.id === offer.id) next(null);
       else removeAll(disk, [path], () => disk.syncDirectory(incoming, next));
     },
-    (next) => findEntries(order, found, known !== null, next),
-    (next) => openFile(order, path, found, next),
+    (next) => findEntries(where, found, known !== null, next),
+    (next) => openFile(where, path, found, next),
     (next) => saveIncoming(location, { offer: found.offer, archive: null }, next),
   ];
   inSequence(steps, (error) => {
     const { file } = found;
     if (error === null && file !== null) {
-      return done(null, new IncomingFiles({ ...order, ...found, file }));
+      return done(null, new IncomingFiles({ ...where, ...found, file }));
     }
     file?.close(() => {});
     done(error, null);
@@ -261,8 +261,8 @@ export function dropIncoming(
 }
 
 /** Finds the entries received earlier. @param isKnown they are from this cluster. */
-function findEntries(order: IncomingLocation, found: Found, isKnown: boolean, done: Done): void {
-  const { directory, logDirectory } = order;
+function findEntries(where: IncomingLocation, found: Received, isKnown: boolean, done: Done): void {
+  const { directory, logDirectory } = where;
   const { disk, checksum } = directory;
   disk.list(logDirectory, (error, names) => {
     if (error !== null) return done(error);
@@ -279,7 +279,7 @@ function findEntries(order: IncomingLocation, found: Found, isKnown: boolean, do
       let isCut = false;
       const steps = ids.map((id) => (next: Done) => {
         if (isCut) return disk.remove(segmentPath(logDirectory, id), next);
-        findRanges(order, { id, newest }, found.ranges, (failed, isWhole) => {
+        findRanges(where, { id, newest }, found.ranges, (failed, isWhole) => {
           isCut = !isWhole;
           next(failed);
         });
@@ -320,8 +320,8 @@ function findRanges(
   });
 }
 
-function openFile(order: IncomingLocation, path: string, found: Found, done: Done): void {
-  const { directory, signal } = order;
+function openFile(where: IncomingLocation, path: string, found: Received, done: Done): void {
+  const { directory, signal } = where;
   const { disk, checksum } = directory;
   const open =
     (create: boolean): Step =>

@@ -11,7 +11,6 @@ import { assert } from '../../base/assert.js';
 import type { RowChanges, Scan, Store, StoreError, StoreView } from '../../base/store.js';
 import { isOutOfSpace } from '../disk/disk.js';
 import { addonPath } from './addon-path.js';
-import { encodeChunks } from './batch-chunks.js';
 import { LmdbFile, loadAddon } from './lmdb-file.js';
 import { addTo } from './record-totals.js';
 import { fitsOnDisk, ShrinkPolicy, type StoreSizes } from './shrink-policy.js';
@@ -27,6 +26,7 @@ import {
   verifyStore,
   withVerifier,
 } from './verifier.js';
+import { encodeChunks } from './write-chunks.js';
 import { WriterThread } from './writer-thread.js';
 
 const closed: StoreError = { code: 'ABORT_ERR', message: 'the store is closed; try again' };
@@ -104,7 +104,7 @@ export class LmdbStore implements Store {
   #current: Snapshot;
   #sizes: StoreSizes;
   /** Resolves when all that have asked for a turn have had it. */
-  #turns: Promise<unknown> = Promise.resolve();
+  #lastTask: Promise<unknown> = Promise.resolve();
   #writing: Promise<unknown> | null = null;
   #shrinking: Promise<StoreError | null> | null = null;
   #scrubbing: Promise<unknown> | null = null;
@@ -174,7 +174,7 @@ export class LmdbStore implements Store {
       await this.#write(changes);
     } catch (error) {
       if (!isOutOfSpace(storeError(error))) throw error;
-      for (const batch of [[], [], changes]) await this.#write(batch);
+      for (const rows of [[], [], changes]) await this.#write(rows);
     }
   }
 
@@ -187,11 +187,11 @@ export class LmdbStore implements Store {
       bytes += chunk.buffer.byteLength;
       if (!chunk.isLast) await nextTurn();
     }
-    await this.#writersTurn(async (writer) => {
+    await this.#withWriter(async (writer) => {
       const scrubbed = this.#scrubbed;
       const change = await writer.call('write', chunks, scrubbed?.last ?? '');
       if (scrubbed !== null) addTo(scrubbed.tally, change.count, change.sum);
-      this.#policy.noteBatch(rows, bytes);
+      this.#policy.noteWrite(rows, bytes);
       this.#advance(this.#current.file);
     });
   }
@@ -207,7 +207,9 @@ export class LmdbStore implements Store {
     const progress = noProgress();
     this.#scrubbed = progress;
     const scrubbing = withVerifier({ ...options, signal }, (verifier) =>
-      verifier.verifyRecords(progress, (slice) => this.#turn(() => slice(this.#current.file.path))),
+      verifier.verifyRecords(progress, (slice) =>
+        this.#exclusively(() => slice(this.#current.file.path)),
+      ),
     ).finally(() => {
       this.#scrubbed = null;
       this.#scrubbing = null;
@@ -260,10 +262,10 @@ export class LmdbStore implements Store {
       }
       return true;
     };
-    for (let isComplete = false; !isComplete; ) isComplete = await this.#writersTurn(copySlice);
+    for (let isComplete = false; !isComplete; ) isComplete = await this.#withWriter(copySlice);
     if (this.#sizes.fileBytes < before.fileBytes) this.#options.onShrink?.(before, this.#sizes);
     // The old file is removed in a turn of its own.
-    await this.#turns;
+    await this.#lastTask;
   }
 
   close(done: () => void): void {
@@ -277,20 +279,20 @@ export class LmdbStore implements Store {
     await Promise.all([this.#writing, this.#shrinking, this.#scrubbing]);
     for (const snapshot of this.#snapshots) snapshot.end();
     // All batches are on disk, so a failure here loses nothing.
-    await this.#turn(async () => this.#writer?.call('close')).catch(() => undefined);
+    await this.#exclusively(async () => this.#writer?.call('close')).catch(() => undefined);
     await this.#writer?.stop();
     this.#options.starts?.clear();
   }
 
   /** Runs `work` when all that asked before have had their turn. */
-  #turn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#turns.then(work);
-    this.#turns = result.catch(() => undefined);
+  #exclusively<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#lastTask.then(work);
+    this.#lastTask = result.catch(() => undefined);
     return result;
   }
 
-  #writersTurn<T>(work: (writer: WriterThread) => Promise<T>): Promise<T> {
-    return this.#turn(async () => {
+  #withWriter<T>(work: (writer: WriterThread) => Promise<T>): Promise<T> {
+    return this.#exclusively(async () => {
       if (this.#failure !== null) throw toThrow(this.#failure);
       if (this.#writer === null)
         throw toThrow({ code: 'EROFS', message: 'the store is read-only' });
@@ -319,7 +321,7 @@ export class LmdbStore implements Store {
       if (file === this.#current.file) return;
       const remove = async () => this.#writer?.call('removeReplaced', file.path);
       // If that fails, the next start removes the file.
-      this.#turn(remove).catch(() => undefined);
+      this.#exclusively(remove).catch(() => undefined);
     });
     this.#snapshots.add(snapshot);
     return snapshot;

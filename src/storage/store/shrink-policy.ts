@@ -9,7 +9,7 @@ const freeBytesMin = 4 * 1024 * 1024;
 
 /** LMDB writes each changed page anew, and reuses the old one two or three batches later. So this
  * many batches' worth of free pages would come back at once. */
-const batchesOfFreePages = 4;
+const writesOfFreePages = 4;
 
 /** After a copy, wait this many times as long as it took. So copies take at most a tenth of the
  * writer's time. */
@@ -26,11 +26,11 @@ export interface StoreSizes {
 /** Is asked once a second. */
 export class ShrinkPolicy {
   /** The pages that the largest recent batch may have written, bytes. It halves each second. */
-  #batchBytes = 0;
+  #writeBytes = 0;
   #restSeconds = 0;
 
-  noteBatch(rows: number, bytes: number): void {
-    this.#batchBytes = Math.max(this.#batchBytes, rows * pageBytes + bytes);
+  noteWrite(rows: number, bytes: number): void {
+    this.#writeBytes = Math.max(this.#writeBytes, rows * pageBytes + bytes);
   }
 
   /** Notes a copy, complete or not. */
@@ -42,8 +42,8 @@ export class ShrinkPolicy {
   isDue(sizes: StoreSizes, diskBytes: number): boolean {
     const { fileBytes, usedBytes } = sizes;
     const freeBytes = fileBytes - usedBytes;
-    const neededBytes = freeBytesMin + batchesOfFreePages * this.#batchBytes;
-    this.#batchBytes /= 2;
+    const neededBytes = freeBytesMin + writesOfFreePages * this.#writeBytes;
+    this.#writeBytes /= 2;
     this.#restSeconds -= 1;
     if (this.#restSeconds > 0 || !fitsOnDisk(sizes, diskBytes)) return false;
     // Where space is short, act while the copy still fits.

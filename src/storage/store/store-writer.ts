@@ -127,8 +127,8 @@ export class StoreWriter {
   /** In the worst case a batch replaces each page, and adds pages that are a quarter full. */
   #checkAddressSpace(chunks: readonly ArrayBuffer[]): void {
     const { fileBytes, usedBytes } = this.#file.sizes();
-    const batchBytes = chunks.reduce((sum, chunk) => sum + chunk.byteLength, 256 * pageBytes);
-    if (fileBytes + usedBytes + 4 * batchBytes <= this.#fileBytesMax) return;
+    const writeBytes = chunks.reduce((sum, chunk) => sum + chunk.byteLength, 256 * pageBytes);
+    if (fileBytes + usedBytes + 4 * writeBytes <= this.#fileBytesMax) return;
     const { path } = this.#file;
     const message = `${path}: too large for the address space; raise its limit (ulimit -v)`;
     throw toThrow({ code: 'ENOMEM', message });

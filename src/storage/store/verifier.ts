@@ -47,7 +47,7 @@ export interface Progress {
 }
 
 /** Runs `slice` with the current file, while nothing is written. */
-export type BetweenBatches = <T>(slice: (path: string) => Promise<T>) => Promise<T>;
+export type BetweenWrites = <T>(slice: (path: string) => Promise<T>) => Promise<T>;
 
 /**
  * Verifies a store that nobody writes: all pages, and all rows. It changes nothing.
@@ -114,22 +114,22 @@ export class Verifier {
   /** Verifies the pages and the records of a file that nobody writes. */
   async verifyFile(path: string): Promise<void> {
     await this.#start();
-    await this.#untilLast(() => this.#ask(path, null));
+    await this.#untilLast(() => this.#request(path, null));
     await this.verifyRecords(noProgress(), (slice) => slice(path));
   }
 
   /** Verifies the records, while batches are written. */
-  async verifyRecords(progress: Progress, betweenBatches: BetweenBatches): Promise<void> {
+  async verifyRecords(progress: Progress, betweenWrites: BetweenWrites): Promise<void> {
     await this.#start();
     const verifySlice = async (path: string): Promise<Slice> => {
-      const slice = await this.#ask(path, progress.last);
+      const slice = await this.#request(path, progress.last);
       const { tally, last, totals } = slice.records as NonNullable<Slice['records']>;
       addTo(progress.tally, tally.count, tally.sum);
       progress.last = last;
       if (!slice.isLast || isSameTally(progress.tally, totals)) return slice;
       throw damageIn(path, 'records are out of date');
     };
-    await this.#untilLast(() => betweenBatches(verifySlice));
+    await this.#untilLast(() => betweenWrites(verifySlice));
   }
 
   async stop(): Promise<void> {
@@ -146,7 +146,7 @@ export class Verifier {
     throw toThrow({ code: 'ECHILD', message: `the store's verifier cannot start (${end.reason})` });
   }
 
-  async #ask(path: string, after: string | null): Promise<Slice> {
+  async #request(path: string, after: string | null): Promise<Slice> {
     const request: SliceRequest = { addon: this.#addon, path, after, bytesMax: sliceBytes };
     const timeout = setTimeout(() => this.#child.kill('SIGKILL'), sliceTimeoutMillis);
     const response = await new Promise<SliceResponse | null>((resolve) => {

@@ -8,7 +8,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { enterJoint, leaveJoint } from '../../../src/raft/configuration/conf-change.js';
 import type { Configuration, Entry } from '../../../src/raft/types.js';
-import type { LogBatch, LogStore } from '../../../src/storage/log/log-store.js';
+import type { LogAppend, LogStore } from '../../../src/storage/log/log-store.js';
 import { sectorBytes } from '../../../src/storage/segments/segment-header.js';
 import { MemoryDisk } from '../../support/storage/memory-disk.js';
 import { base, command, commands, WalFixture } from '../../support/storage/wal-fixture.js';
@@ -16,7 +16,7 @@ import { base, command, commands, WalFixture } from '../../support/storage/wal-f
 const none = { truncateFrom: null, hardState: null };
 const path = 'data/wal/000000000001.wal';
 
-function append(fixture: WalFixture, store: LogStore, batch: Partial<LogBatch>): void {
+function append(fixture: WalFixture, store: LogStore, batch: Partial<LogAppend>): void {
   let isDone = false;
   store.append({ ...none, entries: [], ...batch }, () => {
     isDone = true;

@@ -7,7 +7,7 @@
 
 import type { Rng } from '../../../src/base/rng.js';
 import type { Entry, HardState } from '../../../src/raft/types.js';
-import type { LogBatch, LogStore } from '../../../src/storage/log/log-store.js';
+import type { LogAppend, LogStore } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
 import { base, command, type WalFixture } from '../../support/storage/wal-fixture.js';
 
@@ -24,7 +24,7 @@ export const emptyState: LogState = { terms: [], hardState: { term: 0, vote: 0 }
 export class WalModel {
   /** The log before the first batch. */
   readonly start: LogState;
-  readonly batches: LogBatch[] = [];
+  readonly batches: LogAppend[] = [];
   acknowledged = 0;
   /** Up to here nothing is cut any more. */
   committed = base.index;
@@ -45,12 +45,12 @@ export class WalModel {
   validate(found: LogState): string | null {
     let state = this.start;
     for (let k = 0; k < this.acknowledged; k++) {
-      state = applied(state, this.batches[k] as LogBatch, Number.POSITIVE_INFINITY);
+      state = applied(state, this.batches[k] as LogAppend, Number.POSITIVE_INFINITY);
     }
     const lowest = state;
     if (isSame(state, found)) return null;
     for (let k = this.acknowledged; k < this.batches.length; k++) {
-      const batch = this.batches[k] as LogBatch;
+      const batch = this.batches[k] as LogAppend;
       for (let count = 0; count <= batch.entries.length; count++) {
         if (isSame(applied(state, batch, count), found)) return null;
       }
@@ -126,7 +126,7 @@ export function work(
   fixture.settle();
 }
 
-function randomBatch({ newest: state, committed }: WalModel, rng: Rng): LogBatch {
+function randomBatch({ newest: state, committed }: WalModel, rng: Rng): LogAppend {
   let next = base.index + 1 + state.terms.length;
   let { term } = state.hardState;
   let truncateFrom: number | null = null;
@@ -149,7 +149,7 @@ function randomBatch({ newest: state, committed }: WalModel, rng: Rng): LogBatch
   return { truncateFrom, hardState, entries };
 }
 
-function applied(state: LogState, batch: LogBatch, count: number): LogState {
+function applied(state: LogState, batch: LogAppend, count: number): LogState {
   const from = batch.truncateFrom;
   const terms = state.terms.slice(0, from === null ? undefined : from - base.index - 1);
   for (const entry of batch.entries.slice(0, count)) terms.push(entry.term);

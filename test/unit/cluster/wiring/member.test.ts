@@ -19,7 +19,7 @@ import { Machine, MachineParts } from '../../../../src/state/machine.js';
 import { Rows } from '../../../../src/state/rows/rows.js';
 import { machineVersions } from '../../../../src/state/versions.js';
 import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import type { LogBatch, LogStore } from '../../../../src/storage/log/log-store.js';
+import type { LogAppend, LogStore } from '../../../../src/storage/log/log-store.js';
 import type { SnapshotStore } from '../../../../src/storage/snapshots/snapshot-store.js';
 import { decodeMessage, encodeMessage } from '../../../../src/transport/messages/message-codec.js';
 import {
@@ -90,7 +90,7 @@ class Stage {
     const name = `log ${this.#logs}`;
     this.events.push(`${name} opened at ${from.index}`);
     const store = {
-      append: ({ hardState }: LogBatch, done: () => void) => {
+      append: ({ hardState }: LogAppend, done: () => void) => {
         this.hardState = hardState ?? this.hardState;
         this.clock.afterTurn(done);
       },

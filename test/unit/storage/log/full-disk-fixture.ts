@@ -3,7 +3,7 @@
  */
 
 import { reserveName } from '../../../../src/storage/log/disk-space-guard.js';
-import type { LogBatch, LogStore, Shortage } from '../../../../src/storage/log/log-store.js';
+import type { LogAppend, LogStore, Shortage } from '../../../../src/storage/log/log-store.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { WalFixture } from '../../../support/storage/wal-fixture.js';
 
@@ -30,7 +30,7 @@ export class FullDiskFixture extends WalFixture {
     return store;
   }
 
-  append(store: LogStore, batches: readonly LogBatch[]): void {
+  append(store: LogStore, batches: readonly LogAppend[]): void {
     for (const batch of batches) {
       const place = this.done.length + this.#waiting++;
       store.append(batch, () => {

@@ -8,7 +8,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
-import type { LogBatch, LogStore } from '../../../../src/storage/log/log-store.js';
+import type { LogAppend, LogStore } from '../../../../src/storage/log/log-store.js';
 import { sample } from '../../../soak.js';
 import { type Fate, MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { command, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
@@ -16,7 +16,7 @@ import { emptyState, type LogState, stateOf, WalModel, work } from '../wal-model
 import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
 
 /** Appends that need several segments, a cut and hard states among them. */
-const batches: readonly LogBatch[] = [
+const batches: readonly LogAppend[] = [
   { ...none, entries: commands(4, 6, 1, 100) },
   { truncateFrom: null, hardState: { term: 2, vote: 1 }, entries: [] },
   { truncateFrom: 5, hardState: { term: 3, vote: 2 }, entries: commands(5, 9, 3, 300) },
@@ -25,7 +25,7 @@ const batches: readonly LogBatch[] = [
   { ...none, entries: commands(12, 12, 4, 2500) },
 ];
 
-function modelOf(all: readonly LogBatch[], acknowledged: number): WalModel {
+function modelOf(all: readonly LogAppend[], acknowledged: number): WalModel {
   const model = new WalModel(emptyState);
   model.batches.push(...all);
   model.acknowledged = acknowledged;
@@ -136,7 +136,7 @@ test('the next segment finds no space: it is told early, and the reserve takes i
   const { fixture, store } = withReserve();
   fixture.disk.spaceBytes = 3000;
   let index = 7;
-  const entry = (): LogBatch => ({ ...none, entries: [command(index++, 1, 100)] });
+  const entry = (): LogAppend => ({ ...none, entries: [command(index++, 1, 100)] });
   while (fixture.reported.length === 0) fixture.append(store, [entry()]);
   assert.equal(fixture.reported, ['ENOSPC']);
   const early = fixture.done.length;
@@ -307,7 +307,7 @@ test('any other fault is the end, also in a shortage', () => {
     const { fixture, store } = withReserve();
     fixture.disk.spaceBytes = 0;
     let index = 7;
-    const entry = (): LogBatch => ({ ...none, entries: [command(index++, 1, 1000)] });
+    const entry = (): LogAppend => ({ ...none, entries: [command(index++, 1, 1000)] });
     while (fixture.reported.length === 0) fixture.append(store, [entry()]);
     fixture.disk.spaceBytes = 1 << 20;
     fixture.disk.faultAt = (_n, name) => (where.test(name) ? { code: 'EIO' } : null);
