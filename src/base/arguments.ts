@@ -4,8 +4,8 @@
  * BAD_REQUEST and one line that contains its name, what it must be, and what it is.
  *
  * The message of a schema says what the value must be: `v.string('text')`. A hint for wrong objects
- * may follow after a semicolon. A message that begins with `must` is used as it is, and so is that
- * of an error which a transformation throws (`wrong`).
+ * may follow after a semicolon. Two kinds of message are used unchanged: a message that begins with
+ * `must`, and the message of an error that a transformation throws (`wrong`).
  *
  * Invariant: every value is read only once, and exactly the checked value is used. So an object
  * that changes meanwhile, or returns something else each time, cannot bypass a check.
@@ -16,10 +16,11 @@ import { QuorateError } from './errors.js';
 import { nearName } from './text/near-name.js';
 import { oneLine } from './text/one-line.js';
 
-/** Longest quotation of a program's text in an error, bytes. */
+/** Error messages quote at most this many bytes of a text that the caller has passed. */
 const shownBytesMax = 60;
 
-/** What is wrong, and where in an argument, such as `.do[0].lease`. */
+/** One fault in an argument: its message, and its path within the argument, such as
+ * `.do[0].lease`. */
 interface Problem {
   readonly path: string;
   readonly message: string;
@@ -34,8 +35,9 @@ class ArgumentError extends QuorateError {
     this.#problems = problems;
   }
 
-  /** The problems in what the check of the part `name` has thrown, with that name in front of their
-   * paths. Throws the library's other errors again. */
+  /** Converts an error that was thrown while the property or array item `name` was checked to a
+   * list of problems, and puts `name` in front of their paths. A `QuorateError` that is not about
+   * arguments is thrown again. */
   static problemsOf(error: unknown, name: string | number): readonly Problem[] {
     const part = typeof name === 'number' ? `[${name}]` : name && `.${name}`;
     if (error instanceof ArgumentError) {
@@ -53,13 +55,15 @@ function lineOf({ path, message }: Problem): string {
   return name === '' || name === 'options' ? message : `${name}: ${message}`;
 }
 
-/** Creates an error for the value that is being read, or for its part `name`. The value's name
- * is put in front of a message that begins with `must`, `has`, `is` or `cannot`. */
+/** Creates the error that a schema's transformation throws to reject the value being checked, or
+ * its property `name`. The value's name is later put in front of a message that begins with `must`,
+ * `has`, `is` or `cannot`. */
 export function wrong(message: string, name = ''): QuorateError {
   return new ArgumentError([{ path: name && `.${name}`, message }]);
 }
 
-/** Checks and converts a value. @param name its name or index in its parent */
+/** Checks a value against a schema, and returns the converted value.
+ * @param name the value's property name or index in its parent, for the error message */
 export function take<Out>(
   schema: v.GenericSchema<unknown, Out>,
   value: unknown,
@@ -74,7 +78,8 @@ export function take<Out>(
   }
 }
 
-/** Words the error for a value that a schema has rejected with this message. */
+/** Builds the error text "must be …, not …" from the message of the schema that rejected
+ * `value`. */
 function mustBe(message: string, value: unknown): string {
   if (message.startsWith('must ')) return message;
   const [wants, hint] = message.split('; ');
@@ -82,12 +87,12 @@ function mustBe(message: string, value: unknown): string {
   return `must be ${wants}, not ${described(value)}${help}`;
 }
 
-/** One of these words. */
+/** A schema that accepts exactly one of the given strings. */
 export function oneOf<const Choice extends string>(choices: readonly Choice[]) {
   return v.picklist(choices, `one of ${choices.map((choice) => `'${choice}'`).join(', ')}`);
 }
 
-/** A whole number. */
+/** A schema that accepts the whole numbers from `least` to `most`, both included. */
 export function wholeFrom(least: number, most: number = Number.MAX_SAFE_INTEGER) {
   const end = most === Number.MAX_SAFE_INTEGER ? 'on' : `to ${most}`;
   const wants = `a whole number${least === Number.MIN_SAFE_INTEGER ? '' : ` from ${least} ${end}`}`;
@@ -97,24 +102,25 @@ export function wholeFrom(least: number, most: number = Number.MAX_SAFE_INTEGER)
   return v.pipe(v.number(wants), v.check(isInRange, wants), noNegativeZero);
 }
 
-/** A whole number that may be 0. */
+/** A schema that accepts whole numbers from 0 on. */
 export const whole = wholeFrom(0);
 
-/** A whole number above 0. */
+/** A schema that accepts whole numbers from 1 on. */
 export const count = wholeFrom(1);
 
-/** Any text. */
+/** A schema that accepts any string. */
 export const text = v.string('text');
 
-/** True or false. */
+/** A schema that accepts a boolean. */
 export const flag = v.boolean('true or false');
 
-/** A function of the program. */
+/** A schema that accepts any function, such as a callback that the caller passes. */
 export function callback<Callback>() {
   return v.custom<Callback>((value) => typeof value === 'function', 'a function');
 }
 
-/** An object of any class whose members have these types. It is used as it is. */
+/** A schema that accepts an object of any class whose members have the given `typeof` types. The
+ * object is passed on without a copy. */
 export function having<T extends object>(
   wants: string,
   members: { readonly [Name in keyof T]?: 'function' | 'boolean' | 'number' | 'string' | 'object' },
@@ -127,8 +133,9 @@ export function having<T extends object>(
   return v.custom<T>(hasMembers, wants);
 }
 
-/** An array. Unlike `v.array`, it stops at the first wrong item, because a batch has many, and adds
- * the index to what an item's schema throws. */
+/** A schema for an array. Unlike `v.array`, this schema stops at the first wrong item, because a
+ * batch of records has many items. It also adds the index to errors that an item's schema
+ * throws. */
 export function listOf<In, Out>(item: v.GenericSchema<In, Out>, wants = 'an array') {
   return v.pipe(
     v.custom<readonly In[]>(Array.isArray, wants),
@@ -154,12 +161,14 @@ type IsSame<A, B> = [A, keyof A, B, keyof B] extends [B, keyof B, A, keyof A] ? 
 type Declared<T, Of extends Entries> =
   IsSame<T, v.InferInput<v.ObjectSchema<Of, undefined>>> extends true ? unknown : { mustAccept: T };
 
-/** An object with these properties only. Two calls are needed because `T` cannot be inferred. */
+/** Makes a schema for an object of type `T` that rejects unknown properties. Call it as
+ * `objectOf<T>()(entries)`: TypeScript cannot take `T` explicitly and infer `Of` in one call. */
 export function objectOf<T extends object>() {
   return <Of extends Entries>(entries: Of & Declared<T, Of>) => plainObject<T, Of>(entries);
 }
 
-/** Returns a reader for the options of a call: undefined, or an object as for `objectOf`. */
+/** Makes a function that checks the options argument of a library call, and fills in defaults. The
+ * argument may be undefined, or an object as for `objectOf`. */
 export function optionsOf<T extends object>() {
   return <Of extends Entries>(entries: Of & Declared<T, Of>) => {
     const options = plainObject<T, Of>(entries);
@@ -173,8 +182,9 @@ export function optionsOf<T extends object>() {
   };
 }
 
-/** `v.strictObject` does not fit: it reports only one unknown name, rejects inherited ones, and
- * checks a default like a given value, though ours often mean "none", such as a limit of 0. */
+/** A schema for a plain object with exactly these properties. valibot's `v.strictObject` does not
+ * fit: it reports only one unknown name, and rejects inherited names. It also checks defaults like
+ * given values, but our defaults are often out of range to mean "none", such as a limit of 0. */
 function plainObject<T, Of extends Entries>(entries: Of): v.GenericSchema<T, Output<Of>> {
   const schemas = new Map(Object.entries(entries));
   const names = Object.keys(entries);
@@ -186,7 +196,8 @@ function plainObject<T, Of extends Entries>(entries: Of): v.GenericSchema<T, Out
     for (const name in given) {
       const schema = schemas.get(name);
       if (schema === undefined) {
-        // Ignore inherited names: some programs extend all objects.
+        // Some programs add properties to `Object.prototype`. Reporting inherited names as unknown
+        // options would make every call of such a program fail.
         if (!Object.hasOwn(given as object, name)) continue;
         problems.push({ path: '', message: unknownProperty(name, entries) });
         continue;
@@ -211,7 +222,8 @@ const mustNotBeUndefined = 'must not be undefined: omit it instead';
 
 function unknownProperty(name: string, entries: Entries): string {
   const names = Object.keys(entries);
-  // For `stale: true`, suggest `consistency: 'stale'`. `expects` has a schema's words in quotes.
+  // The unknown name may be a value of another option: for `stale: true`, suggest `consistency:
+  // 'stale'`. valibot's `expects` lists the allowed strings of a schema in quotes.
   const owner = names.find((each) => entries[each]?.expects.includes(`"${name}"`));
   if (owner === undefined) return unknownOption(name, names);
   return `there is no option "${name}"; did you mean "${owner}: '${name}'"?`;
@@ -224,8 +236,8 @@ export function unknownOption(name: string, known: readonly string[]): string {
   return `there is no option "${oneLine(name, shownBytesMax)}"${help}`;
 }
 
-/** Whether the value is a plain object, also one from another JavaScript context. No options could
- * be read from others, such as a promise or a map. */
+/** Whether the value is a plain object, even from another JavaScript context. Instances of classes
+ * are rejected, because no options could be read from an object such as a promise or a map. */
 function isPlain(value: unknown): value is object {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
@@ -255,7 +267,7 @@ function classOf(value: object): string {
   try {
     name = value.constructor?.name;
   } catch {
-    // A proxy or a getter has thrown. The error then says only "an object".
+    // A proxy or a getter has thrown. The value is then described as just "an object".
   }
   if (typeof name !== 'string' || name === '' || name === 'Object') return 'an object';
   return `${/^[AEIOU]/i.test(name) ? 'an' : 'a'} ${oneLine(name, shownBytesMax)}`;

@@ -3,7 +3,7 @@
  * unknown, so the process must stop. Never use them to check input from outside.
  */
 
-/** Thrown when one of our invariants is broken. Only a runner catches it, to stop the process. */
+/** Thrown when one of our invariants is broken. Catch it only to stop the process. */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';
 }

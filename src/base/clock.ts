@@ -1,7 +1,7 @@
 /**
- * The interface to time. Only the edges use real clocks and timers; everything else gets a `Clock`,
- * so that a simulator can control time. It uses callbacks instead of promises, because a simulated
- * clock must be able to run all due work synchronously.
+ * The interface to time. Only the code that talks to the operating system uses real clocks and
+ * timers. All other code gets a `Clock`, so that a simulator can control time. It uses callbacks
+ * instead of promises, because a simulated clock must be able to run all due work synchronously.
  */
 
 /** A timer that can be cancelled. To cancel it twice, or after it fired, has no effect. */
@@ -9,7 +9,7 @@ export interface Timer {
   cancel(): void;
 }
 
-/** Two clocks and two kinds of alarm. */
+/** A monotonic clock, a wall clock, and two ways to schedule a callback. */
 export interface Clock {
   /** Milliseconds since an arbitrary fixed moment. Never runs backwards; may have fractions. */
   monotonicMillis(): number;
@@ -23,8 +23,9 @@ export interface Clock {
 }
 
 /**
- * Calls `then` after this delay and after all events that have arrived by then. Use it for
- * timeouts: a process that was suspended must first handle what arrived meanwhile.
+ * Calls `then` after `delayMillis`, and after the event loop has handled the I/O events that are
+ * ready by then. Use it for timeouts: a process that was suspended would otherwise time out on a
+ * response that has already arrived.
  */
 export function afterEvents(clock: Clock, delayMillis: number, then: () => void): Timer {
   let isCancelled = false;

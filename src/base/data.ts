@@ -1,6 +1,7 @@
 /**
  * The data that clients see: keys, results of operations, and the states of streams and groups. The
- * state machine makes it, and the library returns it. It says nothing about the format of the log.
+ * state machine produces these types, and the client library returns them. They are independent of
+ * the format of the log.
  */
 
 import type { LeaseId } from './lease-id.js';
@@ -8,7 +9,8 @@ import type { LeaseId } from './lease-id.js';
 /** A range of keys, in byte order. */
 export interface KeyRange {
   readonly key: Uint8Array;
-  /** Null: only `key`. Else the first key after the range; empty: the range has no upper end. */
+  /** The first key after the range. Null: the range is just `key`. Empty: the range has no upper
+   * end. */
   readonly end: Uint8Array | null;
 }
 
@@ -20,7 +22,7 @@ export interface KeyValue {
   readonly createRevision: number;
   /** The revision of the last write. */
   readonly modRevision: number;
-  /** Number of writes since the key was created: 1 for a new one. */
+  /** Number of writes since the key was created: 1 for a new key. */
   readonly version: number;
   /** The lease that the key is attached to; 0: none. */
   readonly lease: LeaseId;
@@ -34,14 +36,15 @@ export interface PutResult {
   readonly kind: 'put';
   readonly createRevision: number;
   readonly version: number;
-  /** Null: there was no such key, or it was not requested. */
+  /** The key and its value before the put. Null: the key did not exist, or the caller did not ask
+   * for the previous value. */
   readonly prevKv: KeyValue | null;
 }
 
-/** The result of an addition. */
+/** The result of atomically adding to the number that a key holds. */
 export interface AddResult {
   readonly kind: 'added';
-  /** The new number. */
+  /** The key's number after the addition. */
   readonly value: number;
 }
 
@@ -57,7 +60,8 @@ export interface DeleteRangeResult {
   readonly kind: 'deleted';
   /** Number of deleted keys. */
   readonly count: number;
-  /** By ascending key; empty if not requested. */
+  /** The deleted keys with their values, in ascending order; empty unless the caller asked for
+   * them. */
   readonly prevKvs: readonly KeyValue[];
 }
 
@@ -65,16 +69,17 @@ export interface DeleteRangeResult {
 export interface RangeResult {
   readonly kind: 'range';
   readonly keys: readonly KeyValue[];
-  /** More keys match than `keys` contains. */
+  /** True if more keys match than `keys` contains. */
   readonly more: boolean;
-  /** Number of keys in the range at that revision, regardless of limit and bounds. */
+  /** Number of keys in the range at the revision that was read, regardless of the request's limit
+   * and filters. */
   readonly count: number;
 }
 
 /** The result of a transaction, with one result for each operation of the chosen branch. */
 export interface TxnResult {
   readonly kind: 'txn';
-  /** All comparisons held. */
+  /** True if all comparisons of the transaction held, so its success branch ran. */
   readonly succeeded: boolean;
   readonly results: readonly KeyResult[];
 }
@@ -89,46 +94,53 @@ export type KeyResult =
   | { readonly kind: 'acknowledged' }
   | TxnResult;
 
-/** How much a stream keeps; null: no such limit. What exceeds a limit is deleted at once; time
- * checkpoints in the log delete what is too old. Bytes are counted in intervals of less than a
- * second and, except for their last entry, less than 64 KiB and 1000 records. */
+/**
+ * The limits on what a stream keeps; null: no such limit. Records beyond a limit of count or size
+ * are deleted at once. Records that are too old are deleted when a log entry advances the cluster's
+ * time. Sizes are tracked per interval of records. An interval spans less than a second and, apart
+ * from its last log entry, less than 64 KiB and 1000 records.
+ */
 export interface Retention {
   readonly recordsMax: number | null;
-  /** Bytes of record payloads. The newest intervals that fit together are kept, and always the last
-   * one. */
+  /** The most bytes of record payloads to keep. Records are deleted in whole intervals (see
+   * `Retention`): the newest intervals that fit together are kept, and always the very newest. */
   readonly bytesMax: number | null;
-  /** Age in uptime. Records are deleted later by up to 2 % or 2 seconds, never earlier. */
+  /** The greatest age of a record, in milliseconds during which the cluster was running. A record
+   * may be deleted up to 2 % or 2 seconds late, but never early. */
   readonly ageMillisMax: number | null;
 }
 
 /** Ties a request to the stream that its sender has seen. After a deletion, the name may belong to
- * a new stream, whose sequences, views and fence begin again. */
+ * a new stream, whose sequence numbers, views and fencing tokens start over. */
 export interface SameStream {
-  /** A log entry after which the stream existed, such as its id. NOT_FOUND if it was deleted since.
+  /** The index of a log entry at which the stream existed, such as the stream's id. The request
+   * fails with NOT_FOUND if the stream was deleted since.
    * @default whichever stream has the name */
   readonly existedAt?: number;
 }
 
-/** A view of a stream: a range of its sequences, which ends when the view is sealed. */
+/** A view of a stream: a range of its sequence numbers, which ends when the view is sealed. */
 export interface StreamView {
-  /** Counts from 1. */
+  /** The number of the view within its stream, counted from 1. */
   readonly view: number;
   readonly firstSeq: number;
-  /** The first sequence after the view; null: the view is open. */
+  /** The first sequence number after the view; null: the view is still open for appends. */
   readonly endSeq: number | null;
 }
 
 /** The state of a stream. */
 export interface StreamState {
-  /** The log entry that created it. It tells the stream from others that had its name. */
+  /** The index of the log entry that created the stream. It distinguishes the stream from deleted
+   * streams of the same name. */
   readonly id: number;
-  /** The first kept record; `nextSeq` when there is none. */
+  /** The sequence number of the oldest record that is kept; equal to `nextSeq` if the stream is
+   * empty. */
   readonly firstSeq: number;
   readonly nextSeq: number;
-  /** Bytes of the kept records. An interval that is partly trimmed counts in full until all of it
-   * is deleted. */
+  /** Bytes of the kept records. Sizes are tracked per interval of records (see `Retention`), so a
+   * partly trimmed interval counts in full. */
   readonly bytes: number;
-  /** The greatest fence so far; 0: none. */
+  /** The greatest fencing token that a writer has used on the stream; 0: none. */
   readonly fence: number;
   /** The newest 100 views, the oldest first, without gaps. Views without any kept record are
    * deleted, except the newest. */
@@ -136,7 +148,7 @@ export interface StreamState {
   readonly retention: Retention;
 }
 
-/** Identifies a group. */
+/** Identifies a consumer group of a stream. */
 export interface GroupName {
   readonly stream: string;
   readonly group: string;
@@ -151,17 +163,17 @@ export interface RecordRetry {
 /** The state of a consumer group. */
 export interface GroupState {
   readonly name: string;
-  /** The first record that is neither acknowledged nor deleted. */
+  /** The sequence number of the first record that is neither acknowledged nor deleted. */
   readonly firstOpenSeq: number;
   /** Number of records that wait for a consumer. */
   readonly waiting: number;
-  /** Number of records that consumers hold. */
+  /** Number of records that were delivered to consumers, and are not acknowledged yet. */
   readonly held: number;
-  /** Number of records whose delay has not passed. Those that no consumer has reached yet count as
-   * waiting. */
+  /** Number of records whose delay has not passed. Delayed records that no consumer has reached yet
+   * count as `waiting` instead. */
   readonly delayed: number;
   /** Number of records that were trimmed before the group had acknowledged them. */
   readonly trimmed: number;
-  /** It delivers no records until it is resumed. */
+  /** True while the group is paused: it delivers no records until it is resumed. */
   readonly isPaused: boolean;
 }

@@ -1,6 +1,7 @@
 /**
- * The type of a decoded message. The library's declarations use it, so it is apart from
- * proto/protobuf.ts, which imports a package that programs do not install.
+ * The type of a decoded protobuf message. The client library's type declarations use this type, so
+ * it cannot be in proto/protobuf.ts: that file imports a package that users of the library do not
+ * install.
  */
 
 /** A decoded message of `quorate.v1`: an optional field is null if it is not set, never missing. */

@@ -1,6 +1,6 @@
 /**
- * The table of all error codes. Front ends map them to their own protocols, and clients evaluate
- * them.
+ * The table of all error codes. The server's APIs (gRPC, etcd, ZooKeeper) map them to their own
+ * protocols, and clients decide by them whether to retry.
  *
  * A code identifies what happened; `retry` tells the caller what it may do next:
  *  - `same`: nothing was done; retry, later or on another server.
@@ -11,8 +11,8 @@
 /** What the caller may do after an error. */
 export type Retry = 'same' | 'session' | 'never';
 
-/** All error codes of the system. `number` stands for a code on disk and between servers, so it
- * never changes, and is never used again. */
+/** All error codes of the system. `number` stands for a code on disk and between servers, so a
+ * number never changes, and is never reused for another code. */
 export const errorTable = {
   /** This server is not the leader and could not forward the request. `leader` is set if known. */
   NOT_LEADER: { number: 1, retry: 'same' },
@@ -30,7 +30,8 @@ export const errorTable = {
   DISCONNECTED: { number: 6, retry: 'session' },
   /** The server is stopping. */
   STOPPING: { number: 7, retry: 'same' },
-  /** The server has not yet applied what the caller has seen elsewhere. Another one may have. */
+  /** The server has not yet applied what the caller has seen elsewhere. Another server may have
+   * applied it. */
   BEHIND: { number: 32, retry: 'same' },
   /** The server has not joined a cluster yet. */
   NOT_MEMBER: { number: 8, retry: 'same' },
@@ -38,7 +39,8 @@ export const errorTable = {
   SESSION_EXPIRED: { number: 9, retry: 'never' },
   /** A command of a session came before its predecessor. `expected` is the missing sequence. */
   OUT_OF_ORDER: { number: 10, retry: 'session' },
-  /** The reply of this command was acknowledged and deleted. */
+  /** A command was repeated after its client had acknowledged the reply, so the stored reply is
+   * deleted. */
   REPLY_FORGOTTEN: { number: 11, retry: 'never' },
   /** A record, key, value or batch is over its limit. */
   TOO_LARGE: { number: 12, retry: 'never' },
@@ -50,17 +52,19 @@ export const errorTable = {
   NOT_FOUND: { number: 14, retry: 'never' },
   /** A condition given with the request does not hold. */
   CONFLICT: { number: 15, retry: 'never' },
-  /** The stream's view is closed and takes no more records. `expected` is where it ends. */
+  /** The stream's view (a range of its records) is sealed and takes no more records. `expected` is
+   * the sequence number at which the view ends. */
   SEALED: { number: 21, retry: 'never' },
-  /** A newer fence is active (`expected`), or the lock that protects the write is lost. Another
-   * client may write now. */
+  /** A newer fencing token is active (`expected`), or the lock that protects the write is lost.
+   * Another client may write now. */
   FENCED: { number: 22, retry: 'never' },
-  /** The records were trimmed. `expected` is the first kept one. */
+  /** The requested records were trimmed from the stream. `expected` is the sequence number of the
+   * first record that is kept. */
   TRIMMED: { number: 23, retry: 'never' },
-  /** The revision was compacted. `expected` is the oldest readable one. */
+  /** The revision was compacted. `expected` is the oldest revision that can be read. */
   COMPACTED: { number: 25, retry: 'never' },
-  /** The revision does not exist yet. `expected` is the newest. A server that is only behind does
-   * not return this: it waits for the revision. */
+  /** The revision does not exist yet. `expected` is the newest revision. A server that merely lags
+   * does not return this code: it waits for the revision. */
   FUTURE_REVISION: { number: 26, retry: 'never' },
   /** A transaction would put a key twice, or put and delete it. */
   DUPLICATE_KEY: { number: 27, retry: 'never' },
@@ -72,9 +76,9 @@ export const errorTable = {
   LOCKED: { number: 30, retry: 'same' },
   /** Authentication is on, and the caller has not logged in, or has given a wrong password. */
   UNAUTHENTICATED: { number: 33, retry: 'never' },
-  /** The caller's token is not valid (any more). A new login gives another. */
+  /** The caller's token is not valid (any more). The caller must log in again for a new token. */
   LOGIN_EXPIRED: { number: 34, retry: 'never' },
-  /** The caller has no permission for this. */
+  /** The caller has no permission for the request. */
   PERMISSION_DENIED: { number: 35, retry: 'never' },
   /** Another membership change or leader transfer is in progress. */
   CHANGE_IN_PROGRESS: { number: 16, retry: 'same' },
@@ -84,7 +88,8 @@ export const errorTable = {
   WRONG_CLUSTER: { number: 18, retry: 'never' },
   /** Data on disk is damaged. The message names the file and offset. */
   DAMAGED: { number: 19, retry: 'never' },
-  /** Some members run a version that does not support this yet. The message names them. */
+  /** Some members run a version that does not support the request yet. The message names these
+   * members. */
   UPGRADE_PENDING: { number: 24, retry: 'same' },
   /** The disk is full, or an operation on it failed. */
   DISK_FAILED: { number: 20, retry: 'same' },
@@ -93,25 +98,27 @@ export const errorTable = {
 /** One of the codes of `errorTable`. */
 export type ErrorCode = keyof typeof errorTable;
 
-/** Details that help the caller to continue. Which ones are set depends on the code. */
+/** Details that help the caller to continue. Which fields are set depends on the code. */
 export interface ErrorDetails {
   /** The present leader, if known. */
   readonly leader?: { readonly name: string; readonly addresses: readonly string[] };
-  /** When to retry, milliseconds. */
+  /** How long to wait before a retry, milliseconds. */
   readonly retryAfterMillis?: number;
   /** The value that would have been right: the next sequence of a session or stream, the end of a
-   * sealed view, the newest view, the active fence, the first kept record or revision. */
+   * sealed view, the newest view, the active fencing token, the first kept record or revision. */
   readonly expected?: number;
 }
 
-/** An expected error as plain data. Pure code returns it instead of throwing. */
+/** An expected error as plain data. Code without I/O, such as the state machine, returns errors in
+ * this form instead of throwing. */
 export interface ErrorInfo extends ErrorDetails {
   readonly code: ErrorCode;
   /** One line: what happened and what to do next. */
   readonly message: string;
 }
 
-/** An error as an exception, for the edges, where callers expect one. */
+/** An expected error as an exception, for the client library, tools and other code whose callers
+ * expect errors to be thrown. */
 export class QuorateError extends Error {
   override readonly name = 'QuorateError';
   readonly code: ErrorCode;
@@ -141,7 +148,8 @@ export class QuorateError extends Error {
   }
 }
 
-/** The answer to a read that was skipped, because its caller could not use the result. @internal */
+/** The error for a read that the server skipped, because the client could not take the response at
+ * that time. @internal */
 export const readNotWanted: ErrorInfo = {
   code: 'OVERLOADED',
   message: 'the read was skipped, because its client could not take the response',
@@ -161,8 +169,8 @@ export const queuedTooLong: ErrorInfo = {
   message: 'this server is overloaded, and could not begin the call in time: nothing was done',
 };
 
-/** An error that a command or a tool has found, not a server. Its message is complete without
- * further advice. @internal */
+/** An error that a command-line tool has found by itself, not received from a server. Its message
+ * is printed as it is, without further advice. @internal */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
 }

@@ -12,10 +12,11 @@ export const commandBytesMax = 4 * 1024 * 1024;
 /** Largest frame on a network stream and in the write-ahead log, bytes. */
 export const frameBytesMax = 8 * 1024 * 1024;
 
-/** Largest key of the key-value store, bytes: more than a request of etcd has by default. */
+/** Largest key of the key-value store, bytes: more than etcd allows for a whole request by
+ * default. */
 export const keyBytesMax = commandBytesMax / 2;
 
-/** Most keys in one answer to a range. */
+/** Most keys in the response to one range read. */
 export const keysAnsweredMax = 10_000;
 
 /** Most bytes of keys and values in one answer. The largest possible pair fits in. */
@@ -24,11 +25,12 @@ export const keyAnswerBytesMax = commandBytesMax + 64 * 1024;
 /** Most operations and comparisons of a transaction in total, including nested ones. */
 export const txnOpsMax = 16_384;
 
-/** Most keys that one command may scan. They take about 0.2 s, during which no server answers. */
+/** Most keys that one command may scan. Scanning this many takes about 0.2 s. Every server applies
+ * the command, and answers nothing meanwhile. */
 export const scannedKeysMax = 100_000;
 
-/** The policy setting for the most disk space that the history of keys takes, MiB. Above it, the
- * oldest part is compacted. */
+/** The policy setting for the most disk space that the history of keys takes, MiB. When the history
+ * grows beyond that size, its oldest revisions are compacted. */
 export const keyHistorySetting = { name: 'history-mib', initial: 512, least: 1, most: 1_000_000 };
 
 /** The policy setting for how long a container znode stays after it has lost its last child,
@@ -45,22 +47,24 @@ export const streamNameBytesMax = 255;
 /** Longest key of a record, bytes of UTF-8. */
 export const recordKeyBytesMax = 255;
 
-/** Longest idempotency key as a program gives it, bytes of UTF-8. */
+/** Longest idempotency key that a client may pass, bytes of UTF-8. */
 export const idempotencyTextBytesMax = 255;
 
 /** Longest idempotency key, with the name of the stream or key that it belongs to, bytes. */
 export const idempotencyKeyBytesMax = 4096 + 512;
 
-/** How long an idempotency key is kept, unless its write states a time, milliseconds. */
+/** How long an idempotency key is remembered if its write gives no duration, milliseconds. */
 export const idempotencyMillisDefault = 24 * 3_600_000;
 
-/** The longest such time, milliseconds: a week. Before that, a key ends only with its user. */
+/** The longest duration for which a write may have its idempotency key remembered, milliseconds: a
+ * week. A key is forgotten earlier only if its user is deleted. */
 export const idempotencyMillisMax = 7 * idempotencyMillisDefault;
 
 /** Longest name of a lock or an election, bytes of UTF-8. */
 export const lockNameBytesMax = 255;
 
-/** Most holders of a lock. The keys of all of them must fit one answer. */
+/** Most clients that may hold one lock together. The keys of all holders must fit into one
+ * response. */
 export const lockHoldersMax = 1000;
 
 /** Most consumer groups of all streams together. */
@@ -69,26 +73,30 @@ export const groupsMax = 10_000;
 /** Most records that one command delivers to a consumer. */
 export const deliveredAtOnceMax = 1000;
 
-/** Most records that one lease holds. A consumer of the library holds at most twice
- * `deliveredAtOnceMax`. */
+/** Most records that a consumer may hold unacknowledged under one lease. A consumer of the library
+ * holds at most twice `deliveredAtOnceMax`. */
 export const heldByLeaseMax = 5000;
 
-/** Most records that all leases hold together: about 12 MB of heap. */
+/** Most unacknowledged records that all consumers may hold together. Tracking them takes about 12
+ * MB of heap. */
 export const heldRecordsMax = 100_000;
 
-/** Most views in the reported state of a stream: the newest ones. */
+/** Most views in the reported state of a stream: the newest views are reported. */
 export const streamViewsReported = 100;
 
-/** Most streams in one answer. Their states together are much smaller than a frame. */
+/** Most streams in one response to a listing. The states of this many streams are much smaller than
+ * a network frame. */
 export const streamsListedMax = 1000;
 
-/** Shortest duration of a lease, milliseconds: a failover and then a keepalive fit into it. */
+/** Shortest duration of a lease, milliseconds: long enough for a leader failover followed by a
+ * keepalive. */
 export const leaseTtlMillisMin = 1000;
 
-/** Duration of the lease of a lock, an election or a consumer that states none, milliseconds. */
+/** The default duration of the lease behind a lock, an election or a consumer, milliseconds. */
 export const leaseTtlMillisDefault = 10_000;
 
-/** How often a consumer gets a record before it goes to the dead letters, unless it says so. */
+/** The default for how often a record is delivered to consumers before it goes to the dead-letter
+ * stream. */
 export const deliveriesMaxDefault = 5;
 
 /** Longest duration of a lease, milliseconds: etcd's 9,000,000,000 seconds. */
@@ -103,7 +111,8 @@ export const leasesPerCommandMax = 10_000;
 /** Largest index, term, revision or sequence: above it, a double is not exact any more. */
 export const counterMax = Number.MAX_SAFE_INTEGER;
 
-/** Highest revision of another store that a cluster can continue above. Half of all remain. */
+/** The highest revision that a cluster may take over from another store, such as etcd, and continue
+ * from. This leaves half of all exact integers for new revisions. */
 export const revisionSkippedMax = 2 ** 52;
 
 /** Longest name, password and token in a login, UTF-8 bytes. A token contains a name as JSON. */
@@ -112,24 +121,27 @@ export const loginBytesMax = 16 * 1024;
 /** Longest password, UTF-8 bytes. bcrypt would ignore the rest. */
 export const passwordBytesMax = 72;
 
-/** A backup from further in the future was dated by a wrong clock, so its age is unknown,
- * milliseconds. */
+/** How far in the future a backup's date may lie, milliseconds. A later date comes from a wrong
+ * clock, so the backup's age is unknown. */
 export const futureBackupMillisMax = 3_600_000;
 
-/** Rows in each list of Top: by default, and at most. A server's part of the answer has up to three
- * times as many, and must fit into a message between servers. */
+/** The default number of rows in each list of `quorate top`. */
 export const topRowsDefault = 10;
-/** See `topRowsDefault`. */
+/** Most rows in each list of `quorate top`. A server's part of the answer has up to three times as
+ * many rows, and must fit into a message between servers. */
 export const topRowsMax = 50;
 
-/** How long a read waits for its read index and until that is applied, milliseconds. */
+/** The longest time that a linearizable read waits to get its read index and to apply the log up to
+ * that index, milliseconds. */
 export const readMillisMax = 3000;
 
 /** The longest write to a client's socket, bytes. TLS keeps a buffer as large as its longest write.
- * Each write takes a turn of the event loop, so less would slow a reader. */
+ * Each write takes a turn of the event loop, so a smaller limit would slow down a client that reads
+ * much. */
 export const clientWriteBytesMax = 128 * 1024;
 
-/** A connection makes progress each time that this many bytes have moved over it. */
+/** A connection counts as making progress, and so not as stalled, each time that this many bytes
+ * have moved over it. */
 export const progressBytes = 16 * 1024;
 
 /** The share of its time limit that a call may spend in the queue of an overloaded server. If the

@@ -1,13 +1,13 @@
 /**
- * The logging interface: events with fields. Only runners write them. The edges implement it with
- * pino, tests collect the events. Use `info` for changes that interest an operator, and `debug` for
- * single requests. Never log heartbeats.
+ * The logging interface: events with fields. Pure code, such as the Raft core, does not log.
+ * Servers implement the interface with pino, and tests collect the events. Use `info` for changes
+ * that interest an operator, and `debug` for single requests. Never log heartbeats.
  */
 
 /** Fields of an event: flat, plain values. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
-/** The log of a runner. */
+/** A structured logger. Each call takes the event's fields and its message. */
 export interface Log {
   /** Something is broken, and an operator must act. */
   error(fields: LogFields, event: string): void;

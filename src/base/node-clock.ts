@@ -1,12 +1,12 @@
 /**
  * The clock of a process: it implements base/clock with Node's timers. Servers and clients use no
- * other clock, so tests can replace it. A server's timers keep the process alive. A client's do
- * not: client/connect.ts keeps it alive while a caller waits.
+ * other clock, so tests can replace it. A server's timers keep the process alive. A client's timers
+ * do not: client/connect.ts keeps the process alive only while a caller waits.
  */
 
 import type { Clock, Timer } from './clock.js';
 
-/** Longest delay of Node's timers. They change a longer one to 1 ms. */
+/** Longest delay of Node's timers. Node changes a longer delay to 1 ms. */
 const timerMillisMax = 2 ** 31 - 1;
 
 class NodeTimer implements Timer {
@@ -42,7 +42,7 @@ export const nodeClock: Clock = {
   },
 };
 
-/** The same clock, but its timers do not keep the process alive. */
+/** Like `nodeClock`, but its timers do not keep the process alive. */
 export const backgroundClock: Clock = {
   ...nodeClock,
   after: (delayMillis, then) => new NodeTimer(delayMillis, then, false),

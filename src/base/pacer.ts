@@ -1,35 +1,37 @@
 /**
- * Lets the event loop run between costly tasks. Each of them is limited, but thousands may arrive
- * in one turn, or pass one barrier together.
+ * Lets the event loop run between costly tasks. Each task is short, but thousands may arrive in one
+ * turn of the event loop, or be released by one event together.
  *
- * Invariants: tasks run in the order of their arrival. None begins after `busyMillisMax` of such
- * work without a pause.
+ * Invariants: tasks run in the order of their arrival. Once tasks have run for `busyMillisMax` in
+ * total, the next task waits for a later turn of the event loop.
  */
 
 import type { Clock } from './clock.js';
 import { Queue } from './collections/queue.js';
 
-/** Well below the interval of heartbeats. */
+/** How long paced tasks may run before the event loop gets a turn, milliseconds. It is well below
+ * the interval of Raft's heartbeats, which must not be delayed. */
 export const busyMillisMax = 10;
 
 interface Entry {
-  /** Null: cancelled. */
+  /** The work to run; null: the task was cancelled. */
   task: (() => void) | null;
-  /** When it began to wait, monotonic milliseconds; null: it did not have to. */
+  /** When the task began to wait, monotonic milliseconds; null: the task could run at once. */
   readonly sinceMillis: number | null;
 }
 
-/** Paces one kind of work of a server. */
+/** Runs one kind of a server's tasks in order, and yields to the event loop between them when they
+ * take long. */
 export class Pacer {
   readonly #clock: Clock;
   readonly #isBacklogged: () => boolean;
   readonly #waiting = new Queue<Entry>();
-  /** The work since the last pause. */
+  /** The time that tasks have run since the pacer last yielded to the event loop, milliseconds. */
   #busyMillis = 0;
   #isRunning = false;
 
-  /** @param isBacklogged whether the work that earlier tasks have caused still waits. Then only
-   *   one task begins in each turn. */
+  /** @param isBacklogged returns true while work that earlier tasks have caused is still queued
+   * elsewhere. During that time, only one task begins in each turn of the event loop. */
   constructor(clock: Clock, isBacklogged = () => false) {
     this.#clock = clock;
     this.#isBacklogged = isBacklogged;
@@ -41,10 +43,10 @@ export class Pacer {
     return sinceMillis === null ? 0 : this.#clock.monotonicMillis() - sinceMillis;
   }
 
-  /** Runs a task: usually now, otherwise in a later turn.
+  /** Runs a task: usually now, otherwise in a later turn of the event loop.
    * @returns a function that cancels the task, and frees its memory */
   run(task: () => void): () => void {
-    // A task may begin the next one.
+    // A running task may call `run` itself. The new task must then queue, not run inside it.
     const mayRun = !this.#isRunning && this.#busyMillis < busyMillisMax;
     const entry: Entry = { task, sinceMillis: mayRun ? null : this.#clock.monotonicMillis() };
     this.#waiting.push(entry);
@@ -66,7 +68,7 @@ export class Pacer {
       }
     } finally {
       this.#isRunning = false;
-      // Tasks are also left after an exception.
+      // Tasks also remain when one of them has thrown. Without a later turn they would be stuck.
       if (this.#busyMillis >= busyMillisMax || this.#waiting.length > 0) this.#pause();
     }
   }

@@ -1,7 +1,7 @@
 /**
  * A seeded generator of pseudo-random numbers (sfc32, by Chris Doty-Humphrey, public domain
- * algorithm). The pure ring has no other source of randomness, so the same seed repeats a run
- * exactly. Not for secrets.
+ * algorithm). The deterministic code, such as the Raft core, has no other source of randomness, so
+ * the same seed repeats a simulation exactly. Not for secrets.
  */
 export class Rng {
   #a: number;

@@ -1,19 +1,21 @@
 /**
  * Limits how many tasks are under way at once, and so the memory that they take.
  *
- * Invariant: no task starves. At least every second permit goes to the oldest waiting one.
+ * Invariant: no task starves. At least every second permit goes to the task that has waited
+ * longest.
  */
 
 /** The permit of one task. Both functions may be called repeatedly. */
 export interface Permit {
-  /** Whether the task has its permit now. If not, it waits for it. */
+  /** Tries to take the permit. Returns true if the task holds it now. Otherwise the task is queued,
+   * and its `granted` callback is called later. */
   readonly acquire: () => boolean;
   /** Gives the permit back, or ends the wait. */
   readonly release: () => void;
 }
 
-/** Which waiting task is next. `bothEnds`: the oldest and the newest in turn, so that a task need
- * not wait behind a whole burst. */
+/** Which waiting task gets the next permit. `bothEnds` alternates between the oldest and the
+ * newest, so that a task need not wait behind a whole burst. */
 export type Order = 'oldest' | 'bothEnds';
 
 /** A counting semaphore that uses callbacks, so that the simulator controls it. */
@@ -22,7 +24,8 @@ export class Semaphore {
   #isGranting = false;
   #isNewestNext = false;
   readonly #order: Order;
-  /** By their positions, from `#first` to `#last`. Tasks that have left leave gaps. */
+  /** The callbacks of the waiting tasks, by their position in the queue, from `#first` to `#last`.
+   * The positions of tasks that gave up are missing. */
   readonly #waiting = new Map<number, () => void>();
   #first = 1;
   #last = 0;
@@ -33,9 +36,10 @@ export class Semaphore {
   }
 
   /** Returns a permit that is not acquired yet.
-   * @param granted called when it is acquired after a wait, within another task's `release` */
+   * @param granted called when the permit is acquired after a wait, within another task's
+   * `release` */
   permit(granted: () => void): Permit {
-    /** A number: it waits at this position. */
+    /** A number means that the task waits at that position of the queue. */
     let state: 'idle' | 'held' | number = 'idle';
     const grant = (): void => {
       state = 'held';
@@ -55,7 +59,8 @@ export class Semaphore {
         if (typeof before === 'number') this.#waiting.delete(before);
         if (before !== 'held') return;
         this.#free += 1;
-        // A task may end within `granted`. With recursion, a long queue would fill the stack.
+        // A task may release its permit within its `granted` callback. Granting recursively from
+        // there would overflow the stack on a long queue.
         if (!this.#isGranting) this.#grant();
       },
     };
@@ -74,7 +79,7 @@ export class Semaphore {
       try {
         grant();
       } catch (error) {
-        // The others must not wait for ever.
+        // The error is thrown after the loop. Otherwise the remaining tasks would wait for ever.
         errors.push(error);
       }
     }

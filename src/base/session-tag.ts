@@ -1,6 +1,6 @@
 /**
- * The position of a command in its session. Every command that must be applied only once has one.
- * The machine handles it in sessions/sessions.ts.
+ * The position of a command in its session. Every command that must be applied only once has such a
+ * tag. The state machine checks the tags in state/sessions/sessions.ts.
  */
 
 /**
@@ -12,6 +12,7 @@ export interface SessionTag {
   /** Index of the entry that registered the session. */
   readonly session: number;
   readonly sequence: number;
-  /** The client has the replies of all sequences below this one, so they may be deleted. */
+  /** The client has the replies to all commands with a lower sequence number, so the servers may
+   * delete these stored replies. */
   readonly acknowledgedBelow: number;
 }

@@ -1,9 +1,10 @@
 /**
- * Signs and verifies messages. A peer id is derived from the server's public key, so it is enough
- * to verify its signatures. transport/ has the real implementation; the simulator has its own.
+ * Signs and verifies messages. A peer id is derived from the server's public key, so the id alone
+ * is enough to verify that server's signatures. transport/ has the real implementation; the
+ * simulator has its own.
  */
 
-/** Signs and checks. Both are synchronous. */
+/** Signs messages with this server's key, and verifies the signatures of peers, synchronously. */
 export interface Signer {
   /** The peer id of the key that `sign` uses. */
   readonly self: string;

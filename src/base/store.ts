@@ -1,11 +1,11 @@
 /**
- * The port to the store: an ordered map from bytes to bytes on this server's disk. The state
- * machine keeps its data there as rows, so that its memory does not grow with the data. Servers use
- * LMDB. The simulator and the unit tests use an engine in memory.
+ * The interface to the store: an ordered map from bytes to bytes on this server's disk. The state
+ * machine keeps its data there as rows (key-value pairs), so that its memory does not grow with the
+ * data. Servers use LMDB. The simulator and the unit tests use an engine in memory.
  *
  * Reads are synchronous. A key is a string with one character per byte (U+0000 to U+00FF). It is
- * never empty, and may have any length. Keys are ordered as such strings are. A read may name any
- * other string too.
+ * never empty, and may have any length. Keys are ordered as such strings are. Reads also accept
+ * strings that are not valid keys.
  */
 
 import { QuorateError } from './errors.js';
@@ -16,11 +16,12 @@ export interface RowSpan {
   readonly end: string | null;
 }
 
-/** Receives a row. It may read, but not write. Returns false to stop. */
+/** Receives each row of a scan, and returns false to stop the scan. It may read the store, but must
+ * not write it. */
 export type TakeRow = (key: string, value: Uint8Array) => boolean;
 
-/** `borrowed`: the receiver neither keeps a value nor reads the store. That saves a copy of each
- * value, and the work of the garbage collector for it. */
+/** How a scan's callback uses the values. With `borrowed`, the callback promises neither to keep a
+ * value nor to read the store. That saves a copy of each value, and its garbage collection. */
 export type ValueUse = 'kept' | 'borrowed';
 
 /** The parameters of a scan. `use` is `kept` by default. */
@@ -39,8 +40,9 @@ export interface RowReader {
   scan(...scan: Scan): void;
 }
 
-/** The rows at one moment. While it is open, the store cannot reuse the space of changed rows.
- * So a server ends a view that endangers its disk, and reads then throw `ViewEndedError`. */
+/** A read-only snapshot of the store's rows. While a view is open, the store cannot reuse the space
+ * of changed rows. So a server ends a view that could fill its disk, and reads of that view then
+ * throw `ViewEndedError`. */
 export interface StoreView extends RowReader {
   /** Closes the view. Further calls have no effect. */
   release(): void;
@@ -49,36 +51,39 @@ export interface StoreView extends RowReader {
 /** A change of a row. A value of null deletes it. */
 export type RowChange = readonly [key: string, value: Uint8Array | null];
 
-/** Changes of rows by ascending key, each key once. They may be iterated more than once. */
+/** Changes of rows, by ascending key, with each key at most once. The store may iterate over them
+ * more than once. */
 export type RowChanges = Iterable<RowChange>;
 
 /** Why a write failed. `code` is the system's, such as ENOSPC or EIO, or DAMAGED. */
 export interface StoreError {
   readonly code: string;
-  /** One line. */
+  /** What failed and why, in one line. */
   readonly message: string;
 }
 
-/** The side of a store that the state machine uses. */
+/** The read-only part of a store's interface, which the state machine uses. */
 export interface ReadableStore extends RowReader {
   view(): StoreView;
 }
 
 /** An open store. */
 export interface Store extends ReadableStore {
-  /** The space in its files that holds no current row, bytes. Open views make it grow. */
+  /** The space in the store's files that holds no current row, bytes. This space grows while views
+   * are open. */
   readonly spareBytes: number;
   /**
-   * Writes a batch, completely or not at all. One at a time. Readers may see it before `done`, and
-   * do see it afterwards. After `done` without an error it survives a power cut. After an error
-   * for lack of space nothing has changed, and the batch may be written again.
+   * Writes all changes atomically. Only one write may be in progress. Readers may see the changes
+   * before `done`, and always see them afterwards. After `done` without an error, they survive a
+   * power cut. After an error for lack of space nothing has changed, and the write may be repeated.
    */
   write(changes: RowChanges, done: (error: StoreError | null) => void): void;
   /** Closes the store, after the write in progress. It releases all views. */
   close(done: () => void): void;
 }
 
-/** A read has outlived its member, which has stopped or installs a snapshot. */
+/** A read came after the store was closed, because the server is stopping or is installing a
+ * snapshot. */
 export class StoreClosedError extends QuorateError {
   constructor() {
     super('STOPPING', 'this server has closed its store: ask again, or ask another one');
@@ -91,7 +96,8 @@ export class ViewEndedError extends Error {
 }
 
 /** A row differs from what was written. The server must not use its store any more. Only the store
- * may throw it: whoever catches it relies on the repair that the store has begun. */
+ * may throw this error, because the code that catches it assumes that the store has already started
+ * the repair. */
 export class StoreDamageError extends Error {
   override readonly name = 'StoreDamageError';
 }

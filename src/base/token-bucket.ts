@@ -1,9 +1,10 @@
 /**
  * Limits a rate: `burst` at once, then `perSecond`. Unused amounts add up to at most `burst`. The
- * caller reports how much time has passed, so it needs no clock.
+ * caller reports how much time has passed, so the bucket needs no clock.
  */
 
-/** The limit, in any unit. */
+/** A rate limit: `burst` tokens at once, refilled at `perSecond`. A token may stand for any unit,
+ * such as a request or a byte. */
 export interface Rate {
   readonly burst: number;
   readonly perSecond: number;
@@ -18,12 +19,13 @@ export class TokenBucket {
     this.#left = rate.burst;
   }
 
-  /** Whether this amount is available. */
+  /** Whether the bucket holds at least `amount` tokens. */
   has(amount: number): boolean {
     return this.#left >= amount;
   }
 
-  /** Takes this amount, even into debt: then nothing is available until time has paid it off. */
+  /** Takes `amount` tokens, even if the bucket has fewer. The balance is then negative, and nothing
+   * is available until the refill has made up for that. */
   spend(amount: number): void {
     this.#left -= amount;
   }
@@ -37,10 +39,10 @@ export class TokenBucket {
 /** A bucket for each key, such as a host or a user. A key is forgotten when its bucket is full, so
  * the memory depends only on the last few seconds. */
 export class KeyedTokenBucket {
-  /** When each bucket will be full again, milliseconds. */
+  /** For each key, the time at which its bucket will be full again, milliseconds. */
   readonly #fullAt = new Map<string, number>();
   readonly #nowMillis: () => number;
-  /** Full buckets are looked for at this size. */
+  /** When the map reaches this size, the keys whose buckets are full again are removed. */
   #sweepSize = 0;
 
   constructor(nowMillis: () => number) {
@@ -53,14 +55,16 @@ export class KeyedTokenBucket {
   }
 
   /**
-   * Takes an amount, unless it is more than `waitMillisMax` too early.
-   * @returns how much too early it is, milliseconds; 0: it is available
+   * Takes `amount` tokens from a key's bucket, unless the caller would have to wait more than
+   * `waitMillisMax` for them.
+   * @returns how long the caller has to wait for the tokens, milliseconds; 0: they are available
+   * now
    */
   take(key: string, { burst, perSecond }: Rate, amount = 1, waitMillisMax = 0): number {
     const now = this.#nowMillis();
     if (this.size >= this.#sweepSize) this.#sweep(now);
     const fullAt = Math.max(now, this.#fullAt.get(key) ?? now) + (1000 * amount) / perSecond;
-    // Less than a nanosecond is an error of rounding.
+    // A nanosecond is subtracted, so that floating-point error cannot cause a wait.
     const earlyMillis = Math.max(0, fullAt - now - (1000 * burst) / perSecond - 1e-6);
     if (earlyMillis <= waitMillisMax) this.#fullAt.set(key, fullAt);
     return earlyMillis;

@@ -1,12 +1,14 @@
 /**
- * How much more time large data gets than a small message. Distant or slow networks need it, and a
- * server that waits for the answer must not mistake it for silence.
+ * How much longer the timeout for large data is than the timeout for a small message. On a distant
+ * or slow network, a server would otherwise take a transfer in progress for a dead peer.
  */
 
-/** An idle TCP connection needs about ten round trips before it has carried its first megabyte. */
+/** The extra time for any transfer of a megabyte or more, milliseconds. With TCP's slow start, an
+ * idle connection needs about ten round trips to carry its first megabyte. */
 const startMillis = 2000;
 
-/** Added for each megabyte. On slower networks, the caller tries again with a longer timeout. */
+/** The extra time for each megabyte, milliseconds. On slower networks, the caller tries again with
+ * a longer timeout. */
 const megabyteMillis = 1000;
 
 /** Returns the extra time for this many bytes that are sent together, milliseconds; 0 below one

@@ -6,11 +6,12 @@
 
 /** First in, first out. */
 export class Queue<T> {
-  /** Undefined only in the removed front, so that removed items can be garbage-collected. */
+  /** The slots before `#head` belong to removed items. They are set to undefined, so that those
+   * items can be garbage-collected. */
   #items: (T | undefined)[] = [];
   #head = 0;
 
-  /** How many items wait. */
+  /** The number of items in the queue. */
   get length(): number {
     return this.#items.length - this.#head;
   }
@@ -56,7 +57,7 @@ export class Queue<T> {
     return items;
   }
 
-  /** The items as they are now, the first one first. */
+  /** Iterates over a copy of the items, front first, so the queue may change meanwhile. */
   [Symbol.iterator](): Iterator<T> {
     return (this.#items.slice(this.#head) as T[]).values();
   }

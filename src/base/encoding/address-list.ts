@@ -1,7 +1,7 @@
 /**
- * Lists of the addresses of one server. Every writer cuts its lists here, and every reader accepts
- * this length, so no reader ever rejects one. transport/network/own-addresses.ts makes the lists,
- * with the best addresses first.
+ * Lists of the addresses of one server. Every encoder truncates its list to `addressesMax`, and
+ * every decoder accepts that length, so no list is ever rejected as too long.
+ * transport/network/own-addresses.ts makes the lists, with the best addresses first.
  */
 
 /** Most addresses of one server, wherever they are sent or stored. */
@@ -20,7 +20,7 @@ export function addressList(addresses: readonly string[]): readonly string[] {
   return addresses.slice(0, addressesMax);
 }
 
-/** A copy of the value, with a list that may be sent. */
+/** Returns a copy of the value whose `addresses` are truncated to the number that may be sent. */
 export function withAddressList<T extends Addressed>(value: T): T {
   return { ...value, addresses: addressList(value.addresses) };
 }

@@ -3,13 +3,14 @@
  * host is known: `host`, `:port`, a bare port, a bare IPv6 address. Names are not resolved here.
  */
 
-// The pure layer is compiled without the types of Node and the DOM. This one is deterministic.
+// This folder is compiled without the types of Node and the DOM, to keep I/O out of it. The global
+// `URL` does no I/O, so it is declared by hand.
 declare const URL: { canParse(url: string): boolean };
 
 /** The address of a listener. `host` is a DNS name or an IP address, IPv6 without brackets. */
 export interface Address {
   readonly host: string;
-  /** 1 … 65535, or 0 for "any free one" where the caller allows it. */
+  /** 1 … 65535, or 0 for "any free port" where the caller allows it. */
   readonly port: number;
 }
 
@@ -19,7 +20,7 @@ export interface AddressDefaults {
   readonly port?: number;
 }
 
-/** An address, or what is wrong with the text, one line. */
+/** The result of parsing: an address, or one line that says what is wrong with the text. */
 export type ParsedAddress =
   | { readonly ok: true; readonly address: Address }
   | { readonly ok: false; readonly error: string };
@@ -70,8 +71,8 @@ export function parseAddress(text: string, defaults: AddressDefaults = {}): Pars
 }
 
 /**
- * Reads an address that a person has typed or copied, so also one like `http://host:port/`. The
- * scheme selects neither the protocol nor the default port.
+ * Reads an address that a person has typed or copied, which may also look like `http://host:port/`.
+ * The scheme selects neither the protocol nor the default port.
  */
 export function parseTypedAddress(text: string, defaults: AddressDefaults): ParsedAddress {
   const address = text
@@ -79,7 +80,7 @@ export function parseTypedAddress(text: string, defaults: AddressDefaults): Pars
     .replace(/^https?:\/\//i, '')
     .replace(/\/$/, '');
   if (!/[/@]/.test(address)) return parseAddress(address, defaults);
-  // What precedes the @ may be a password.
+  // The text before an @ may be a password, which must not appear in the error message.
   const shown = text.replace(/[^/]*@/g, '…@');
   return error(shown, 'write host:port or http://host:port, without a path or a user');
 }
@@ -145,6 +146,6 @@ function isIpv6(host: string): boolean {
 }
 
 function error(text: string, why: string): ParsedAddress {
-  // Quoted as it was written, but on one line.
+  // `JSON.stringify` escapes line breaks in the input, so the error stays on one line.
   return { ok: false, error: `bad address ${JSON.stringify(text.slice(0, 80))}: ${why}` };
 }

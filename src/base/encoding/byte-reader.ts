@@ -37,14 +37,15 @@ export class ByteReader {
     return this.#end - this.#at;
   }
 
-  /** Without a DataView: creating one takes longer than reading a small message. */
+  /** Reads a little-endian int32 byte by byte. Creating a DataView for it would take longer than
+   * reading a whole small message. */
   #int32At(at: number): number {
     const bytes = this.#bytes;
     const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
     return low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24);
   }
 
-  /** See `ByteWriter.varint`. */
+  /** Reads an unsigned LEB128 number, as `ByteWriter.varint` writes it. */
   varint(): number {
     let value = 0;
     for (let unit = 1; unit < 2 ** 56; unit *= 0x80) {
@@ -92,7 +93,8 @@ export class ByteReader {
     return this.#bytes.subarray(at, at + count);
   }
 
-  /** Steps to the end. @returns the whole array, to be read by hand. */
+  /** Marks all bytes as read.
+   * @returns the whole underlying array, for a caller that decodes it by other means */
   takeAll(): Uint8Array {
     this.#at = this.#end;
     return this.#bytes;
@@ -130,7 +132,7 @@ export class ByteReader {
 
   #step(count: number): number {
     const at = this.#at;
-    // Negated, so that a count which is not a number is rejected as well.
+    // The condition is negated so that a count of NaN is rejected as well.
     if (!(count >= 0 && count <= this.#end - at)) {
       throw new WireError(`${count} bytes wanted at byte ${at}, ${this.remaining} are left`);
     }

@@ -1,8 +1,9 @@
 /**
- * Writes numbers, bytes and strings one after the other into a slab. `finish` returns the written
- * bytes as a view, and the next message follows in the same slab. So a run of small messages costs
- * one allocation and no copy, and is contiguous in memory. Returned bytes are never changed. All
- * numbers are little-endian. Counters are u64 and must be safe integers (docs/design/storage.md).
+ * Writes numbers, bytes and strings one after the other into a slab, which is a large buffer that
+ * many messages share. `finish` returns the written bytes as a view, and the next message follows
+ * in the same slab. So a run of small messages costs one allocation and no copy, and is contiguous
+ * in memory. Returned bytes are never changed. All numbers are little-endian. Counters are u64 and
+ * must be safe integers (docs/design/storage.md).
  */
 
 import { encodeUtf8, utf8Length } from '../text/utf8.js';
@@ -10,22 +11,24 @@ import { checkLength, WireError } from './wire-error.js';
 
 const two32 = 0x1_0000_0000;
 
-/** Default slab: large enough that a busy turn of the loop allocates once. */
+/** The default size of a shared buffer (slab), bytes. It is large enough that the messages of a
+ * busy turn of the event loop need only one allocation. */
 const slabBytesDefault = 64 * 1024;
 
-/** A growing writer over slabs. */
+/** Encodes messages into shared buffers (slabs), and allocates a new slab when one is full. */
 export class ByteWriter {
   readonly #slabBytes: number;
   #bytes: Uint8Array;
   #view: DataView;
-  /** Where the unfinished message starts. */
+  /** The offset in the buffer at which the unfinished message starts. */
   #start = 0;
-  /** Where the next byte goes. */
+  /** The offset in the buffer at which the next byte is written. */
   #at = 0;
 
   /**
    * @param slabBytes how much to allocate at a time, bytes; a larger message gets a larger slab.
-   * @param firstBytes the same for the first slab: smaller if most writers write little.
+   * @param firstBytes the size of the first slab, bytes. Make it smaller if most writers write
+   * little.
    */
   constructor(slabBytes: number = slabBytesDefault, firstBytes: number = slabBytes) {
     this.#slabBytes = slabBytes;
@@ -111,7 +114,8 @@ export class ByteWriter {
     this.ensure(8);
     const into = this.#bytes;
     let rest = value;
-    // The operator takes the low bits of any safe integer, but a shift would lose the high ones.
+    // JavaScript's `&` gives the right low bits of any safe integer, but `>>>` would lose the bits
+    // above 32. So the loop divides instead of shifting.
     for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) into[this.#at++] = (rest & 0x7f) | 0x80;
     into[this.#at++] = rest;
   }
@@ -124,7 +128,7 @@ export class ByteWriter {
     this.#at += value.length;
   }
 
-  /** Bytes without a length: the reader must know it. */
+  /** Writes bytes without a length prefix, so the reader must know their length. */
   raw(value: Uint8Array): void {
     this.ensure(value.length);
     this.#bytes.set(value, this.#at);
@@ -133,7 +137,7 @@ export class ByteWriter {
 
   /**
    * A u32 length, then the bytes.
-   * @param name what they are, for the error.
+   * @param name what the bytes are, for the error.
    * @throws WireError when there are more than `bytesMax`.
    */
   bytes(value: Uint8Array, bytesMax: number, name: string): void {
@@ -143,7 +147,7 @@ export class ByteWriter {
 
   /**
    * A u32 length in bytes, then the string as UTF-8.
-   * @param name what it is, for the error.
+   * @param name what the string is, for the error.
    * @throws WireError when it takes more than `bytesMax` bytes.
    */
   utf8(value: string, bytesMax: number, name: string): void {
@@ -155,7 +159,8 @@ export class ByteWriter {
 
   #grow(count: number): void {
     const unfinished = this.length;
-    // Doubling keeps a message that grows byte by byte linear in its length.
+    // The buffer doubles. Otherwise a message that grows byte by byte would be copied again and
+    // again, in quadratic time.
     const space = Math.max(this.#slabBytes, 2 * unfinished + count);
     const next = new Uint8Array(space);
     next.set(this.#bytes.subarray(this.#start, this.#at));

@@ -17,7 +17,7 @@ export interface Format<T> {
   read(reader: ByteReader): T;
 }
 
-/** The values of a record's format. Its `maybe` fields are optional. */
+/** The type of the objects that a `record` format encodes. Its `maybe` fields are optional. */
 export type ValueOf<F> = F extends Format<infer T> ? Flat<WithOptional<T>> : never;
 
 /** The union that a table of variants describes. The field `Tag` has the name of the member. */
@@ -31,18 +31,21 @@ type WithOptional<T> = Partial<T> & {
   [Name in keyof T as undefined extends T[Name] ? never : Name]: T[Name];
 };
 
-/** Values that are encoded at about the same time share a buffer. */
+/** The writer behind `encode`. Values that are encoded one after the other share its buffer, which
+ * saves an allocation for each. */
 const shared = new ByteWriter();
 
-/** Encodes a value. Copy the result if it is kept for long. */
+/** Encodes a value. The result is a view of a shared buffer of 64 KiB, and keeps all of that buffer
+ * in memory. So copy a result that is kept for long. */
 export function encode<T>(format: Pick<Format<T>, 'write'>, value: T): Uint8Array {
-  // A value that failed half-way may have left its bytes.
+  // If the previous call threw half-way, its bytes would otherwise precede this value.
   shared.discard();
   format.write(shared, value);
   return shared.finish();
 }
 
-/** Decodes the value at the beginning of the bytes. The result may have views of them. */
+/** Decodes the value at the beginning of the bytes. Byte fields of the result are views of `bytes`,
+ * not copies. */
 export function decode<T>(format: Format<T>, bytes: Uint8Array): T {
   return format.read(new ByteReader(bytes));
 }
@@ -118,7 +121,7 @@ export function bytes(bytesMax: number, name: string): Format<Uint8Array> {
   };
 }
 
-/** One of the given words, as its number. */
+/** One of a fixed list of values, encoded as one byte with its index in `choices`. */
 export function word<Choice>(choices: readonly Choice[]): Format<Choice> {
   return {
     write: (writer, value) => writer.u8(choices.indexOf(value)),
@@ -131,7 +134,7 @@ export function word<Choice>(choices: readonly Choice[]): Format<Choice> {
   };
 }
 
-/** A byte of 1 and a value, or for null a byte of 0. */
+/** A value that may be null: a byte of 1 followed by the value, or a byte of 0 for null. */
 export function optional<T>(of: Format<T>): Format<T | null> {
   return {
     write: (writer, value) => {
@@ -142,8 +145,9 @@ export function optional<T>(of: Format<T>): Format<T | null> {
   };
 }
 
-/** A count and as many values of at least one byte each, so a false count soon ends in an error.
- * @param countMax more are rejected. */
+/** A list: its length, then its items. Each item must take at least one byte, so that a forged
+ * length soon runs into the end of the input.
+ * @param countMax longer lists are rejected. */
 export function list<T>(
   count: Format<number>,
   of: Format<T>,
@@ -175,7 +179,9 @@ export const rest: Format<Uint8Array> = {
   read: (reader) => reader.raw(reader.remaining),
 };
 
-/** A format that rejects to read values that are not valid. @param error the error's text. */
+/** Wraps a format so that reading throws WireError for a value that fails `isValid`. Writing is not
+ * checked.
+ * @param error the error's text. */
 export function checked<T>(
   of: Format<T>,
   isValid: (value: T) => boolean,
@@ -191,7 +197,7 @@ export function checked<T>(
   };
 }
 
-/** A field that may be absent. */
+/** A field that may be undefined: a byte of 1 followed by the value, or a byte of 0. */
 export function maybe<T>(of: Format<T>): Format<T | undefined> {
   return {
     write: (writer, value) => {
@@ -205,7 +211,7 @@ export function maybe<T>(of: Format<T>): Format<T | undefined> {
 /** A format for each field. */
 export type Fields<T> = { readonly [Name in keyof T]-?: Format<T[Name]> };
 
-/** An object, field by field. */
+/** The format of an object: its fields, one after the other, in the order of `fields`. */
 export function record<T extends object>(fields: Fields<T>): Format<T> {
   const rows = Object.entries(fields) as [keyof T, Format<T[keyof T]>][];
   return {
@@ -223,7 +229,8 @@ export function record<T extends object>(fields: Fields<T>): Format<T> {
   };
 }
 
-/** One member of a union: its code, a byte that never changes, and the format of the rest. */
+/** One member of a tagged union: the byte that identifies it on the wire and must never change, and
+ * the format of its other fields. */
 export interface Variant<T> {
   readonly code: number;
   readonly body: Format<T>;
@@ -259,7 +266,8 @@ export function union<T extends object, Tag extends keyof T & string>(
   };
 }
 
-/** Reads a member of a union, given its code. The reader is after the code. */
+/** Returns a function that reads the fields of a union's member, for a caller that has already read
+ * the member's code. */
 export function bodyReader<T>(
   tag: string,
   variants: Readonly<Record<string, Variant<object>>>,
@@ -279,7 +287,7 @@ export function bodyReader<T>(
   };
 }
 
-/** A format that contains itself, at most `depthMax` deep. */
+/** A recursive format. Values that are nested more than `depthMax` deep are rejected. */
 export function nested<T>(of: () => Format<T>, depthMax: number, name: string): Format<T> {
   let depth = 0;
   const within = <R>(work: () => R): R => {
@@ -300,8 +308,9 @@ export function nested<T>(of: () => Format<T>, depthMax: number, name: string): 
 const two53 = 2 ** 53;
 
 /**
- * Numbers as differences from one to the next, seven bits a byte, the lowest first. Keepalives use
- * it: a busy log has many, with many leases each. A negative difference is written plus 2⁵³.
+ * A list of numbers, each encoded as a varint of its difference from the previous number. This
+ * keeps lease keepalives small: a busy log has many of them, each with many lease ids. A negative
+ * difference is written plus 2⁵³.
  */
 export const numbers: Format<readonly number[]> = {
   write: (writer, values) => {
@@ -331,8 +340,8 @@ export const numbers: Format<readonly number[]> = {
   },
 };
 
-/** Ids of leases, as `numbers`. There, 0 stands for an id that is negative, 0 or a bigint.
- * These ids follow in full. */
+/** A list of lease ids, in the compact format `numbers`. An id that does not fit there (negative, 0
+ * or a bigint) is written as 0, and follows after the list as 8 bytes. */
 export const leaseIds: Format<readonly LeaseId[]> = {
   write: (writer, ids) => {
     numbers.write(

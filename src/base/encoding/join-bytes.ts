@@ -1,5 +1,5 @@
 /**
- * Lists of byte arrays that belong together, without Node's `Buffer`.
+ * Measures, joins and trims byte arrays, without Node's `Buffer`.
  */
 
 /** Bytes of all parts together. */
@@ -21,7 +21,8 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   return all;
 }
 
-/** The view, or a copy if the view would keep more than twice its length in memory. */
+/** Returns `view`, or a copy of it if its underlying buffer is more than twice as long. A small
+ * view that is kept would otherwise keep the whole buffer in memory. */
 export function trimBuffer(view: Uint8Array): Uint8Array {
   return view.length * 2 >= view.buffer.byteLength ? view : new Uint8Array(view);
 }

@@ -1,6 +1,7 @@
 /**
- * Rows of the store as one run of bytes. They travel in this form to the store's writing thread,
- * and in snapshots. So a server that loads a snapshot hands its runs to that thread as they are.
+ * Rows (key-value pairs) of the on-disk store, packed one after the other into a byte array, called
+ * a run. Both snapshots and messages to the store's writer thread use this form. So a server that
+ * loads a snapshot can pass the runs to that thread without decoding them.
  *
  *     row  length of the key u32 · length of the value u32, all bits set: deleted · key · value
  */
@@ -17,7 +18,7 @@ export function packedLength(key: string, value: Uint8Array | null): number {
   return 8 + key.length + (value?.length ?? 0);
 }
 
-/** Adds a row to a run. A value of null deletes it. */
+/** Appends a row to a buffer of packed rows. A value of null means that the row is deleted. */
 export function packRow(run: ByteWriter, key: string, value: Uint8Array | null): void {
   run.u32(key.length);
   run.u32(value?.length ?? deleted);
@@ -25,7 +26,7 @@ export function packRow(run: ByteWriter, key: string, value: Uint8Array | null):
   if (value !== null) run.raw(value);
 }
 
-/** Runs of rows, one after the other. */
+/** Changes of rows that are held as buffers of packed rows (runs), and decoded during iteration. */
 export class PackedRows implements RowChanges {
   readonly runs: readonly Uint8Array[];
 
@@ -33,7 +34,8 @@ export class PackedRows implements RowChanges {
     this.runs = runs;
   }
 
-  /** Values are views of the runs. @throws WireError when a run ends within a row. */
+  /** Decodes the rows. Their values are views of the buffers, not copies.
+   * @throws WireError when a buffer ends within a row. */
   *[Symbol.iterator](): Generator<RowChange> {
     for (const run of this.runs) {
       for (const reader = new ByteReader(run); reader.remaining > 0; ) {

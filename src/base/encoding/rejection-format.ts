@@ -26,7 +26,8 @@ const code: Format<ErrorCode> = {
   },
 };
 
-/** One line of text (one-line.ts). A longer one is cut. */
+/** The format of one line of text (one-line.ts). Writing truncates a text that is over `bytesMax`.
+ * Reading rejects control characters. */
 export function line(bytesMax: number, name: string): Format<string> {
   const { write, read } = checked(
     text(bytesMax, name),
@@ -41,7 +42,7 @@ const leader = record({
   addresses: list(u32, line(addressBytesMax, 'address'), addressesMax, 'addresses'),
 });
 
-/** An error. A message or a list of addresses over its limit is cut. */
+/** The format of an error. Writing truncates a message or a list of addresses that is too long. */
 export const error = record<ErrorInfo>({
   code,
   message: line(messageBytesMax, 'message'),

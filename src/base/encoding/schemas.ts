@@ -12,7 +12,8 @@ import { checkLength, WireError } from './wire-error.js';
 /** Checks a value, and returns it as a `T`. */
 export type Schema<T> = v.GenericSchema<unknown, T>;
 
-/** @param name describes the value in errors @throws WireError */
+/** Checks a value against a schema, and returns the result. @param name describes the value in
+ * errors @throws WireError */
 export function validated<T>(schema: Schema<T>, value: unknown, name: string): T {
   const result = v.safeParse(schema, value, { abortEarly: true, message: 'is missing or wrong' });
   if (result.success) return result.output;
@@ -21,7 +22,8 @@ export function validated<T>(schema: Schema<T>, value: unknown, name: string): T
   throw new WireError(`${name}${path === null ? '' : `.${path}`} ${issue.message}`);
 }
 
-/** The same for JSON, as text or in UTF-8. @throws WireError */
+/** Parses JSON, given as a string or as UTF-8, and checks it against a schema.
+ * @throws WireError */
 export function parseJson<T>(schema: Schema<T>, json: Uint8Array | string, name: string): T {
   let value: unknown;
   try {
@@ -33,7 +35,8 @@ export function parseJson<T>(schema: Schema<T>, json: Uint8Array | string, name:
   return validated(schema, value, name);
 }
 
-/** @throws WireError if there are more than `bytesMax` */
+/** Returns `bytes` unchanged.
+ * @throws WireError if they are longer than `bytesMax` */
 export function withinSize(bytes: Uint8Array, bytesMax: number, name: string): Uint8Array {
   checkLength(bytes.length, bytesMax, name);
   return bytes;
@@ -45,13 +48,13 @@ function wholeFrom(min: number): Schema<number> {
   return v.pipe(v.number(message), v.safeInteger(message), v.minValue(min, message));
 }
 
-/** A whole number from 0. */
+/** A schema for whole numbers from 0 on. */
 export const counter = wholeFrom(0);
 
-/** A whole number from 1. */
+/** A schema for whole numbers from 1 on. */
 export const positive = wholeFrom(1);
 
-/** At most `bytesMax` bytes of UTF-8, without control characters. */
+/** A schema for one line of text: at most `bytesMax` bytes of UTF-8, without control characters. */
 export function line(bytesMax: number): Schema<string> {
   const fits = (text: string) => text.length <= bytesMax && utf8Length(text) <= bytesMax;
   return v.pipe(
@@ -61,18 +64,18 @@ export function line(bytesMax: number): Schema<string> {
   );
 }
 
-/** A `line` that is not empty. */
+/** A schema for one line of text, like `line`, that must not be empty. */
 export function label(bytesMax: number): Schema<string> {
   return v.pipe(line(bytesMax), v.nonEmpty('is empty'));
 }
 
-/** From `min` to `max` hexadecimal digits, in lower case. */
+/** A schema for a string of `min` to `max` hexadecimal digits, in lower case. */
 export function hex(min: number, max: number): Schema<string> {
   const message = `is not ${min} to ${max} hexadecimal digits`;
   return v.pipe(v.string(message), v.regex(new RegExp(`^[0-9a-f]{${min},${max}}$`), message));
 }
 
-/** At most `countMax` items. */
+/** A schema for an array of at most `countMax` items. */
 export function list<T>(item: Schema<T>, countMax: number): Schema<readonly T[]> {
   return v.pipe(v.array(item), v.maxLength(countMax, `has more than ${countMax} items`));
 }

@@ -8,8 +8,9 @@ export class WireError extends Error {
   override readonly name = 'WireError';
 }
 
-/** @param name what has this length, for the error @throws WireError if `bytes` is over
- * `bytesMax` */
+/** Returns the length `bytes` if it is within its limit.
+ * @param name what has this length, for the error
+ * @throws WireError if `bytes` is over `bytesMax` */
 export function checkLength(bytes: number, bytesMax: number, name: string): number {
   if (bytes <= bytesMax) return bytes;
   throw new WireError(`${name} has ${bytes} bytes, more than the ${bytesMax} allowed`);

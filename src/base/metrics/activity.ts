@@ -2,77 +2,82 @@
  * What the clients of one server do, for `quorate top`: exact counts for each open connection, a
  * sample of all requests, and the slowest ones. Source: docs/adr/0033.
  *
- * Invariants: apart from the open connections, its memory is fixed. The name in a request is only
- * looked for if that request is kept, and a busy server keeps few.
+ * Invariants: apart from the counts of open connections, the memory is fixed. The key or stream
+ * that a request names is extracted only if the request is kept, and a busy server keeps few.
  */
 
 import type { Clock } from '../clock.js';
 import { Rng } from '../rng.js';
 
-/** The length of a period, milliseconds. Rates are those of the last period and the present one. */
+/** The length of a sampling period, milliseconds. Reported rates cover the previous period and the
+ * current period. */
 export const periodMillis = 5000;
 
-/** Most requests in the sample of a period. A share of 10 % is then known to about 1 %. */
+/** Most requests in the sample of a period. With this many, a key's share of 10 % of the requests
+ * is estimated to about 1 percentage point. */
 const sampleMax = 1024;
 
-/** This many bytes make a request as likely to be kept as one more request would. */
+/** A request's weight in the sample is 1, plus 1 for each this many bytes. So large requests are
+ * more likely to be sampled. */
 const bytesPerWeight = 1024;
 
-/** How many slow requests are kept, and for how long, milliseconds. */
+/** The length of the list of the slowest requests. */
 const slowestMax = 20;
+/** How long a request stays in the list of the slowest requests, milliseconds. */
 const slowMillisKept = 60_000;
 
-/** Longer names are cut, bytes. */
+/** The key or stream name of a sampled request is truncated to this many bytes. */
 export const nameBytesKept = 256;
 
-/** Methods that wait for other clients or servers, or move much data. Their duration is no
- * latency. */
+/** Methods that wait for other clients or servers, or move much data. They are slow by design, so
+ * they are left out of the list of the slowest requests. */
 export const waitingMethods: ReadonlySet<string> = new Set([
   ...['Lock', 'Campaign', 'Receive', 'AwaitGroup', 'Backup', 'SaveBackup', 'Hash', 'HashKV'],
   ...['MoveLeader', 'Top', 'DisconnectClient', 'GetLoad', 'AwaitTurn', 'AwaitRelease'],
 ]);
 
-/** A key, a stream or a znode, or the first of a range of them. */
+/** What a request operates on: a key, a stream or a znode. For a range, its first key. */
 export interface Target {
-  /** @default keys */
+  /** The kind of name that `key` is. @default 'keys' */
   readonly space?: string;
   readonly key: Uint8Array;
 }
 
 /** A request that has ended. */
 export interface EndedRequest {
-  /** A `Principal` is one. */
+  /** The protocol and the user that sent the request. A `Principal` fits this type. */
   readonly sender: { readonly protocol: string; readonly caller: { readonly name: string } };
   readonly operation: string;
   readonly millis: number;
-  /** Of the request and its response. */
+  /** The size of the request and its response together, bytes. */
   readonly bytes: number;
   readonly hasFailed: boolean;
   readonly target: () => Target | undefined;
 }
 
-/** What is kept of a request. */
+/** A request that was copied into the sample, or into the list of the slowest requests. */
 export interface KeptRequest extends Omit<EndedRequest, 'sender' | 'target'> {
   readonly client: ClientMeter;
   readonly user: string;
   readonly target: Target | undefined;
-  /** When it ended, monotonic milliseconds. */
+  /** When the request ended, monotonic milliseconds. */
   readonly at: number;
 }
 
-/** Sums, or their rates. */
+/** Numbers of requests, errors and bytes, either as totals or per second. */
 export interface Counts {
   requests: number;
   errors: number;
   bytes: number;
 }
 
-/** A connection, as its front end describes it. */
+/** A client's connection, as the server of its protocol (gRPC, ZooKeeper) describes it. */
 export interface MeteredConnection {
-  /** `host:port` */
+  /** The client's address, as `host:port`. */
   readonly address: string;
   readonly disconnect: () => void;
-  /** @default it has none, so only the bytes of its requests and their responses count */
+  /** The socket, whose counters give the connection's traffic. @default none: only the bytes of
+   * requests and responses are counted */
   readonly socket?: { readonly bytesRead?: number; readonly bytesWritten?: number };
 }
 
@@ -80,17 +85,20 @@ export interface MeteredConnection {
 export class ClientMeter {
   readonly activity: Activity;
   readonly address: string;
-  /** Null after its end: a kept request must not keep the socket. */
+  /** Null once the connection has closed. Sampled requests refer to this meter, and would otherwise
+   * keep the socket in memory. */
   connection: MeteredConnection | null;
-  /** How it sends its requests, unless that is plain gRPC or ZooKeeper's protocol. */
+  /** Whether the client uses Quorate's library or the JSON gateway; null: plain gRPC or ZooKeeper's
+   * protocol. */
   transport: 'library' | 'json' | null = null;
-  /** Those of its last request. */
+  /** The protocol of the connection's last request. `user` is that request's user. */
   protocol = '';
   user = '';
   watches = 0;
   readonly #all: Counts = { requests: 0, errors: 0, bytes: 0 };
-  /** The sums at the start of the last period, and of the present one. */
+  /** The connection's totals at the start of the previous sampling period. */
   #before: Counts = { ...this.#all };
+  /** The connection's totals at the start of the current sampling period. */
   #atStart: Counts = this.#before;
 
   constructor(activity: Activity, connection: MeteredConnection) {
@@ -99,7 +107,7 @@ export class ClientMeter {
     this.connection = connection;
   }
 
-  /** The sums of the last period and the present one. */
+  /** The connection's counts over the previous and the current sampling period. */
   get recent(): Counts {
     const [{ requests, errors, bytes }, before] = [this.#sums(), this.#before];
     return {
@@ -118,13 +126,13 @@ export class ClientMeter {
     this.activity.add(this, request);
   }
 
-  /** For `Activity`. */
+  /** Starts a new sampling period. Only `Activity.endPeriod` calls this method. */
   endPeriod(): void {
     this.#before = this.#atStart;
     this.#atStart = this.#sums();
   }
 
-  /** Its connection has ended. */
+  /** Stops counting, because the connection has closed. */
   close(): void {
     this.connection = null;
     this.activity.clients.delete(this);
@@ -136,12 +144,12 @@ export class ClientMeter {
   }
 }
 
-/** A sample of the requests of one period, in which large ones are more likely. Source: Duffield,
- * Lund and Thorup, "Priority sampling for estimation of arbitrary subset sums", 2007. */
+/** A sample of the requests of one period, in which large requests are more likely. Source:
+ * Duffield, Lund and Thorup, "Priority sampling for estimation of arbitrary subset sums", 2007. */
 class Period {
   readonly beganAt: number;
   requests = 0;
-  /** The sample has exactly the requests with a higher priority. */
+  /** The sample contains exactly the requests whose random priority is above this threshold. */
   threshold = 0;
   kept: { readonly request: KeptRequest; readonly priority: number }[] = [];
 
@@ -161,13 +169,14 @@ function weightOf({ bytes }: { readonly bytes: number }): number {
   return 1 + bytes / bytesPerWeight;
 }
 
-/** The clients of one server. Its owner calls `endPeriod` after each `periodMillis`. */
+/** Tracks what the clients of one server do. The owner must call `endPeriod` every
+ * `periodMillis`. */
 export class Activity {
   readonly clock: Pick<Clock, 'monotonicMillis'>;
   /** The open connections. */
   readonly clients = new Set<ClientMeter>();
-  /** The slowest first. Each connection has one for each operation at most, or else one batch
-   * would fill the list. */
+  /** The slowest recent requests, the slowest first. The list has at most one request for each
+   * connection and operation. Otherwise one slow batch of calls would fill it. */
   slowest: KeptRequest[] = [];
   readonly #rng = new Rng(1);
   #last: Period;
@@ -179,7 +188,8 @@ export class Activity {
     this.#present = new Period(this.#last.beganAt);
   }
 
-  /** The time that the recent counts cover: at least a second, so that rates are finite. */
+  /** The time that the previous and the current sampling period cover, seconds. It is at least 1,
+   * so that rates are finite. */
   get seconds(): number {
     return Math.max(1, (this.clock.monotonicMillis() - this.#last.beganAt) / 1000);
   }
@@ -211,7 +221,8 @@ export class Activity {
     for (const client of this.clients) client.endPeriod();
   }
 
-  /** For `ClientMeter`. */
+  /** Considers a finished request for the sample, and for the list of the slowest requests. Only
+   * `ClientMeter.count` calls this method. */
   add(client: ClientMeter, request: EndedRequest): void {
     const period = this.#present;
     period.requests += 1;
@@ -231,7 +242,7 @@ export class Activity {
   #copy(client: ClientMeter, request: EndedRequest): KeptRequest {
     const { operation, millis, bytes, hasFailed } = request;
     const found = request.target();
-    // The copy lets go of the buffer that the request came in.
+    // The key is copied, because a view would keep the request's whole buffer in memory.
     const target = found && {
       space: found.space ?? 'keys',
       key: new Uint8Array(found.key.subarray(0, nameBytesKept)),

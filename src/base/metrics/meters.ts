@@ -2,14 +2,15 @@
  * What a server counts and times while it works. The metrics and the console read it.
  *
  * Invariant: a request costs a few additions and two readings of the clock. Unless traces are on,
- * nothing here allocates memory or builds a text for one.
+ * nothing here allocates memory or builds a string for a request.
  */
 
 import type { Clock } from '../clock.js';
 import { Activity } from './activity.js';
 import type { MethodName, RequestTrace, Tracer } from './tracer.js';
 
-/** The upper bounds of the buckets, milliseconds: 0.125 to 8192. They include those of etcd. */
+/** The upper bounds of the buckets, milliseconds: 0.125 to 8192. They include the bounds of etcd's
+ * histograms. */
 export const bucketBoundsMillis: readonly number[] = Array.from(
   { length: 17 },
   (_, at) => (1 << at) / 8,
@@ -17,7 +18,8 @@ export const bucketBoundsMillis: readonly number[] = Array.from(
 
 /** Counts durations in buckets. */
 export class Histogram {
-  /** One for each bound, and one for the rest. Each has only its own durations. */
+  /** The number of durations in each bucket, with a last bucket for durations above all bounds. The
+   * counts are not cumulative. */
   readonly counts = new Float64Array(bucketBoundsMillis.length + 1);
   sumMillis = 0;
 
@@ -31,15 +33,16 @@ export class Histogram {
 
 const noHeaders: readonly string[] = [];
 
-/** What the end of a request needs from its beginning. */
+/** What `RequestMeter.begin` returns and `end` takes: the request's start time in monotonic
+ * milliseconds, or its trace if it is traced. */
 export type Begun = number | RequestTrace;
 
-/** The requests of one method. */
+/** Counts and times the requests of one API method. */
 export class RequestMeter {
   readonly name: MethodName;
   started = 0;
   succeeded = 0;
-  /** By the name of the error. */
+  /** The number of failed requests, by the name of their error. */
   readonly failed = new Map<string, number>();
   readonly durations = new Histogram();
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
@@ -51,7 +54,7 @@ export class RequestMeter {
     this.#clock = clock;
   }
 
-  /** A request begins. @param headers see `Tracer.begin` */
+  /** A request begins. @param headers its HTTP headers, for tracing: name, value, name, … */
   begin(headers = noHeaders): Begun {
     this.started += 1;
     return this.#tracer?.begin(this.name, headers) ?? this.#clock.monotonicMillis();
@@ -71,25 +74,28 @@ export class RequestMeter {
   }
 }
 
-/** All meters of a server. They outlast its replicas. */
+/** All counters and histograms of a server. They keep their values when the server replaces its
+ * Raft replica. */
 export class Meters {
-  /** Writes to the log, each with its sync. */
+  /** The durations of writes to the write-ahead log, each including its sync. */
   readonly syncs = new Histogram();
-  /** Batches of entries that were applied together. */
+  /** How long the state machine took for each batch of entries that it applied together. */
   readonly applies = new Histogram();
   leaderChanges = 0;
   /** Commands of this server's clients that did not reach the state machine, or may not have. */
   failedProposals = 0;
-  /** Of messages between servers, without framing and encryption. */
+  /** Bytes of messages sent to other servers, without framing and encryption. */
   peerBytesSent = 0;
   peerBytesReceived = 0;
-  /** Length of the files that are kept only for their stream records. */
+  /** Total size of the old log segments that are kept only for their stream records, bytes. */
   archiveBytes = 0;
-  /** Bytes that the cleaner of these files has written, and bytes that it has deleted. */
+  /** Bytes that the cleaner has written. The cleaner copies the remaining records of old log
+   * segments into new files. */
   cleanerCopiedBytes = 0;
+  /** Bytes of old log segments that the cleaner has deleted after copying their records. */
   cleanerFreedBytes = 0;
   readonly activity: Activity;
-  /** Undefined: traces are off. */
+  /** Receives the events for request traces; undefined: tracing is off. */
   readonly tracer: Tracer | undefined;
   readonly #clock: Pick<Clock, 'monotonicMillis'>;
   readonly #methods = new Map<string, RequestMeter>();
@@ -104,7 +110,8 @@ export class Meters {
     return [...this.#methods.values()];
   }
 
-  /** The meter of a method. Keep it, instead of asking for each request. */
+  /** The meter of a method. Callers should keep the meter: a lookup for each request would build a
+   * string each time. */
   method(name: MethodName): RequestMeter {
     const key = `${name.protocol} ${name.service} ${name.method}`;
     const meter = this.#methods.get(key) ?? new RequestMeter(name, this.#clock, this.tracer);
@@ -112,8 +119,9 @@ export class Meters {
     return meter;
   }
 
-  /** For a protocol without services: returns the meter of a method, by one of a fixed set of
-   * names. It is fast enough for each request. */
+  /** Returns a function that finds the meter of a method, for a protocol without services, such as
+   * ZooKeeper's. The function is fast enough to call for each request. Its argument must come from
+   * a fixed set of names, because meters are never removed. */
   protocol(protocol: MethodName['protocol']): (method: string) => RequestMeter {
     const known = new Map<string, RequestMeter>();
     return (method) => {

@@ -9,10 +9,12 @@ import { decodeUtf8, utf8Bytes } from './utf8.js';
 /** Bytes as a string, one character each. */
 export type ByteText = string;
 
-/** V8 hashes a longer string by its length alone, so a `Map` or `Set` of them is a slow list. */
+/** V8 hashes a longer string by its length alone, so a `Map` or `Set` of such strings is as slow as
+ * a list. */
 export const hashedCharsMax = 16_383;
 
-/** Most arguments of one call, well below the limit of any stack. */
+/** Most bytes passed to one call of `String.fromCharCode`. Each byte is an argument, and too many
+ * arguments would overflow the stack. */
 const charsAtOnce = 4096;
 
 /** Converts bytes to a string. */
@@ -26,13 +28,14 @@ export function byteText(bytes: Uint8Array): ByteText {
   return text;
 }
 
-/** `apply` instead of a spread: a spread iterates over the bytes, which is five times as slow. */
+/** Converts bytes to a string in one call. It uses `apply`, because spread syntax iterates over the
+ * bytes, which is five times as slow. */
 function charsOf(bytes: Uint8Array): ByteText {
   // `apply` accepts any array-like of numbers, but its type allows only arrays.
   return String.fromCharCode.apply(null, bytes as unknown as number[]);
 }
 
-/** Converts such a string back to bytes. */
+/** Converts a string with one character per byte back to bytes. */
 export function textBytes(text: ByteText): Uint8Array {
   const bytes = new Uint8Array(text.length);
   for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i);
@@ -41,12 +44,12 @@ export function textBytes(text: ByteText): Uint8Array {
 
 const ascii = /^[\0-\x7f]*$/;
 
-/** The UTF-8 bytes of a readable text, as such a string. */
+/** Encodes text as UTF-8, and returns the bytes as a string with one character per byte. */
 export function utf8Text(text: string): ByteText {
   return ascii.test(text) ? text : byteText(utf8Bytes(text));
 }
 
-/** The readable text for a result of `utf8Text`. */
+/** Decodes a string that has one character per UTF-8 byte. This is the reverse of `utf8Text`. */
 export function fromUtf8Text(text: ByteText): string {
   return ascii.test(text) ? text : (decodeUtf8(textBytes(text)) as string);
 }

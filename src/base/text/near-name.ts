@@ -9,7 +9,8 @@ const differenceShare = 0.4;
 /** Longer names are not compared: the cost is the product of both lengths. */
 const nameCharsMax = 64;
 
-/** Shorter names are part of too many others to match as a part. */
+/** A name matches any name that contains it, but only from this length on. Shorter names occur
+ * within too many other names. */
 const partCharsMin = 3;
 
 /** Returns the known name that is most similar to `name`; null: none is similar enough. */

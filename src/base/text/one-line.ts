@@ -1,6 +1,7 @@
 /**
  * Texts for people are a single line of limited length. Without control characters, no peer can
- * manipulate a log or a terminal. Writers make a text fit; readers reject one that does not.
+ * manipulate a log or a terminal. Encoders clean and truncate a text; decoders reject a text that
+ * breaks these rules.
  */
 
 import { utf8Length } from './utf8.js';
@@ -25,7 +26,8 @@ export function oneLine(text: string, bytesMax: number): string {
   return line;
 }
 
-/** Matches C0, DEL, C1, and the two line separators of Unicode. */
+/** Whether a UTF-16 code unit is a control character (C0, DEL, C1), or one of Unicode's two line
+ * separators. */
 function breaksLine(unit: number): boolean {
   if (unit >= 0x20 && unit < 0x7f) return false;
   return unit <= 0x9f || unit === 0x2028 || unit === 0x2029;

@@ -23,7 +23,7 @@ const bareNumber = /^\d+(?:\.\d+)?(?:e\+?\d+)?$/;
 
 /**
  * Reads a duration such as `500ms`, `1.5s`, `10m`, `1h30m` or `7d`.
- * @param bareMillis the unit of a number without one; by default such a number is invalid
+ * @param bareMillis the unit of a bare number, in milliseconds; by default such a number is invalid
  * @returns whole milliseconds, rounded; null: the text is no duration
  */
 export function parseDuration(text: string, bareMillis?: number): number | null {
@@ -46,8 +46,8 @@ export function formatDuration(millis: number): string {
 
 /**
  * Reads a size such as `512B`, `2GiB` or `2Gi` (powers of 1024), or `2GB` (powers of 1000). `2G` is
- * invalid: Docker means the first by it, and Kubernetes the second.
- * @param unitBytes the unit of the result, and of a number without one
+ * invalid: Docker reads it as a power of 1024, and Kubernetes as a power of 1000.
+ * @param unitBytes the unit of the result, and of a bare number
  * @returns a whole number of these units, rounded; null: the text is no size
  */
 export function parseSize(text: string, unitBytes = 1): number | null {
@@ -69,7 +69,8 @@ export function formatSize(bytes: number): string {
   return bytes === 0 ? '0' : `${bytes}B`;
 }
 
-/** A small amount must not become 0, which often means "never" or "no limit". */
+/** Rounds to a whole number. Returns null if the amount is too large, or would be rounded down to
+ * 0: a setting of 0 often means "never" or "no limit". */
 function rounded(amount: number): number | null {
   const whole = Math.round(amount);
   return Number.isSafeInteger(whole) && (whole > 0 || amount === 0) ? whole : null;

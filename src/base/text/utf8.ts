@@ -2,7 +2,8 @@
  * UTF-8, by the platform's TextEncoder and TextDecoder. Source: WHATWG Encoding Standard.
  */
 
-// The pure layer is compiled without the types of Node and the DOM. These two are deterministic.
+// This folder is compiled without the types of Node and the DOM, to keep I/O out of it. TextEncoder
+// and TextDecoder do no I/O, so they are declared by hand.
 declare const TextEncoder: new () => {
   encodeInto(text: string, into: Uint8Array): { readonly written: number };
 };
@@ -21,7 +22,7 @@ export function utf8Length(text: string): number {
   for (let i = 0; i < text.length; i++) {
     const point = text.codePointAt(i) as number;
     if (point >= 0x80) bytes += point < 0x800 ? 1 : 2;
-    // A surrogate pair: two units become four bytes.
+    // A surrogate pair is two UTF-16 units. Its four bytes are counted, so skip the second unit.
     if (point > 0xffff) i++;
   }
   return bytes;
