@@ -1,5 +1,5 @@
 /**
- * Finds LMDB's addon. npm installs the one for this system as an optional dependency. The single
+ * Finds LMDB's addon. npm installs the addon for this system as an optional dependency. The single
  * executable contains it (bin/executable.js).
  */
 
@@ -7,10 +7,12 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
-/** The single executable sets this before it runs the program. */
+/** The key of a global function that unpacks the addon and returns its path. Only the
+ * single-executable build defines that function. */
 const unpack = Symbol.for('quorate.unpackAddon');
 
-/** The file of the addon for Node-API, which is the same for all versions of Node. */
+/** The path of LMDB's native addon. The addon uses Node-API, so one file serves all versions of
+ * Node. */
 export function addonPath(): string {
   const unpacked = (globalThis as { [unpack]?: () => string })[unpack]?.();
   if (unpacked !== undefined) return unpacked;

@@ -1,7 +1,7 @@
 /**
  * The programs of the writer's thread and of the verifier's process, as CommonJS scripts that need
- * only Node. The build replaces this module by one that contains the texts, because the single
- * executable has no files that they could load.
+ * only Node. The build replaces this module by a module that contains the finished scripts, because
+ * the single executable has no files from which the scripts could be loaded.
  */
 
 import { fileURLToPath } from 'node:url';
@@ -9,12 +9,12 @@ import { buildSync } from 'esbuild';
 
 const sources = new Map<string, string>();
 
-/** The text of writer-main.ts. */
+/** Returns writer-main.ts, bundled with its imports into one script. */
 export function writerSource(): string {
   return bundled('writer-main');
 }
 
-/** The text of verifier-main.ts. */
+/** Returns verifier-main.ts, bundled with its imports into one script. */
 export function verifierSource(): string {
   return bundled('verifier-main');
 }

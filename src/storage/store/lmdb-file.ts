@@ -1,6 +1,6 @@
 /**
  * One file of LMDB: transactions and cursors over raw keys and values, without any checks. This is
- * the only module that knows the addon's interface, which is that of lmdb 3.5.9. The package's own
+ * the only module that knows the addon's interface, as of the package lmdb 3.5.9. The package's own
  * JavaScript is not used (docs/adr/0013).
  *
  * Keys are strings with one character per byte. The addon passes keys and values through two
@@ -14,13 +14,15 @@ import type { StoreDamageError } from '../../base/store.js';
 import { damageIn, pageBytes } from './lmdb-pages.js';
 import { toThrow } from './store-error.js';
 
-/** Snapshots that may be open at once. Views between the same two batches share one. */
+/** Most read transactions that may be open at once. All views that are opened between the same two
+ * writes share one transaction. */
 const readersMax = 4094;
 
 /** Size of the lock file: 64 bytes for each reader, and a header. */
 export const lockFileBytes = 65 * pageBytes;
 
-/** Part of the error after which LMDB has also printed a text without a line end (mdb.c). */
+/** Identifies the error for a failed page write. With this error, LMDB also prints a text without a
+ * line end to standard error (mdb.c). */
 const failedPageWrite = 'Attempting to write page';
 
 /** Flags of LMDB (lmdb.h). */
@@ -30,7 +32,8 @@ const flag = { noDirectory: 0x4000, noSync: 0x1_0000, readOnly: 0x2_0000, noLock
 const position = { withValue: 0x100, reverse: 0x400, exclusive: 0x1_0000 };
 const instruction = { put: 15, append: 0x2_000f, remove: 13, failed: 0x400_0000 };
 
-/** Errors of LMDB that are no sign of damage. All its others are. */
+/** LMDB's error codes that do not indicate damage, with the system error that each is reported as.
+ * All other codes of LMDB are treated as damage. */
 const lmdbErrors = new Map([
   [-30_795, 'EIO'],
   [-30_792, 'ENOMEM'],
@@ -39,7 +42,8 @@ const lmdbErrors = new Map([
 ]);
 const notFound = -30_798;
 
-/** An object of the addon. Its functions take the address. */
+/** A native object of the addon. The addon's functions refer to such an object by its memory
+ * address. */
 interface Native {
   readonly address: number;
 }
@@ -75,9 +79,11 @@ interface Addon {
 }
 
 let addon: Addon;
-/** Where the addon leaves a value. Not a Buffer, whose `slice` would not copy. */
+/** The buffer into which the addon copies each value that is read. It is a Uint8Array, because
+ * `slice` of a Buffer would not make a copy. */
 let valueBytes: Uint8Array;
-/** A damaged page may claim a key of 65,535 bytes, and the addon copies it without a check. */
+/** The buffer through which keys pass to and from the addon. It is this large because a damaged
+ * page may claim a key of 65,535 bytes, and the addon copies a key without checking its length. */
 const keyBytes = Buffer.from(new ArrayBuffer(0x1_0040));
 const keyWords = new Uint32Array(keyBytes.buffer);
 const keyDoubles = new Float64Array(keyBytes.buffer);
@@ -88,12 +94,13 @@ const foundKeyOffset = 32;
 export function loadAddon(path: string): void {
   if (addon !== undefined) return;
   const module = { exports: {} as Addon };
-  // Loading it again would move its buffer. `require` shares it with other users in this thread.
-  // The single executable has none, and gives the addon a name that `require` rejects.
+  // `require` shares the addon with its other users in this thread. Loading it a second time with
+  // `dlopen` would move its buffer. The single executable has no other users, and needs `dlopen`
+  // because `require` rejects the name of its unpacked file.
   if (path.endsWith('.node')) module.exports = createRequire(path)(path);
   else process.dlopen(module, path);
   addon = module.exports;
-  // It also prepares this thread's state.
+  // This call is needed for its side effect: it initializes the addon's state for this thread.
   addon.getEnvsPointer();
   const { buffer, byteOffset, length } = addon.globalBuffer;
   valueBytes = new Uint8Array(buffer, byteOffset, length);
@@ -106,18 +113,20 @@ export function freeBuffer(buffer: ArrayBuffer): void {
 
 /** How to open a file. */
 export interface FileOptions {
-  /** `unlocked` only reads, and ignores the lock file. Nobody may write meanwhile. */
+  /** How the file is used. `unlocked` reads without LMDB's lock file, so nobody may write the file
+   * meanwhile. */
   readonly mode: 'write' | 'read' | 'unlocked';
   /** Address space to reserve. LMDB takes more when the file outgrows it. */
   readonly mapBytes: number;
-  /** Another name of the file, by which it is opened. */
+  /** A symbolic link through which to open the file. LMDB then keeps its lock file beside the link
+   * (store-files.ts). */
   readonly link?: string | undefined;
 }
 
 /** An open file. The threads of one process may open the same file, and then share its map. */
 export class LmdbFile {
   readonly path: string;
-  /** See `FileOptions`. */
+  /** The symbolic link through which the file was opened; undefined: it was opened by `path`. */
   readonly link: string | undefined;
   readonly #environment = new addon.Env();
   readonly #tree: InstanceType<Addon['Dbi']>;
@@ -155,7 +164,7 @@ export class LmdbFile {
     return this.#environment.info().lastTxnId;
   }
 
-  /** Begins to read the newest data. Call `end` after closing all its cursors. */
+  /** Begins a read transaction on the newest data. Close all its cursors before calling `end`. */
   beginRead(): { cursor(): RawCursor; end(): void } {
     const transaction = this.call(() => new addon.Txn(this.#environment, flag.readOnly));
     return {
@@ -192,7 +201,7 @@ export class LmdbFile {
     this.call(() => environment.commitTxn());
   }
 
-  /** Brings the file to the disk. */
+  /** Syncs the file to the disk. */
   sync(): void {
     this.call(() => this.#environment.sync());
   }
@@ -226,13 +235,15 @@ export interface RawWriter {
   readonly number: number;
   readonly cursor: RawCursor;
   put(key: string, value: Uint8Array): void;
-  /** The key must follow all others. Unlike `put`, it leaves full pages behind (MDB_APPEND). */
+  /** Adds a key that sorts after all existing keys. Unlike `put`, this fills each page completely
+   * (MDB_APPEND). */
   append(key: string, value: Uint8Array): void;
-  /** The key must exist. */
+  /** Removes a key, which must exist. */
   remove(key: string): void;
 }
 
-/** A position in a transaction. Its moves return the key there, or null at an end of the file. */
+/** A cursor of LMDB. Each move returns the key at the new position, or null past the first or last
+ * key. */
 export class RawCursor {
   readonly file: LmdbFile;
   readonly #native: InstanceType<Addon['Cursor']>;
@@ -240,7 +251,7 @@ export class RawCursor {
   readonly #tree: number;
   readonly #transaction: number;
 
-  /** @param transaction its address; 0: the write transaction */
+  /** @param transaction the address of a read transaction; 0: use the current write transaction */
   constructor(file: LmdbFile, tree: Native, transaction: number) {
     this.file = file;
     this.#native = file.call(() => new addon.Cursor(tree, transaction));
@@ -249,12 +260,13 @@ export class RawCursor {
     this.#transaction = transaction;
   }
 
-  /** Holds the value from byte 0 on, after a move. */
+  /** The addon's shared buffer. After a move, it holds the current key's value from byte 0 on. */
   get buffer(): Uint8Array {
     return valueBytes;
   }
 
-  /** Length of that value. It exceeds the buffer only if the file is damaged. */
+  /** The length of the value at the cursor, bytes. It exceeds the length of `buffer` only if the
+   * file is damaged. */
   get valueLength(): number {
     return keyWords[0] ?? 0;
   }
@@ -269,17 +281,18 @@ export class RawCursor {
     return this.#position(key, position.withValue | position.reverse | position.exclusive);
   }
 
-  /** Returns the last key below `key`, without reading its value. Do not step from there. */
+  /** Returns the last key below `key`, without reading its value. `step` must not follow this
+   * call. */
   keyBelow(key: string): string | null {
     return this.#position(key, position.reverse | position.exclusive);
   }
 
-  /** Moves up after `seek`, and down after `seekBelow`. */
+  /** Moves to the next higher key after `seek`, and to the next lower key after `seekBelow`. */
   step(): string | null {
     return this.#found(addon.iterate(this.#address));
   }
 
-  /** Whether a search from the root finds a key. It does not move. */
+  /** Whether a search from the root finds a key. The cursor does not move. */
   has(key: string): boolean {
     return addon.getByBinary(this.#tree, writeKey(key, 0), 0, this.#transaction) >= 0;
   }
@@ -307,15 +320,17 @@ export class RawCursor {
   }
 }
 
-/** Copies a key to `keyBytes`, and returns its length. A loop is faster for short ones. */
+/** Copies a key to `keyBytes`, and returns its length. A loop is faster than `Buffer.write` for
+ * short keys. */
 function writeKey(key: string, offset: number): number {
   if (key.length > 64) return keyBytes.write(key, offset, 'latin1');
   for (let i = 0; i < key.length; i++) keyBytes[offset + i] = key.charCodeAt(i);
   return key.length;
 }
 
-/** Three words (code, tree, length of the key), the key, and then, aligned to 8 bytes, the address
- * of the value, with its length in the word before. */
+/** Writes an instruction for the addon's `write` into `keyBytes`. Layout: three 32-bit words (code,
+ * tree, length of the key), the key, and then, aligned to 8 bytes, the address of the value, with
+ * the value's length in the word before the address. */
 function encodeInstruction(
   code: number,
   tree: number,
@@ -338,11 +353,12 @@ function systemErrorName(code: number): string {
   return Object.entries(constants.errno).find(([, number]) => number === code)?.[0] ?? 'EIO';
 }
 
-/** Otherwise the next log line, which says that the disk is full, would not be valid JSON. */
+/** Ends the line that LMDB has left unfinished on standard error. Otherwise the next log line,
+ * which says that the disk is full, would not be valid JSON. */
 function endLineOnStandardError(): void {
   try {
     writeSync(2, '\n');
   } catch {
-    // Then LMDB could not print either.
+    // If standard error cannot be written, LMDB has printed nothing either.
   }
 }

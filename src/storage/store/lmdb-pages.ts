@@ -1,13 +1,15 @@
 /**
- * Checks the parts of LMDB's file that reading rows does not: the two header pages, the headers of
- * all other pages, and the list of free pages. LMDB trusts them when it writes, and then crashes or
- * overwrites rows. The layout is that of mdb.c in lmdb 3.5.9, on a little-endian system of 64 bits.
+ * Checks the parts of LMDB's file that reading the rows does not verify: the two header pages, the
+ * headers of all other pages, and the list of free pages. LMDB trusts them when it writes, and then
+ * crashes or overwrites rows. The layout follows mdb.c in lmdb 3.5.9, on a little-endian system of
+ * 64 bits.
  */
 
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { StoreDamageError } from '../../base/store.js';
 
-/** LMDB's unit of space. It is fixed, so that a file can move between systems. */
+/** The size of a page of LMDB, bytes. It is fixed instead of taken from the system, so that a file
+ * can move between systems. */
 export const pageBytes = 4096;
 
 /** Offsets in any page (MDB_page), in a header page (MDB_meta), and in a tree's entry there
@@ -32,7 +34,8 @@ const nodeHeaderBytes = 8;
 const hasOverflow = 1;
 const overflowReferenceBytes = 24;
 
-/** The owner of a page that no check has reached. */
+/** The value in `PageCheck.#owners` for a page that was found neither in a tree nor in the list of
+ * free pages so far. */
 const unowned = 0;
 
 /** The error for damage in a file. */
@@ -52,10 +55,11 @@ export function readHeader(path: string): Buffer {
     const second = readPages(descriptor, 1, 1);
     const lead = numberAt(first, inHeader.transaction) - numberAt(second, inHeader.transaction);
     const newer = lead > 0 ? first : second;
-    // LMDB writes them in turn, the even transactions to the first. With a wrong number it would
-    // silently go back by one transaction.
+    // LMDB writes the two header pages alternately, even transactions to the first page. If a
+    // transaction number were damaged, LMDB would silently go back by one transaction.
     const isInTurn = Math.abs(lead) === 1 && numberAt(first, inHeader.transaction) % 2 === 0;
-    // Pages that one transaction took and freed again are not written, but they are few.
+    // The last page may lie beyond the end of the file, because pages that a transaction allocated
+    // and freed again are never written. Such pages are few, so a far larger number is damage.
     const pagesMax = 2 * (fstatSync(descriptor).size / pageBytes) + 2 ** 17;
     const lastPage = numberAt(newer, inHeader.lastPage);
     const isInRange = lastPage > 1 && lastPage < pagesMax;
@@ -76,14 +80,15 @@ function isHeader(page: Buffer): boolean {
   );
 }
 
-/** What lies beyond the end of the file reads as zeros. */
+/** Reads whole pages. Any part beyond the end of the file reads as zeros. */
 function readPages(descriptor: number, first: number, count: number): Buffer {
   const bytes = Buffer.alloc(count * pageBytes);
   readSync(descriptor, bytes, 0, bytes.length, first * pageBytes);
   return bytes;
 }
 
-/** Checks all pages of a file that nobody writes. It yields after each. @throws StoreDamageError */
+/** Checks all pages of a file that nobody writes. The generator yields after each page, so that the
+ * caller can pause. @throws StoreDamageError */
 export function checkPages(path: string): Generator<void> {
   return checking(path, (check) => check.run());
 }
@@ -109,9 +114,10 @@ class PageCheck {
   readonly #descriptor: number;
   readonly #header: Buffer;
   readonly #filePages: number;
-  /** For each page: whether a tree has it, or the list of free pages. */
+  /** For each page number, where the page was found: nowhere yet (0), in a tree (1), or in the list
+   * of free pages (2). */
   readonly #owners: Uint8Array;
-  /** Pages of the current tree. */
+  /** The number of pages counted so far in the B-tree that is being visited. */
   #pages = 0;
 
   constructor(path: string, descriptor: number, header: Buffer) {
@@ -127,7 +133,9 @@ class PageCheck {
     yield* this.#visitTree(inHeader.freeTree);
   }
 
-  /** An intact file may lack its last pages, if they are free. The rows are read only if not. */
+  /** Checks that no page in use lies beyond the end of the file. An intact file may lack its last
+   * pages if they are free. The large tree of rows is read only if the free list does not account
+   * for all missing pages. */
   *runOnEnd(): Generator<void> {
     const missing = this.#owners.subarray(this.#filePages);
     if (missing.length > 0) yield* this.#visitTree(inHeader.freeTree);
@@ -162,7 +170,8 @@ class PageCheck {
     yield;
   }
 
-  /** Returns where the node ends. */
+  /** Checks the value of a leaf node, including its overflow pages. Returns the offset in the page
+   * at which the node ends. */
   #visitValue(page: Buffer, node: number, keyEnd: number, isFreeTree: boolean): number {
     const number = numberAt(page, inPage.number);
     const [length, flags] = [page.readUInt32LE(node), page.readUInt16LE(node + 4)];
@@ -186,8 +195,8 @@ class PageCheck {
     return end;
   }
 
-  /** A count, then numbers of pages. A negative number is the length of a run that begins at the
-   * next number, and 0 is an empty slot. */
+  /** Checks one list of free pages. The list is a count, then page numbers. A negative number is
+   * the length of a run that begins at the next number, and 0 is an empty slot. */
   #visitFreePages(list: Buffer, number: number): void {
     const count = list.length >= 8 ? numberAt(list, 0) : -1;
     this.#expect(count >= 0 && 8 * (count + 1) <= list.length, number);
@@ -199,7 +208,8 @@ class PageCheck {
     }
   }
 
-  /** Returns the first page of a run that belongs to a tree. */
+  /** Checks `count` consecutive pages of a tree, records them as used, and returns the first
+   * page. */
   #read(number: number, count: number, kind: number): Buffer {
     this.#claim(number, count, 'tree');
     if (number + count > this.#filePages) throw damageIn(this.#path, 'the file is cut short');
@@ -211,7 +221,8 @@ class PageCheck {
     return page;
   }
 
-  /** LMDB tolerates a page that is listed as free twice. */
+  /** Records the owner of some pages, and fails if a page already has an owner. Only a page that is
+   * listed as free twice is accepted, because LMDB tolerates that. */
   #claim(first: number, count: number, owner: 'tree' | 'free'): void {
     const [tree, free] = [1, 2];
     this.#expect(first > 1 && count > 0 && first + count <= this.#owners.length, first);

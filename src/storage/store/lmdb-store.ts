@@ -1,8 +1,9 @@
 /**
  * The store of a server, in LMDB (docs/design/storage.md). The main thread reads the mapped file,
- * and a thread of its own writes it. Batches, slices of a copy and slices of a scrub take turns.
+ * and a thread of its own writes it. Only one of these runs at a time: a write, a slice of the copy
+ * that shrinks the file, or a slice of a scrub.
  *
- * Invariant: readers see a batch exactly from the moment at which it is on disk.
+ * Invariant: readers see a write exactly from the moment at which it is on disk.
  */
 
 import { statfs } from 'node:fs/promises';
@@ -35,11 +36,13 @@ const closed: StoreError = { code: 'ABORT_ERR', message: 'the store is closed; t
 export interface StoreOptions {
   /** Changes nothing in the directory. The store must exist, and no process may write it. */
   readonly readOnly?: boolean;
-  /** If set, a store whose process keeps crashing is verified first, and this is told before. */
+  /** If set, a store whose server keeps crashing is verified before it is opened. The function is
+   * called before that verification. */
   readonly onVerify?: () => void;
-  /** Is told meanwhile how many more bytes are verified. */
+  /** Called during the verification at opening, with the number of bytes verified since the last
+   * call. */
   readonly onProgress?: (bytes: number) => void;
-  /** Is told when the store has given space back. */
+  /** Called after the store has shrunk its file, with the sizes before and after. */
   readonly onShrink?: (before: StoreSizes, after: StoreSizes) => void;
 }
 
@@ -91,7 +94,7 @@ function openShared({ path, link }: SharedFile): LmdbFile {
   }
 }
 
-/** An open store. It gives free space back by itself. */
+/** An open store. It shrinks its file by itself when much of the file is free. */
 export class LmdbStore implements Store {
   readonly #directory: string;
   readonly #writer: WriterThread | null;
@@ -99,17 +102,19 @@ export class LmdbStore implements Store {
   readonly #policy = new ShrinkPolicy();
   readonly #timer: NodeJS.Timeout | undefined;
   readonly #closing = new AbortController();
-  /** The current snapshot, and older ones that have views. */
+  /** The open read transactions: the current transaction, and older transactions that views still
+   * use. */
   readonly #snapshots = new Set<Snapshot>();
   #current: Snapshot;
   #sizes: StoreSizes;
-  /** Resolves when all that have asked for a turn have had it. */
+  /** Resolves when all tasks that were passed to `#exclusively` so far have ended. */
   #lastTask: Promise<unknown> = Promise.resolve();
   #writing: Promise<unknown> | null = null;
   #shrinking: Promise<StoreError | null> | null = null;
   #scrubbing: Promise<unknown> | null = null;
   #scrubbed: Progress | null = null;
-  /** Why nothing more may be written. */
+  /** The error after which nothing more may be written, such as damage; null while the store is
+   * healthy. */
   #failure: StoreError | null = null;
   #closed: Promise<void> | null = null;
 
@@ -127,13 +132,13 @@ export class LmdbStore implements Store {
     if (writer !== null) this.#timer = setInterval(() => void this.#shrinkIfDue(), 1000).unref();
   }
 
-  /** The sizes after the last batch. */
+  /** The size of the store's file and of its used pages, after the last write. */
   get sizes(): StoreSizes {
     return this.#sizes;
   }
 
   get spareBytes(): number {
-    // A file that a copy has replaced stays until its last view has ended.
+    // After a shrink, the old file takes disk space until its last view has ended.
     const files = new Set([...this.#snapshots].map(({ file }) => file));
     files.delete(this.#current.file);
     let bytes = this.#sizes.fileBytes - this.#sizes.usedBytes;
@@ -153,13 +158,14 @@ export class LmdbStore implements Store {
     return this.#current.view();
   }
 
-  /** Until `done`, it needs memory for a copy of the batch, and 4 KiB for each page that it
-   * changes. Scattered rows change one page each. */
+  /** Writes the changes atomically. Until `done`, the write needs memory for a copy of the changes,
+   * and 4 KiB for each page that it changes. Scattered rows change one page each. */
   write(changes: RowChanges, done: (error: StoreError | null) => void): void {
     assert(this.#writing === null && this.#closed === null, 'an open store writes one batch');
     const finish = (error: StoreError | null): void => {
       this.#writing = null;
-      // Outside the promise, so that what `done` throws is an ordinary exception.
+      // `done` is called outside the promise. Otherwise an exception in `done` would become a
+      // rejected promise instead of an ordinary exception.
       process.nextTick(done, error);
     };
     this.#writing = this.#writeMakingSpace(changes).then(
@@ -168,7 +174,8 @@ export class LmdbStore implements Store {
     );
   }
 
-  /** LMDB reuses the pages that a transaction has freed only two transactions later. */
+  /** Writes the changes. On a full disk, commits two empty transactions and tries again: LMDB
+   * reuses the pages that a transaction has freed only two transactions later. */
   async #writeMakingSpace(changes: RowChanges): Promise<void> {
     try {
       await this.#write(changes);
@@ -198,7 +205,8 @@ export class LmdbStore implements Store {
 
   /**
    * Verifies all rows in a child process, while the store is in use. One at a time.
-   * @returns null if they are intact. Otherwise the code is DAMAGED, or says why the scrub ended.
+   * @returns null if the rows are intact. Otherwise the code is DAMAGED, or says why the scrub
+   * ended.
    */
   scrub(options: VerifyOptions = {}): Promise<StoreError | null> {
     assert(this.#scrubbing === null, 'a store runs one scrub at a time');
@@ -236,7 +244,8 @@ export class LmdbStore implements Store {
 
   async #shrinkIfDue(): Promise<void> {
     const diskBytes = await this.#diskBytes().catch(() => 0);
-    // After a failure the policy waits, and tries again. The next batch reports damage.
+    // An error of `shrink` is ignored: the policy tries again later, and the next write reports any
+    // damage.
     if (this.#shrinking === null && this.#policy.isDue(this.#sizes, diskBytes)) await this.shrink();
   }
 
@@ -264,7 +273,8 @@ export class LmdbStore implements Store {
     };
     for (let isComplete = false; !isComplete; ) isComplete = await this.#withWriter(copySlice);
     if (this.#sizes.fileBytes < before.fileBytes) this.#options.onShrink?.(before, this.#sizes);
-    // The old file is removed in a turn of its own.
+    // Removing the old file is a separate queued task. Wait for it, so that the space is free when
+    // the shrink ends.
     await this.#lastTask;
   }
 
@@ -278,13 +288,14 @@ export class LmdbStore implements Store {
     this.#closing.abort(toThrow(closed));
     await Promise.all([this.#writing, this.#shrinking, this.#scrubbing]);
     for (const snapshot of this.#snapshots) snapshot.end();
-    // All batches are on disk, so a failure here loses nothing.
+    // All writes are on disk, so a failure to close loses nothing.
     await this.#exclusively(async () => this.#writer?.call('close')).catch(() => undefined);
     await this.#writer?.stop();
     this.#options.starts?.clear();
   }
 
-  /** Runs `work` when all that asked before have had their turn. */
+  /** Runs `work` after all earlier tasks have ended, so that writes, slices of a copy and slices of
+   * a scrub never overlap. */
   #exclusively<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#lastTask.then(work);
     this.#lastTask = result.catch(() => undefined);
@@ -320,7 +331,7 @@ export class LmdbStore implements Store {
       file.close();
       if (file === this.#current.file) return;
       const remove = async () => this.#writer?.call('removeReplaced', file.path);
-      // If that fails, the next start removes the file.
+      // If the removal fails, the next start removes the file.
       this.#exclusively(remove).catch(() => undefined);
     });
     this.#snapshots.add(snapshot);

@@ -1,13 +1,14 @@
 /**
- * Reads records, and proves each answer. LMDB checks nothing: after a flipped bit it returns wrong
- * values, skips keys, or finds nothing. So the value of each key in LMDB begins with a header:
+ * Reads records, which are the key-value pairs in LMDB, and verifies each result, including the
+ * absence of a key. LMDB checks nothing: after a flipped bit it returns wrong values, skips keys,
+ * or finds nothing. So the value of each key in LMDB begins with a header:
  *
  *     checksum  4 bytes, little-endian: CRC-32 of the payload, seeded by key hash and kind
  *     link      4 bytes, little-endian: the hash of the key of the record before this one
  *     kind      1 byte: 0, the payload is the value; 1, it is the checksum of a long value
  *
  * The links prove that no record is missing between two others, as NSEC records do in DNS (RFC
- * 4034). They form a ring: the first record, which holds the totals, links to the last one.
+ * 4034). They form a ring: the first record, which holds the totals, links to the last record.
  *
  * A change rewrites the link of its neighbour. To keep that cheap, a long value is stored outside
  * the ring, under the key of its record with `longValuePrefix`.
@@ -17,25 +18,29 @@ import { crc32 } from 'node:zlib';
 import type { ValueUse } from '../../base/store.js';
 import type { RawCursor } from './lmdb-file.js';
 
-/** Long values come first in the file, so that a copy can append its records to full pages. */
+/** The prefix of the keys under which long values are stored. It sorts before all records, so that
+ * a copy of the file can add records with LMDB's append, which fills pages completely. */
 export const longValuePrefix = '\x00';
 
-/** The key of the first record. */
+/** The key of the first record, which holds the count and the checksum sum of all other records
+ * (record-totals.ts). */
 export const totalsKey = '\x01';
 
-/** A key above those of all records. */
+/** A key that sorts after the keys of all records. */
 const endKey = '\xff';
 
-/** Bytes before the payload. */
+/** The length of a record's header (checksum, link, kind), which precedes its payload, bytes. */
 export const headerBytes = 9;
 
-/** A longer value is stored outside its record. A record then fits in one page. */
+/** The longest value that is stored within its record, bytes, so that a record fits in one page. A
+ * longer value is stored under a separate key. */
 export const payloadBytesMax = 4000;
 
-/** What the payload of a record is. */
+/** What the payload of a record holds: the value itself, or the checksum of a long value that is
+ * stored separately. */
 export const recordKind = { value: 0, longValue: 1 } as const;
 
-/** The 32-bit FNV-1a hash of a key. Keys that differ in one byte never have the same. */
+/** The 32-bit FNV-1a hash of a key. Keys that differ in one byte never have the same hash. */
 export function keyHash(key: string): number {
   let hash = 0x811c_9dc5 | 0;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x0100_0193);
@@ -54,25 +59,28 @@ function wordAt(bytes: Uint8Array, offset: number): number {
   return low | ((bytes[offset + 2] ?? 0) << 16) | ((bytes[offset + 3] ?? 0) << 24);
 }
 
-/** Stands on one record, which it has verified. Each method may throw `StoreDamageError`. */
+/** A cursor over the store's records that verifies the checksum and the link of each record it
+ * moves to. Each method may throw `StoreDamageError`. */
 export class RecordCursor {
   key = '';
   hash = 0;
   checksum = 0;
   link = 0;
   kind = 0;
-  /** A view of the addon's buffer. The next value that any cursor reads replaces it. */
+  /** The payload of the current record, as a view of the LMDB addon's buffer. The next read by any
+   * cursor overwrites it. */
   payload: Uint8Array = new Uint8Array(0);
   readonly raw: RawCursor;
-  /** Where a step of `raw` leads from this record; null: `raw` stands elsewhere. */
+  /** The direction in which `raw.step()` would move from the current record; null: `raw` is
+   * positioned elsewhere, so the next move must seek. */
   #heading: 'up' | 'down' | null = null;
 
   constructor(raw: RawCursor) {
     this.raw = raw;
   }
 
-  /** Moves to the first record from `key` on, or to the totals if there is none. Returns whether
-   * it has exactly this key. */
+  /** Moves to the first record from `key` on, or wraps around to the totals record if there is
+   * none. Returns whether the record has exactly this key. */
   seek(key: string): boolean {
     const found = this.raw.seek(key);
     this.#loadUpwards(found);
@@ -84,14 +92,14 @@ export class RecordCursor {
     return false;
   }
 
-  /** Moves to the next record. The totals follow the last one. */
+  /** Moves to the next record. After the last record, wraps around to the totals record. */
   next(): void {
     const { key, hash } = this;
     this.#loadUpwards(this.#heading === 'up' ? this.raw.step() : this.raw.seek(`${key}\0`));
     if (this.link !== hash) throw this.#lost();
   }
 
-  /** Moves to the previous record. The last one precedes the totals. */
+  /** Moves to the previous record. From the totals record, wraps around to the last record. */
   previous(): void {
     const { key, link } = this;
     if (key === totalsKey) this.#load(this.raw.seekBelow(endKey));

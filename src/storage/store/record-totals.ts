@@ -6,18 +6,19 @@
 
 import { type RecordCursor, totalsKey } from './record-cursor.js';
 
-/** A set of records, or the difference between two sets. */
+/** The count and the checksum sum of a set of records, or the difference between two such sets. */
 export interface Tally {
   count: number;
-  /** Of the checksums, modulo 2³², signed. */
+  /** The sum of the records' checksums, modulo 2³², as a signed number. */
   sum: number;
 }
 
-/** The first record: four doubles, little-endian. It does not count itself. */
+/** The content of the store's first record: the tally of all other records, and two counters. It is
+ * stored as four little-endian doubles. */
 export interface Totals extends Tally {
-  /** The number of the next node for long keys (row-trie.ts). */
+  /** The number that the next new node of the trie for long keys will get (row-trie.ts). */
   nextNode: number;
-  /** The transaction that wrote this. */
+  /** The number of the LMDB transaction that wrote these totals. */
   transaction: number;
 }
 
@@ -27,17 +28,19 @@ export function addTo(tally: Tally, count: number, sum: number): void {
   tally.sum = (tally.sum + sum) | 0;
 }
 
-/** Whether two tallies are those of the same records. */
+/** Whether two tallies have the same count and sum, and so describe the same records. */
 export function isSameTally(a: Tally, b: Tally): boolean {
   return a.count === b.count && a.sum === b.sum;
 }
 
-/** The value of the first record. */
+/** Encodes the totals as the value of the store's first record. */
 export function encodeTotals({ count, sum, nextNode, transaction }: Totals): Uint8Array {
   return new Uint8Array(Float64Array.of(count, sum, nextNode, transaction).buffer);
 }
 
-/** Reads the totals. @param transaction the one that must have written them */
+/** Reads the totals from the store's first record.
+ * @param transaction the LMDB transaction that must have written the totals. Any other number means
+ * damage. */
 export function readTotals(cursor: RecordCursor, transaction: number): Totals {
   if (cursor.seek(totalsKey)) {
     const [count = 0, sum = 0, nextNode = 0, writer] = new Float64Array(cursor.value().buffer);

@@ -16,7 +16,8 @@ import {
 } from './record-cursor.js';
 import { addTo, encodeTotals, readTotals, type Totals } from './record-totals.js';
 
-/** Is told of each changed record, and by how much it changed the tally. null: it was removed. */
+/** Called for each changed record, with the changes in the count of records and in the sum of their
+ * checksums. `value` is null if the record was removed. */
 export type OnChange = (key: string, value: Uint8Array | null, count: number, sum: number) => void;
 
 type RecordFields = Pick<RecordCursor, 'checksum' | 'kind' | 'payload'>;
@@ -54,8 +55,9 @@ export class RecordWriter {
   onChange: OnChange | null = null;
   readonly #raw: RawWriter;
   readonly #cursor: RecordCursor;
-  /** The last record, if the last change has appended it. The totals do not link to it yet, so a
-   * run of appends costs one write for each record, and no search. */
+  /** The store's last record, if the previous change has appended it; otherwise null. The totals
+   * record does not link to this record yet. Putting off that link lets a series of appends cost
+   * one write for each record, and no search. */
   #appended: { readonly key: string; readonly hash: number } | null = null;
 
   constructor(raw: RawWriter) {
@@ -64,7 +66,9 @@ export class RecordWriter {
     this.totals = readTotals(this.cursor, raw.number - 1);
   }
 
-  /** A change moves it. Do not keep it over a change: getting it closes the ring. */
+  /** The transaction's cursor, which every change moves. Get the cursor again after each change:
+   * this getter also writes the link that appends have put off, and reads without that link would
+   * report damage. */
   get cursor(): RecordCursor {
     if (this.#appended !== null) {
       if (!this.#cursor.seek(totalsKey)) throw this.#cursor.raw.file.damage('the totals are lost');
@@ -106,7 +110,8 @@ export class RecordWriter {
     this.#changed(key, null, -1, -checksum);
   }
 
-  /** @param link the hash of the last record's key */
+  /** Adds a record after all others.
+   * @param link the hash of the key of the record that was last so far */
   #append(key: string, value: Uint8Array, link: number): void {
     const hash = keyHash(key);
     const record = this.#recordOf(key, hash, value);
@@ -115,7 +120,8 @@ export class RecordWriter {
     this.#changed(key, value, 1, record.checksum);
   }
 
-  /** The record for a value. A long value is written here. */
+  /** Builds the record for a value. A value that is too long for a record is written under its
+   * separate key here. */
   #recordOf(key: string, hash: number, value: Uint8Array): RecordFields {
     const kind = value.length > payloadBytesMax ? recordKind.longValue : recordKind.value;
     let payload = value;
@@ -132,7 +138,8 @@ export class RecordWriter {
   }
 }
 
-/** The result is valid until the next call. */
+/** Encodes a record's header and payload into a shared buffer. The result is valid until the next
+ * call. */
 function encodeRecord(record: RecordFields, link: number): Uint8Array {
   header.setInt32(0, record.checksum, true);
   header.setInt32(4, link, true);

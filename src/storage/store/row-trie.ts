@@ -1,9 +1,9 @@
 /**
- * Reads and writes rows as records. LMDB limits the length of keys, so the rows form a trie. A key is cut
- * into segments of `segmentLength`, and a last one that is shorter, perhaps empty. The key of a
- * record is the name of a node followed by one segment. With a last segment, it holds the row's
- * value. With a full one, it is a branch, and holds the name of the node where such keys continue.
- * No node but the root is empty.
+ * Reads and writes the store's rows as records of LMDB. LMDB limits the length of keys, so the rows
+ * form a trie. A key is cut into segments of `segmentLength`, and a last segment that is shorter,
+ * perhaps empty. The key of a record is the name of a node followed by one segment. A record with a
+ * last segment holds the row's value. A record with a full segment is a branch, and holds the name
+ * of the node where such keys continue. No node but the root is empty.
  *
  * A key that is shorter than a segment is simply one record in the root.
  */
@@ -12,16 +12,17 @@ import type { RowSpan, Scan } from '../../base/store.js';
 import type { RecordCursor } from './record-cursor.js';
 import type { RecordWriter } from './record-writer.js';
 
-/** An inner page of LMDB still holds four keys of this length. */
+/** The length of the segments into which a long key is cut, bytes. An inner page of LMDB still
+ * holds four keys of this length. */
 export const segmentLength = 1000;
 
-/** The name of the root. */
+/** The name of the trie's root node, which is the prefix of the keys of its records. */
 const rootNode = '\x02';
 
-/** Follows all segments. */
+/** A string that sorts after every possible segment of a key. */
 const segmentsEnd = '\xff'.repeat(segmentLength + 1);
 
-/** The name of another node: a prefix, and its number in 6 bytes. */
+/** The name of a trie node other than the root: a prefix byte, and the node's number in 6 bytes. */
 function nodeName(number: number): Buffer {
   const name = Buffer.alloc(7, 3);
   name.writeUIntBE(number, 1, 6);
@@ -33,7 +34,7 @@ function childNode(cursor: RecordCursor): string {
   return String.fromCharCode(...cursor.payload);
 }
 
-/** See `RowReader.get`. */
+/** Returns the value of a row, following the trie for a long key; null: the row does not exist. */
 export function getRow(cursor: RecordCursor, key: string): Uint8Array | null {
   let node = rootNode;
   let offset = 0;
@@ -44,16 +45,19 @@ export function getRow(cursor: RecordCursor, key: string): Uint8Array | null {
   return cursor.seek(node + key.slice(offset)) ? cursor.value() : null;
 }
 
-/** A node on the path of a scan. */
+/** A trie node on the path from the root to a scan's current position. */
 interface Level {
   readonly node: string;
-  /** What all keys in the node begin with. */
+  /** The prefix that the keys of all rows in this node share. */
   readonly prefix: string;
-  /** The segment at which the scan begins in this node; null: it covers the whole node. */
+  /** The key segment at which the scan begins in this node; null: the scan begins at the node's
+   * edge. */
   readonly start: string | null;
-  /** The same for the segment at which it ends. */
+  /** The key segment at which the scan ends in this node; null: the scan goes on to the node's
+   * edge. */
   readonly stop: string | null;
-  /** The level above, and the key of its branch that leads here. */
+  /** The parent node's level; null for the root. `branch` is the key of the parent's record that
+   * leads to this node. */
   readonly parent: Level | null;
   readonly branch: string;
 }
@@ -61,7 +65,7 @@ interface Level {
 /** The keys at which a scan begins and ends; null: at an end of the store. */
 type Bounds = readonly [first: string | null, last: string | null];
 
-/** See `RowReader.scan`. */
+/** Passes the rows of a span to `take`, in the order of their keys, until `take` returns false. */
 export function scanRows(cursor: RecordCursor, [span, direction, take, use]: Scan): void {
   const isUp = direction === 'ascending';
   const bounds: Bounds = isUp ? [span.from, span.end] : [span.end, span.from];
@@ -101,7 +105,8 @@ function levelBelow(parent: Level, cursor: RecordCursor, [first, last]: Bounds):
 /** Moves to the first record of a node that a scan visits, or out of the node if there is none. */
 function enter(cursor: RecordCursor, { node, start }: Level, isUp: boolean): void {
   const exists = cursor.seek(node + (start ?? (isUp ? '' : segmentsEnd)));
-  // The end of a span is not part of it, but a branch there may lead to keys below it.
+  // A descending scan starts before the span's end, which is exclusive. But a branch record at
+  // exactly that segment may lead to keys within the span, so it is not skipped.
   if (!isUp && !(exists && start?.length === segmentLength)) cursor.previous();
 }
 
@@ -114,7 +119,8 @@ function isBeyond(key: string, { from, end }: RowSpan, isUp: boolean): boolean {
   return isUp ? end !== null && key >= end : key < from;
 }
 
-/** Whether it ends before all keys of a branch. That saves the way down to a long one. */
+/** Whether a scan ends before all keys of a branch. Checking this first saves descending through
+ * the nodes of a long key. */
 function isBranchBeyond(segment: string, { stop }: Level, isUp: boolean): boolean {
   return stop !== null && (isUp ? segment > stop : segment < stop);
 }
@@ -128,7 +134,7 @@ export function putRow(records: RecordWriter, key: string, value: Uint8Array): v
     if (records.cursor.seek(branch)) {
       node = childNode(records.cursor);
     } else {
-      // Numbers in sequence keep the nodes of one long key on neighbouring pages.
+      // Consecutive node numbers keep the nodes of one long key on neighbouring pages.
       const name = nodeName(records.totals.nextNode++);
       records.put(branch, name);
       node = name.toString('latin1');

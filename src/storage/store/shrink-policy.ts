@@ -4,11 +4,12 @@
 
 import { pageBytes } from './lmdb-pages.js';
 
-/** Less free space than this is never worth a copy. */
+/** A file with fewer bytes of free pages than this is never worth shrinking. */
 const freeBytesMin = 4 * 1024 * 1024;
 
-/** LMDB writes each changed page anew, and reuses the old one two or three batches later. So this
- * many batches' worth of free pages would come back at once. */
+/** Free pages for this many writes do not count as waste. LMDB writes each changed page anew, and
+ * reuses the old page only two or three writes later, so a shrunk file would regain these free
+ * pages at once. */
 const writesOfFreePages = 4;
 
 /** After a copy, wait this many times as long as it took. So copies take at most a tenth of the
@@ -17,15 +18,17 @@ const restFactor = 9;
 
 /** Sizes of a store, bytes. */
 export interface StoreSizes {
-  /** Its file. */
+  /** The size of the store's file. */
   readonly fileBytes: number;
-  /** The pages of that file that hold the current rows. */
+  /** The size of the file's pages that hold the current rows. */
   readonly usedBytes: number;
 }
 
-/** Is asked once a second. */
+/** Decides when to shrink the store's file. `isDue` must be called once a second, because it counts
+ * time by its calls. */
 export class ShrinkPolicy {
-  /** The pages that the largest recent batch may have written, bytes. It halves each second. */
+  /** An estimate of the pages that the largest recent write has changed, bytes. The estimate halves
+   * each second. */
   #writeBytes = 0;
   #restSeconds = 0;
 
@@ -33,12 +36,14 @@ export class ShrinkPolicy {
     this.#writeBytes = Math.max(this.#writeBytes, rows * pageBytes + bytes);
   }
 
-  /** Notes a copy, complete or not. */
+  /** Notes how long an attempt to shrink the file took, successful or not, to delay the next
+   * attempt. */
   noteCopy(seconds: number): void {
     this.#restSeconds = restFactor * seconds;
   }
 
-  /** Whether to copy now. @param diskBytes free space on the disk */
+  /** Whether to shrink the file now, by copying its rows.
+   * @param diskBytes free space on the disk */
   isDue(sizes: StoreSizes, diskBytes: number): boolean {
     const { fileBytes, usedBytes } = sizes;
     const freeBytes = fileBytes - usedBytes;
@@ -46,7 +51,8 @@ export class ShrinkPolicy {
     this.#writeBytes /= 2;
     this.#restSeconds -= 1;
     if (this.#restSeconds > 0 || !fitsOnDisk(sizes, diskBytes)) return false;
-    // Where space is short, act while the copy still fits.
+    // On a nearly full disk, shrink at a lower threshold. Otherwise the copy might no longer fit
+    // when it becomes due.
     const worthBytes = diskBytes < 2 * fileBytes ? usedBytes / 4 : usedBytes;
     return freeBytes > Math.max(neededBytes, worthBytes);
   }

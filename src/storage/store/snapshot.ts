@@ -1,6 +1,6 @@
 /**
- * The rows at one moment: a read transaction of LMDB, shared by all that read between the same two
- * batches. It ends when its last user has released it.
+ * The rows at one moment: a read transaction of LMDB, shared by all readers between the same two
+ * writes. The transaction ends when its last user has released it.
  */
 
 import { assert } from '../../base/assert.js';
@@ -10,11 +10,13 @@ import { RecordCursor } from './record-cursor.js';
 import { readTotals } from './record-totals.js';
 import { getRow, scanRows } from './row-trie.js';
 
-/** No key has such a character. LMDB would get only its low byte, and the wrong answer would look
- * like damage. A mistake in a read must not cost a server its data. */
+/** Matches a character above U+00FF, which no key contains. LMDB would get only the character's low
+ * byte, and its wrong answer would look like damage. A bad key in a read must not make a server
+ * discard its data. */
 const notByte = /[\u0100-\uffff]/;
 
-/** A bound of bytes with the same keys below it; null: all keys are below it. */
+/** Converts a scan's bound that may have characters above U+00FF to a bound of bytes that has the
+ * same keys below it; null: all keys are below the bound. */
 function byteBound(bound: string): string | null {
   let at = bound.search(notByte);
   if (at === -1) return bound;
@@ -23,16 +25,20 @@ function byteBound(bound: string): string | null {
   return bound.slice(0, at - 1) + String.fromCharCode(bound.charCodeAt(at - 1) + 1);
 }
 
-/** Its creator is its first user. */
+/** A reference-counted read transaction of LMDB. The creator holds the first reference, and must
+ * call `release`. */
 export class Snapshot implements RowReader {
   readonly file: LmdbFile;
   readonly #transaction: ReturnType<LmdbFile['beginRead']>;
-  /** Cursors that no read uses now. The receiver of a scan may read too. */
+  /** A pool of idle cursors. More than one may be needed, because a scan's callback may read
+   * too. */
   readonly #cursors: RecordCursor[] = [];
   readonly #onEnd: () => void;
   #users = 1;
 
-  /** Nothing may be written during the call. @throws StoreDamageError */
+  /** Begins a read transaction, and verifies the store's totals. No write may be in progress during
+   * the call.
+   * @throws StoreDamageError */
   constructor(file: LmdbFile, onEnd: () => void) {
     this.file = file;
     this.#onEnd = onEnd;
@@ -62,7 +68,8 @@ export class Snapshot implements RowReader {
     const [from, end] = [byteBound(span.from), span.end === null ? null : byteBound(span.end)];
     if (from === null) return;
     const cursor = this.#takeCursor();
-    // The receiver may release its view.
+    // The scan's callback may release its view. This extra reference keeps the transaction open
+    // until the scan ends.
     this.#users += 1;
     try {
       scanRows(cursor, [{ from, end }, direction, take, use]);
@@ -72,7 +79,7 @@ export class Snapshot implements RowReader {
     }
   }
 
-  /** Adds a user. */
+  /** Returns a view that keeps this transaction open until the view is released. */
   view(): StoreView {
     assert(this.#users > 0, 'a closed store has no views');
     this.#users += 1;
@@ -96,7 +103,7 @@ export class Snapshot implements RowReader {
     else if (this.#users > 1) this.#users -= 1;
   }
 
-  /** Ends it for all users. */
+  /** Ends the transaction now, even if views still use it. */
   end(): void {
     if (this.#users === 0) return;
     this.#users = 0;

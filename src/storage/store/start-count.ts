@@ -1,7 +1,8 @@
 /**
  * Notices a server that keeps crashing. LMDB may crash on a damaged page at each start, so such a
- * store is verified before it is used. That takes long, and one `kill -9` must not cause it. A
- * process cannot learn how its predecessor ended, so this counts starts that did not go well.
+ * store is verified before it is used. A verification takes long, so a single `kill -9` must not
+ * trigger it. A process cannot learn how its predecessor ended, so this module counts the starts
+ * that were not followed by a clean close.
  *
  * The count is the length of a sparse file, which can grow on a full disk. It is only a hint: if it
  * is lost, the server crashes a few times more.
@@ -10,12 +11,12 @@
 import { appendFileSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** So many crashes in a row are no accident. */
+/** After this many crashes in a row, the store is suspected of damage and is verified. */
 const crashesMax = 3;
 
-/** The starts on one store since it was last closed or found intact. How long a run lasts proves
- * nothing: the damaged page may be read only once an hour, and always before the scrub gets
- * there. */
+/** Counts the server's starts since the store was last closed cleanly or found intact. A long
+ * uptime does not reset the count: the damaged page may be read only once an hour, and always
+ * before the scrub gets there. */
 export class StartCount {
   readonly #path: string;
 
@@ -48,6 +49,7 @@ function ignoringErrors(action: () => void): void {
   try {
     action();
   } catch {
-    // A new store has no directory yet, and a failing disk fails the store too.
+    // The count is only a hint. A new store has no directory yet, and a failing disk will make the
+    // store itself fail.
   }
 }

@@ -3,13 +3,13 @@
  * written as `new.mdb`, and gets the next number when it is complete and on disk. So a crash at any
  * time leaves a complete store.
  *
- * LMDB maps its table of readers, `….mdb-lock`, and writes to it even to read. On a full disk
- * that copies on write, such as btrfs, that ends the process with SIGBUS. So a file is opened by a
- * symbolic link in a directory in memory, and its table is beside the link. Only where there is no
- * such directory is the table beside the file.
+ * LMDB maps its table of readers, `….mdb-lock`, and writes to that table even to read. On a full
+ * copy-on-write file system, such as btrfs, such a write ends the process with SIGBUS. So a file is
+ * opened by a symbolic link in a directory in memory, and its table is beside the link. Only where
+ * there is no such directory is the table beside the file.
  *
- * Only the writing process may open that table. The addon loses its lock on it when a second thread
- * opens the file, and another process would then reset the table while it is in use.
+ * Only the writing process may open that table. The addon loses its lock on the table when a second
+ * thread opens the file, and another process would then reset the table while it is in use.
  */
 
 import * as fs from 'node:fs';
@@ -46,8 +46,9 @@ export function removeLeftovers(directory: string): void {
   }
 }
 
-/** The most that a file may grow to: unlimited, unless the process's address space is limited.
- * LMDB crashes if it cannot enlarge its map. Half of the rest is left to the heap and to a copy. */
+/** The largest size that the store's file may reach, bytes: unlimited, unless the process's address
+ * space is limited. LMDB crashes if it cannot enlarge its map. The file gets a third of the free
+ * address space, which leaves room for the heap and for a copy of the file. */
 export function fileBytesMax(): number {
   const limit = processLimit('address space');
   if (!Number.isFinite(limit)) return limit;
@@ -57,7 +58,8 @@ export function fileBytesMax(): number {
 }
 
 /** The most data that a store can hold within the limits of this process (`ulimit -v` and `-f`).
- * Rows may take twice their size, a batch may replace all their pages, and it adds some. */
+ * That is a fifth of the largest file: rows may take twice their size in pages, one write may copy
+ * all these pages, and the write adds new pages too. */
 export function storeCapacityBytes(): number {
   return Math.floor(Math.min(fileBytesMax(), processLimit('file size')) / 5);
 }
@@ -71,8 +73,9 @@ function processLimit(name: 'address space' | 'file size'): number {
   );
 }
 
-/** Opens an existing file for writing. Another thread must open it by the same link, if it has one.
- * Call `removeLink` after that. */
+/** Opens an existing file for writing. Another thread must open it through the same symbolic link
+ * (`link` of the result), if there is a link. Call `removeLink` once all threads have opened the
+ * file. */
 export function openToWrite(path: string, bytesMax: number): LmdbFile {
   const isLimited = Number.isFinite(bytesMax);
   const mapBytes = isLimited ? bytesMax : Math.max(mapBytesUsual, 4 * fs.statSync(path).size);
@@ -86,13 +89,15 @@ export function openToWrite(path: string, bytesMax: number): LmdbFile {
   }
 }
 
-/** LMDB would map a sparse file, and a full disk would then end the process with SIGBUS. */
+/** Writes LMDB's lock file in full. LMDB itself would create and map a sparse file, and a full disk
+ * would then end the process with SIGBUS. */
 function prepareLock(path: string): void {
   if (fs.statSync(`${path}-lock`, { throwIfNoEntry: false })?.size === lockFileBytes) return;
   fs.writeFileSync(`${path}-lock`, new Uint8Array(lockFileBytes), { mode: 0o600 });
 }
 
-/** Gives a file a second name, with a table of readers of its own, in a new directory in `parent`.
+/** Creates a symbolic link to a store's file, with a new LMDB lock file beside the link, in a new
+ * directory in `parent`.
  * @returns undefined if `parent` is missing, read-only or full */
 function createLink(path: string, parent: string): string | undefined {
   let link: string | undefined;
@@ -107,8 +112,8 @@ function createLink(path: string, parent: string): string | undefined {
   }
 }
 
-/** Removes a link and the name of its table, so that a crash leaves nothing behind. The threads
- * that have opened the file keep the table. */
+/** Removes the directory with a symbolic link and its LMDB lock file, so that a crash leaves
+ * nothing behind. Threads that have opened the store keep their mapping of the lock file. */
 export function removeLink(link: string | undefined): void {
   if (link !== undefined) fs.rmSync(dirname(link), { recursive: true, force: true });
 }
@@ -118,7 +123,7 @@ export function openToRead(path: string): LmdbFile {
   checkBeforeOpening(path);
   const link = createLink(path, memoryDirectory) ?? createLink(path, tmpdir());
   try {
-    // Without a link the addon prints a warning.
+    // The `unlocked` mode is only the fallback, because the addon prints a warning in that mode.
     return new LmdbFile(path, {
       mode: link === undefined ? 'unlocked' : 'read',
       mapBytes: 1,
@@ -135,7 +140,8 @@ export function createNewFile(directory: string, bytesMax: number): LmdbFile {
   removeFile(path);
   let file: LmdbFile | undefined;
   try {
-    // The addon's own report of a full disk is unreliable while it creates a file.
+    // Write and discard some bytes, to detect a full disk here. The addon does not report a full
+    // disk reliably while it creates a file.
     fs.writeFileSync(path, new Uint8Array(2 * lockFileBytes), { mode: 0o600 });
     fs.truncateSync(path);
     file = openToWrite(path, bytesMax);
@@ -149,11 +155,12 @@ export function createNewFile(directory: string, bytesMax: number): LmdbFile {
   }
 }
 
-/** Closes a new file, whose last transaction is on disk, and makes it the current one.
+/** Closes a new file, whose last transaction is on disk, and renames it to be the store's current
+ * file.
  * @returns its path */
 export function publish(file: LmdbFile): string {
   const directory = dirname(file.path);
-  // First, because the listing needs a free file descriptor.
+  // The file is closed first, because listing the directory needs a free file descriptor.
   file.close();
   const path = join(directory, `${numberOf(currentFile(directory) ?? '0') + 1}.mdb`);
   if (file.link === undefined) fs.renameSync(`${file.path}-lock`, `${path}-lock`);
@@ -162,12 +169,12 @@ export function publish(file: LmdbFile): string {
   return path;
 }
 
-/** Removes a file and its table of readers. */
+/** Removes a file of the store and its LMDB lock file. */
 export function removeFile(path: string): void {
   for (const each of [path, `${path}-lock`]) fs.rmSync(each, { force: true });
 }
 
-/** Brings the names in a directory to the disk. Windows does that by itself. */
+/** Syncs a directory, so that the names in it are on disk. Windows needs no such sync. */
 export function syncDirectory(directory: string): void {
   if (process.platform === 'win32') return;
   const descriptor = fs.openSync(directory, 'r');

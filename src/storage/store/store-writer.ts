@@ -1,10 +1,10 @@
 /**
- * All that changes a store's files: batches, and the copy that gives free space back. Its calls
- * block, so a thread of its own runs it (writer-thread.ts).
+ * Everything that changes a store's files: writes, and the copy that gives free space back. These
+ * calls block, so they run in a separate thread (writer-thread.ts).
  *
  * LMDB reuses free pages, but never shrinks its file. So the records are copied to a new file, a
- * slice at a time, between batches. Invariant: the copy has exactly the current records up to
- * `last`, because each batch is applied to that part of it too.
+ * slice at a time, between writes. Invariant: the copy has exactly the current records up to
+ * `last`, because each write is also applied to the part that is already copied.
  */
 
 import * as fs from 'node:fs';
@@ -31,13 +31,15 @@ import {
   syncDirectory,
 } from './store-files.js';
 
-/** A batch waits for at most one slice of the copy, which takes some tens of milliseconds. */
+/** How much is copied in one step when the file is shrunk, bytes. A write waits for at most one
+ * such slice, which takes some tens of milliseconds. */
 const copySliceBytes = 2 * 1024 * 1024;
 
 /**
- * LMDB reports a write that filled the disk as EIO. If there is space again right after it, only
- * another attempt tells this from a broken disk. That is safe even after a failed sync: nothing
- * refers to the pages of the failed attempt, and the next one writes all of its pages anew.
+ * How often a write is attempted after EIO. LMDB reports a write that filled the disk as EIO. If
+ * space is free again right afterwards, only another attempt distinguishes that case from a broken
+ * disk. A retry is safe even after a failed sync: nothing refers to the pages of the failed
+ * attempt, and the next attempt writes all of its pages anew.
  */
 const attemptsMax = 3;
 
@@ -50,7 +52,7 @@ export class StoreWriter {
   readonly #fileBytesMax = fileBytesMax();
   #file: LmdbFile;
   #copy: { readonly file: LmdbFile; last: string } | null = null;
-  /** Files that a copy has replaced, and that views still read. */
+  /** Old files that a shrink has replaced, by path. They stay open while views still read them. */
   readonly #replaced = new Map<string, LmdbFile>();
 
   /** Opens the store, and creates it if it is missing. */
@@ -64,7 +66,8 @@ export class StoreWriter {
     const path = currentFile(directory) ?? publish(createNewFile(directory, this.#fileBytesMax));
     checkBeforeOpening(path);
     this.#file = openToWrite(path, this.#fileBytesMax);
-    // The same holds for the last batch, which readers will see.
+    // After a crash, the last write may not be on disk yet either. Readers will see that write, so
+    // it must be synced first.
     this.#file.sync();
   }
 
@@ -73,7 +76,9 @@ export class StoreWriter {
     return { path: this.#file.path, link: this.#file.link };
   }
 
-  /** Writes a batch to the disk. @returns how it changed the records up to the key `tallyTo` */
+  /** Applies the packed rows in one durable transaction.
+   * @returns how the count and the checksum sum of the records up to the key `tallyTo` have
+   * changed. A running scrub needs that difference. */
   write(chunks: readonly ArrayBuffer[], tallyTo: string): Tally {
     this.#checkAddressSpace(chunks);
     const { lastTransaction } = this.#file;
@@ -81,7 +86,8 @@ export class StoreWriter {
       try {
         return this.#write(chunks, tallyTo);
       } catch (error) {
-        // A batch that is committed must not be repeated: its tally would be lost.
+        // If the transaction was committed despite the error, it must not be repeated. The repeat
+        // would change nothing, and so return a wrong tally.
         if (this.#file.lastTransaction !== lastTransaction) throw error;
         const reason = this.#afterFailedWrite(error);
         const mayHaveBeenFull = storeError(reason).code === 'EIO' && attempt < attemptsMax;
@@ -119,12 +125,14 @@ export class StoreWriter {
         }
       });
     } catch {
-      // The batch is safe in the store, and a later copy starts anew.
+      // The write is safe in the store's current file, so only the copy is given up. A later shrink
+      // starts again.
       this.#abandonCopy();
     }
   }
 
-  /** In the worst case a batch replaces each page, and adds pages that are a quarter full. */
+  /** Throws ENOMEM if a write could make the file outgrow the process's address space. In the worst
+   * case a write replaces every page, and adds pages that are only a quarter full. */
   #checkAddressSpace(chunks: readonly ArrayBuffer[]): void {
     const { fileBytes, usedBytes } = this.#file.sizes();
     const writeBytes = chunks.reduce((sum, chunk) => sum + chunk.byteLength, 256 * pageBytes);
@@ -134,8 +142,8 @@ export class StoreWriter {
     throw toThrow({ code: 'ENOMEM', message });
   }
 
-  /** Gives back the space that a failed batch took, and returns why it failed. An EIO counts as a
-   * full disk if the file cannot grow. */
+  /** Gives back the space that a failed write took, and returns why the write failed. An EIO counts
+   * as a full disk if the file cannot grow. */
   #afterFailedWrite(error: unknown): unknown {
     if (storeError(error).code !== 'EIO' && !isOutOfSpace(storeError(error))) return error;
     const size = Math.min(fs.statSync(this.#file.path).size, this.#file.sizes().fileBytes);
@@ -151,7 +159,8 @@ export class StoreWriter {
     }
   }
 
-  /** Copies the next slice. An error ends the copy. @returns whether it is complete */
+  /** Copies the next slice of records into the new, smaller file. An error abandons the copy.
+   * @returns whether the copy is complete */
   copySlice(): boolean {
     const snapshot = this.#file.beginRead();
     const cursor = new RecordCursor(snapshot.cursor());
@@ -182,8 +191,8 @@ export class StoreWriter {
     copy.totals.nextNode = totals.nextNode;
   }
 
-  /** Replaces the file by its complete copy. After an error it is unknown which of them a restart
-   * would use, so nothing more may be written. @returns the new file */
+  /** Replaces the file by its complete copy. After an error it is unknown which of the two files a
+   * restart would use, so nothing more may be written. @returns the new file */
   switchToCopy(): SharedFile {
     const copy = this.#copy;
     if (copy === null) return this.file();
@@ -194,7 +203,8 @@ export class StoreWriter {
     return this.file();
   }
 
-  /** Removes a replaced file. That may take long, and so its last user must be this thread. */
+  /** Closes and deletes a file that a shrink has replaced. Freeing a large file may take long, so
+   * this thread, not the main thread, must be the last to close it. */
   removeReplaced(path: string): void {
     this.#replaced.get(path)?.close();
     this.#replaced.delete(path);

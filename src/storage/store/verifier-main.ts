@@ -1,6 +1,7 @@
 /**
- * The program of the verifier's process. LMDB may crash it on a damaged page. Each request has one
- * response. Import only types from here.
+ * The program of the verifier's process. LMDB may crash this process on a damaged page. Each
+ * request has one response. Other modules may import only types from this file, because loading it
+ * starts the program.
  */
 
 import type { StoreError } from '../../base/store.js';
@@ -10,24 +11,26 @@ import { RecordCursor } from './record-cursor.js';
 import { addTo, readTotals, type Tally, walkRecords } from './record-totals.js';
 import { storeError } from './store-error.js';
 
-/** Asks to check about `bytesMax` of a file. Nobody may write it until the response. */
+/** Asks to check about `bytesMax` of a file. Nobody may write the file until the response. */
 export interface SliceRequest {
   readonly addon: string;
   readonly path: string;
   readonly bytesMax: number;
-  /** Check the records after this key. null: go on with the check of the pages. */
+  /** The key after which records are to be checked; null: continue the check of the file's page
+   * structure instead. */
   readonly after: string | null;
 }
 
-/** An intact slice. */
+/** The result of checking a part (slice) of the store's file that was found intact. */
 export interface Slice {
   readonly bytes: number;
   readonly isLast: boolean;
-  /** For records: their tally, the key of the last one, and the totals of the file. */
+  /** Set if records were checked: their count and checksum sum, the key of the last record, and the
+   * totals that the file stores. */
   readonly records?: { readonly tally: Tally; readonly last: string; readonly totals: Tally };
 }
 
-/** A slice, or why it could not be checked. */
+/** The verifier's response: an intact slice, or the damage or other error that it found. */
 export type SliceResponse = Slice | { readonly error: StoreError };
 
 let pages: Generator<void> | null = null;
@@ -41,7 +44,8 @@ process.on('message', (request: SliceRequest) => {
     process.send?.({ error: storeError(error) });
   }
 });
-// A terminal sends these to the parent too, which decides.
+// A terminal sends these signals to the parent process too. The parent decides when this process
+// ends, so they are ignored here.
 for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => undefined);
 process.send?.('ready');
 
@@ -65,7 +69,8 @@ function records({ addon, path, bytesMax }: SliceRequest, after: string): Slice 
     const tally = { count: 0, sum: 0 };
     const { bytes, last } = walkRecords(cursor, after, bytesMax, () => {
       addTo(tally, 1, cursor.checksum);
-      // A walk does not use the keys of inner pages, but each search does.
+      // Stepping through the leaves does not use the keys of the B-tree's inner pages. Without this
+      // lookup, damage to those keys would go unnoticed.
       if (!cursor.raw.has(cursor.key)) throw file.damage('a search misses a record');
     });
     return { bytes, isLast: last === null, records: { tally, last: last ?? after, totals } };

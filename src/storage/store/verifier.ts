@@ -2,9 +2,10 @@
  * Verifies a store in a child process, because LMDB may crash on a damaged page. A crash counts as
  * damage.
  *
- * A store in use is verified in slices, between its batches. One long transaction would keep LMDB
- * from reusing pages. Invariant: `tally` is that of the current records up to `last`, because the
- * store adds what its batches change there. At the end it must equal the totals.
+ * A store in use is verified in slices, between its writes. One long transaction would keep LMDB
+ * from reusing pages. Invariant: `Progress.tally` describes the current records up to
+ * `Progress.last`, because the store adds what its writes change in that range. At the end the
+ * tally must equal the totals that the file stores.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -19,34 +20,38 @@ import { storeError, toThrow } from './store-error.js';
 import { currentFile } from './store-files.js';
 import type { Slice, SliceRequest, SliceResponse } from './verifier-main.js';
 
-/** A batch waits for at most one slice, which takes 5 to 30 ms. */
+/** How much is verified in one step, bytes. A write to the store waits for at most one such slice,
+ * which takes 5 to 30 ms. */
 const sliceBytes = 1024 * 1024;
 
-/** A slice that takes longer fails, so that batches go on. That is no proof of damage. */
+/** If verifying one slice takes longer than this, the verifier is killed, so that writes can
+ * continue. A timeout does not count as damage. */
 const sliceTimeoutMillis = 60_000;
 
-/** How a program ends that reads beyond its memory, or fails an assertion. */
+/** The signals that end a process which accesses invalid memory, or fails an assertion. */
 const crashSignals = ['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGILL', 'SIGFPE', 'SIGTRAP'];
-/** Windows reports that as an exit code from here on. */
+/** Windows has no such signals. It reports a crash as an exit code of at least this value. */
 const crashCodeMin = 0xc000_0000;
 
 /** How to verify. */
 export interface VerifyOptions {
-  /** @default unlimited */
+  /** The highest rate at which the file is read. @default unlimited */
   readonly bytesPerSecond?: number;
-  /** Is called after each slice, with the bytes that it had. */
+  /** Called after each verified part of the file, with the size of that part in bytes. */
   readonly onProgress?: (bytes: number) => void;
   /** Ends the verification, with the code ABORT_ERR. */
   readonly signal?: AbortSignal;
 }
 
-/** How far the records are verified. */
+/** The progress of a verification: the key of the last verified record, and the count and checksum
+ * sum of all records up to that key. */
 export interface Progress {
   last: string;
   readonly tally: Tally;
 }
 
-/** Runs `slice` with the current file, while nothing is written. */
+/** Runs `slice` with the path of the store's current file, and holds back writes until `slice` has
+ * ended. */
 export type BetweenWrites = <T>(slice: (path: string) => Promise<T>) => Promise<T>;
 
 /**
@@ -64,7 +69,8 @@ export function verifyStore(
   });
 }
 
-/** Runs `verify` with a new verifier. @returns what it threw, or null */
+/** Runs `verify` with a new verifier. process, and stops that process afterwards. @returns the
+ * error that `verify` threw, or null */
 export async function withVerifier(
   options: VerifyOptions,
   verify: (verifier: Verifier) => Promise<void>,
@@ -81,7 +87,8 @@ export async function withVerifier(
   }
 }
 
-/** A child process. Its methods reject with `StoreDamageError`, or with an error with a `code`. */
+/** A child process that verifies a store's file. Its methods reject with `StoreDamageError`, or
+ * with an error with a `code`. */
 export class Verifier {
   readonly #options: VerifyOptions;
   readonly #addon = addonPath();
@@ -118,7 +125,7 @@ export class Verifier {
     await this.verifyRecords(noProgress(), (slice) => slice(path));
   }
 
-  /** Verifies the records, while batches are written. */
+  /** Verifies the records of a store that is in use, slice by slice, between its writes. */
   async verifyRecords(progress: Progress, betweenWrites: BetweenWrites): Promise<void> {
     await this.#start();
     const verifySlice = async (path: string): Promise<Slice> => {
@@ -137,7 +144,8 @@ export class Verifier {
     await this.#ended;
   }
 
-  /** A crash before the process has read the store says nothing about it. */
+  /** Waits until the child process is ready. A crash at this stage is reported as ECHILD, not as
+   * damage, because the process has not read the store yet. */
   async #start(): Promise<void> {
     const timeout = setTimeout(() => this.#child.kill('SIGKILL'), sliceTimeoutMillis);
     const end = await Promise.race([this.#ended, this.#ready.then(() => null)]);

@@ -1,6 +1,6 @@
 /**
- * A batch on its way to the writer's thread: runs of packed rows, in buffers that are moved there
- * without a copy.
+ * Encodes a write to the store for the writer's thread: as packed rows, in buffers that are
+ * transferred to that thread without a copy.
  */
 
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
@@ -8,19 +8,21 @@ import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { PackedRows, packedLength, packRow } from '../../base/encoding/packed-rows.js';
 import type { RowChange, RowChanges } from '../../base/store.js';
 
-/** Encoding this many bytes or rows takes about 2 ms. */
+/** A chunk ends at this many bytes, or at `chunkRows` rows. Encoding that much blocks the event
+ * loop for about 2 ms. */
 const chunkBytes = 1024 * 1024;
 const chunkRows = 4096;
 
-/** A part of a batch. */
+/** A part of one write to the store, as a buffer of packed rows. */
 export interface Chunk {
   readonly buffer: ArrayBuffer;
-  /** How many of its rows may each change a page of their own. Those of a snapshot do not. */
+  /** How many of the chunk's rows may each change a separate page of the file. It is 0 for the rows
+   * of a snapshot, which are next to each other. */
   readonly rows: number;
   readonly isLast: boolean;
 }
 
-/** Encodes a batch, one chunk in each step. */
+/** Encodes the changes of one write lazily, one chunk for each step of the generator. */
 export function* encodeChunks(changes: RowChanges): Generator<Chunk> {
   if (changes instanceof PackedRows) {
     const copy = new ByteWriter(lengthOf(changes.runs));

@@ -1,6 +1,6 @@
 /**
- * The program of the writer's thread. It waits for the disk there, and not in libuv's pool, which
- * the write-ahead log needs.
+ * The program of the writer's thread. Writes to the store block this thread instead of a thread of
+ * libuv's pool, which the write-ahead log needs.
  */
 
 import { parentPort, workerData } from 'node:worker_threads';

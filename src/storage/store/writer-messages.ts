@@ -1,5 +1,6 @@
 /**
- * What the main thread and the writer's thread say to each other. Each request has one response.
+ * The messages between the main thread and the thread that writes the store. Each request has one
+ * response.
  */
 
 import type { StoreError } from '../../base/store.js';
@@ -9,21 +10,23 @@ import type { StoreWriter } from './store-writer.js';
 export interface WriterSetup {
   readonly addon: string;
   readonly directory: string;
-  /** One shared number: a `writerState`. */
+  /** Memory that both threads share. Its only element is a value of `writerState`. */
   readonly state: Int32Array;
 }
 
-/** The addon hangs for ever if its thread is ended inside a transaction. So a process that exits
- * waits until the thread is idle, and then forbids it to go on. */
+/** The states of the writer's thread. LMDB's addon hangs for ever if its thread is ended inside a
+ * transaction. So a process that exits waits until the thread is idle, and then forbids it to go
+ * on. */
 export const writerState = { idle: 0, busy: 1, exiting: 2 } as const;
 
-/** A call of a method of `StoreWriter`. The first one opens the store. */
+/** A call of a method of `StoreWriter`. The first request opens the store. */
 export interface WriterRequest {
   readonly method: keyof StoreWriter;
   readonly parameters: readonly unknown[];
 }
 
-/** The buffers that move to the thread with a request: the chunks of a batch. */
+/** The buffers that are transferred to the writer's thread with a request, instead of being copied:
+ * the chunks of a write. */
 export function buffersOf({ method, parameters }: WriterRequest): ArrayBuffer[] {
   return method === 'write' ? (parameters[0] as ArrayBuffer[]) : [];
 }

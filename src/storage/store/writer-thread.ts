@@ -16,7 +16,7 @@ import {
 /** A process that exits waits this long for a disk that hangs, milliseconds. */
 const exitTimeoutMillis = 30_000;
 
-/** The states of the running threads. */
+/** The shared `writerState` of each running writer thread, which the exit handler waits on. */
 const running = new Set<Int32Array>();
 
 function stopAllWriters(): void {
@@ -28,7 +28,8 @@ function stopAllWriters(): void {
   }
 }
 
-/** Serves one request at a time. */
+/** Starts the thread that writes the store, and forwards calls to it. Only one call may be in
+ * progress at a time. */
 export class WriterThread {
   readonly #worker: Worker;
   #respond: (response: WriterResponse) => void = () => undefined;
@@ -41,7 +42,8 @@ export class WriterThread {
       // Options of this process, such as loaders and profilers, are not meant for the thread.
       execArgv: [],
       workerData: { addon, directory, state } satisfies WriterSetup,
-      // Its objects live for microseconds. V8 would give them up to 48 MiB.
+      // The thread's objects live for microseconds, so a small young generation is enough. By
+      // default V8 would use up to 48 MiB.
       resourceLimits: { maxYoungGenerationSizeMb: 3 },
     });
     if (running.add(state).size === 1) process.on('exit', stopAllWriters);
