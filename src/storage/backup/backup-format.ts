@@ -33,7 +33,7 @@ import {
 /** Kinds of frame. Zero is not a kind, so a hole in the file is never read as a frame. */
 export const backupFrame = { about: 1, entries: 2, state: 3, end: 4 } as const;
 
-/** A backup. */
+/** The magic bytes and the kinds of frame that distinguish a backup file from a snapshot file. */
 export const backupFile: FramedFile = {
   title: 'a backup',
   magic: Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x42, 0x4b, 0x55, 0x50),
@@ -53,7 +53,8 @@ export interface RunningHash {
   digest(): Uint8Array;
 }
 
-/** The checksums of a backup. It may be kept for years, so it has a SHA-256 besides its CRCs. */
+/** The checksums of a backup. A backup may be kept for years, so it has a SHA-256 besides its
+ * CRCs. */
 export interface BackupChecksums {
   readonly checksum: Checksum;
   readonly newHash: () => RunningHash;
@@ -69,12 +70,12 @@ const aboutBytesMax = 64 * 1024;
 
 const [text, id] = [label(4096), label(128)];
 
-/** Fields of the description. */
+/** The schema of the JSON description in a backup's first frame. */
 const aboutSchema = v.object({
   /** Name of the cluster. */
   cluster: text,
   clusterId: id,
-  /** The last log entry in the backup. */
+  /** The index of the last log entry that the backup covers. `term` is that entry's term. */
   index: counter,
   term: counter,
   /** When the backup was made, ISO 8601. */
@@ -87,7 +88,8 @@ const aboutSchema = v.object({
 /** The description at the beginning of a backup. */
 export type BackupAbout = Readonly<v.InferOutput<typeof aboutSchema>>;
 
-/** All entries after `after`, up to `upTo`, that the sender had. */
+/** The log entries after `after`, up to `upTo`, that the backed-up server still had. There may be
+ * gaps between them. */
 export interface BackupEntries {
   readonly after: Index;
   readonly upTo: Index;
@@ -138,7 +140,8 @@ function encodeBackupEntries(part: BackupEntries): Uint8Array {
   return writer.finish();
 }
 
-/** Decodes a frame of entries; they are views. @throws WireError when they are not in order. */
+/** Decodes a frame of log entries, which are views of `payload`. @throws WireError when the entries
+ * are not in order. */
 export function decodeBackupEntries(payload: Uint8Array): BackupEntries {
   const reader = new ByteReader(payload);
   const after = reader.u64();

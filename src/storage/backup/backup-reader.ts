@@ -31,15 +31,17 @@ import {
 
 /** Receives the content of a backup. */
 export interface BackupSink {
-  /** Processes the next entries, in ascending order. They are views, valid until `done`. */
+  /** Processes the next log entries, in ascending order. They are views of the read buffer, and
+   * valid only until `done` is called. */
   entries(entries: readonly Entry[], done: Done): void;
-  /** Returns the receiver of the state, or the reason not to use it. */
+  /** Gets the header of the backup's snapshot. Returns the sink for the snapshot's chunks, or the
+   * reason to stop reading. */
   readonly state: Admit;
-  /** Called with the bytes read so far, and their total. */
+  /** Called with the number of bytes read so far, and the size of the file. */
   progress(bytes: number, total: number): void;
 }
 
-/** A backup file that is good from beginning to end. */
+/** What is known about a backup file after all of it was read and verified. */
 export interface ReadBackup {
   readonly about: BackupAbout;
   readonly state: ReadSnapshot;
@@ -146,7 +148,8 @@ class BackupReading extends FrameReading<ReadBackup> {
   }
 }
 
-/** A part of a file, readable like a separate file from beginning to end. */
+/** Returns a view of a file from offset `start` on, which reads like a separate file. All bytes
+ * that are read through it are also passed to `seen`. */
 function partOf(
   file: FrameSource['file'],
   start: number,

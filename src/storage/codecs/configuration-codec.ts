@@ -1,6 +1,7 @@
 /**
- * Configurations and log bases as JSON: they are rare, small and worth reading by eye. Input is
- * checked against a schema. So the core receives only what `raft/types` promises: sets that are
+ * Encodes Raft configurations and log bases as JSON: they are rare and small, and people want to
+ * read them. A log base describes the position just before a log's first entry. Input is checked
+ * against a schema. So the Raft core receives only what `raft/types` promises: sets that are
  * sorted, without repeats, disjoint where they must be, and all members described.
  */
 
@@ -11,7 +12,7 @@ import type { Configuration, LogBase, MemberId } from '../../raft/types.js';
 /** The maximum length of every list in a configuration. */
 const membersMax = 1024;
 
-/** A name or a reason. */
+/** The schema of a text in a configuration, such as a member's name or the reason for a change. */
 const text = v.pipe(v.string(), v.maxLength(4096));
 
 const idSet = v.pipe(
@@ -45,7 +46,7 @@ const configuration: Schema<Configuration> = v.pipe(
   ),
 );
 
-/** The schema of a log base, for the files and messages that contain one. */
+/** The schema of a log base: the index, term and configuration just before a log's first entry. */
 export const logBase: Schema<LogBase> = v.pipe(
   v.object({ index: counter, term: counter, configuration, configurationIndex: counter }),
   v.check((base) => base.configurationIndex <= base.index, 'has a configuration after its index'),
@@ -64,7 +65,8 @@ export function configurationFromJson(json: string | Uint8Array): Configuration 
   return parseJson(configuration, json, 'configuration');
 }
 
-/** A log base as JSON text. */
+/** Encodes a log base (the position before a log's first entry) as JSON, with its fields in a fixed
+ * order. */
 export function logBaseToJson(base: LogBase): string {
   const { index, term, configurationIndex } = base;
   const configuration = plainConfiguration(base.configuration);
@@ -79,12 +81,13 @@ export function logBaseFromJson(json: string): LogBase {
   return parseJson(logBase, json, 'base');
 }
 
-/** 0 is no member. */
+/** Whether the ids are strictly ascending and above 0. The id 0 stands for "no member". */
 function isAscending(ids: readonly MemberId[]): boolean {
   return ids.every((id, at) => id > (ids[at - 1] ?? 0));
 }
 
-/** @returns what is wrong; null: nothing */
+/** Checks that the sets of voters, learners and members of a configuration agree with each other.
+ * @returns what is wrong; null: nothing */
 function validateSets(value: Configuration): string | null {
   const { voters, votersOutgoing, learners, learnersNext } = value;
   if (voters.length === 0) return 'no voters';
@@ -99,7 +102,8 @@ function validateSets(value: Configuration): string | null {
   return isMatch && isAscending(ids) ? null : 'members that are not those of its sets, in order';
 }
 
-/** The known fields in their fixed order, without any others. */
+/** Copies the known fields of a configuration in a fixed order, so that equal configurations give
+ * equal JSON. */
 function plainConfiguration(configuration: Configuration): Configuration {
   const { voters, votersOutgoing, learners, learnersNext, reason } = configuration;
   const members = configuration.members.map(({ id, peerId, incarnation, name, drained }) => {

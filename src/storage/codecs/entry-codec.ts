@@ -2,8 +2,8 @@
  * Encodes log entries, alike on the wire and on disk, so that an entry is encoded only once.
  * Layout, little-endian: payload length u32 · kind u8 · index u64 · term u64 · timeMillis u64 ·
  * payload (the command; for a configuration its JSON; for a no-op nothing). New entries are encoded
- * one after the other into shared slabs, and decoded ones are views of their frame. So a run of
- * entries is contiguous in memory, and can be written without a copy.
+ * one after the other into shared buffers (slabs), and decoded ones are views of their frame. So a
+ * run of entries is contiguous in memory, and can be written without a copy.
  */
 
 import { ByteReader } from '../../base/encoding/byte-reader.js';
@@ -17,21 +17,25 @@ import { configurationFromJson, configurationToJson } from './configuration-code
 /** Bytes before an entry's payload. */
 export const entryHeaderBytes = 29;
 
-/** Zero is no kind, so that unwritten space is never read as an entry. */
+/** The kinds of entry, by their code byte. Zero is not a kind, so that unwritten space is never
+ * read as an entry. */
 const kinds: readonly (EntryKind | null)[] = [null, 'noop', 'command', 'configuration'];
 
 const noBytes = new Uint8Array(0);
 
-/** The slab for new entries. An allocation per entry would cost more than the encoding. */
+/** The size of the buffer (slab) that new entries share, bytes. An allocation per entry would cost
+ * more than the encoding. */
 const slabBytes = 64 * 1024;
 const shared = new ByteWriter(slabBytes);
-/** From this length on, an entry has its own buffer: the rest of a slab that it does not fit would
- * be wasted, and the newest entries stay in memory for long. */
+/** An entry of at least this many bytes gets its own buffer. A large entry often does not fit into
+ * the rest of the shared buffer, and that wasted rest would stay in memory as long as the newest
+ * entries do. */
 const aloneBytesMin = slabBytes / 8;
 
 /**
- * The entry's bytes, also kept in `entry.encoded`. Its `data` becomes a view of them. Otherwise the
- * frame that it came in would stay in memory as long as the entry.
+ * Encodes an entry, and caches the bytes in `entry.encoded`. `entry.data` becomes a view of these
+ * bytes. Otherwise the network frame that the command came in would stay in memory as long as the
+ * entry.
  * @throws WireError when the payload is over `commandBytesMax` or a number is no safe integer.
  */
 export function encodeEntry(entry: Entry): Uint8Array {
@@ -43,7 +47,7 @@ export function encodeEntry(entry: Entry): Uint8Array {
   }
   const count = entryHeaderBytes + payload.length;
   const writer = count >= aloneBytesMin ? new ByteWriter(count) : shared;
-  // An entry that failed half-way may have left its bytes.
+  // If the previous call threw half-way, its bytes would otherwise precede this entry.
   writer.discard();
   writer.ensure(count);
   writer.u32(payload.length);
@@ -57,7 +61,8 @@ export function encodeEntry(entry: Entry): Uint8Array {
   return entry.encoded;
 }
 
-/** Encodes the entries that are not encoded yet; a run of them is contiguous in memory. */
+/** Encodes the entries that are not encoded yet, and caches the bytes in each entry. Small entries
+ * end up next to each other in memory. */
 export function encodeEntries(entries: readonly Entry[]): void {
   for (const entry of entries) encodeEntry(entry);
 }

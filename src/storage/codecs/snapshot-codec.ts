@@ -12,7 +12,7 @@ import { logBaseFromJson, logBaseToJson } from './configuration-codec.js';
 /** Longest cluster id, bytes. */
 export const clusterIdBytesMax = 128;
 
-/** Longest base, bytes of JSON. */
+/** Longest JSON of a log base (an index and term, with the configuration there), bytes. */
 const baseBytesMax = 4 * 1024 * 1024;
 
 /** The maximum length of a header, bytes. */
@@ -21,24 +21,26 @@ export const snapshotHeaderBytesMax = baseBytesMax + 1024;
 /** A snapshot's header. */
 export interface SnapshotHeader {
   readonly clusterId: string;
-  /** The last entry in the snapshot, and the newest configuration applied there, joint or not, with
-   * its index. */
+  /** The index and term of the last entry that the snapshot covers, and the configuration at that
+   * entry, which may be a joint configuration. */
   readonly base: LogBase;
-  /** The machine's time, milliseconds since 1970. */
+  /** The state machine's clock at the snapshot, milliseconds since 1970. */
   readonly timeMillis: number;
-  /** The active machine version (state/versions). Older programs cannot use the snapshot. */
+  /** The version of the rules by which the state machine applies entries (state/versions.ts). A
+   * program that does not know this version cannot use the snapshot. */
   readonly version: number;
 }
 
 const baseText = text(baseBytesMax, 'base');
 
-/** A log base, as JSON with its length. */
+/** The binary format of a log base (the position before a log's first entry): a length, then
+ * JSON. */
 export const baseFormat: Format<LogBase> = {
   write: (writer, base) => baseText.write(writer, logBaseToJson(base)),
   read: (reader) => logBaseFromJson(baseText.read(reader)),
 };
 
-/** The format of a header. */
+/** The binary format of a snapshot's header. */
 export const snapshotHeader = record<SnapshotHeader>({
   version: u32,
   timeMillis: u64,
@@ -46,12 +48,13 @@ export const snapshotHeader = record<SnapshotHeader>({
   base: baseFormat,
 });
 
-/** Writes a header. */
+/** Encodes a snapshot's header. */
 export function encodeSnapshotHeader(header: SnapshotHeader): Uint8Array {
   return encode(snapshotHeader, header);
 }
 
-/** Reads a header. @throws WireError when it is none. */
+/** Decodes a snapshot's header.
+ * @throws WireError when the bytes are not a valid header. */
 export function decodeSnapshotHeader(bytes: Uint8Array): SnapshotHeader {
   const reader = new ByteReader(bytes);
   const header = snapshotHeader.read(reader);

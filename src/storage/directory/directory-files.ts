@@ -7,8 +7,8 @@
  *    would leave a dead member behind.
  *  - `bootstrap.json`: what the server signed to create a cluster: the record, its own signature,
  *    and in the end all signatures, which are the certificate. A server signs only one record. So
- *    the file is on disk before the signature is sent (cluster/bootstrap/rules/bootstrap.ts), and an
- *    unreadable file is never treated as missing.
+ *    the file is on disk before the signature is sent (cluster/bootstrap/rules/bootstrap.ts), and
+ *    an unreadable file is never treated as a missing file.
  *  - `peers.json`: the last known addresses of peers, a cache that saves a restarted server the
  *    search. They are only used for dialing. The transport verifies who answers.
  */
@@ -34,11 +34,13 @@ const identityName = 'identity.json';
 const bootstrapName = 'bootstrap.json';
 const peersName = 'peers.json';
 const format = 1;
-/** It rises with each change of a file, so that an older directory gets a clear error. */
+/** The format number of `identity.json`. Raise it whenever any file of the data directory changes
+ * its format, so that an older directory gets a clear error. */
 const identityFormat = 10;
 
-/** Longest text in these files, bytes, and most peers that are kept. */
+/** Longest string in the files of this module, bytes. */
 const textBytesMax = 4096;
+/** Most peers whose addresses are kept. */
 const peersMax = 1024;
 
 const text = line(textBytesMax);
@@ -47,14 +49,14 @@ const texts = list(text, peersMax);
 const identitySchema = v.object({
   /** The private key's bytes, as libp2p's protobuf or raw: opaque here. */
   privateKey: v.pipe(hex(2, textBytesMax), v.regex(/^(..)+$/), v.transform(fromHex)),
-  /** Hex. */
+  /** The random id that was created with this data directory, in hexadecimal. */
   incarnation: text,
   membership: v.nullable(
     v.object({ clusterName: text, clusterId: text, memberId: counter, joinIndex: counter }),
   ),
-  /** Its former membership, while the server is evicted: it creates no cluster, and joins no other
-   * one. `log` names the directory that has its log or will have it. That is never a path out of
-   * the data directory. */
+  /** Set while the server is evicted: the membership that it had. Such a server must neither create
+   * a cluster nor join a different cluster. `log` names the subdirectory that holds, or will hold,
+   * the old log. It has no slash, so it cannot lead out of the data directory. */
   former: v.exactOptional(
     v.object({
       clusterName: text,
@@ -63,12 +65,16 @@ const identitySchema = v.object({
       log: v.pipe(text, v.excludes('/')),
     }),
   ),
-  /** Why no member may continue from this directory, one line: its state differed from that of the
-   * others (replica/health/state-check.ts). A start treats this as damage. */
+  /** Set if this server's state differed from the other members' states
+   * (replica/health/state-check.ts): the reason, in one line. A start treats such a directory as
+   * damaged. */
   error: v.exactOptional(text),
-  /** Set by a restore, until the server runs as a member. So a directory with it has never accepted
-   * a write. The first start needs it (cluster/bootstrap/rules/restored-start.ts). `peers` are the
-   * other servers, `host:port`, for a start without PEERS. */
+  /**
+   * Set when the directory was restored from a backup, until the server runs as a member. So a
+   * directory with this field has never accepted a write. The first start reads the field
+   * (cluster/bootstrap/rules/restored-start.ts). `peers` are the other servers, as `host:port`, for
+   * a start without the setting PEERS.
+   */
   restored: v.exactOptional(
     v.object({ clusterName: text, index: counter, peers: texts, group: texts }),
   ),
@@ -107,8 +113,9 @@ export function saveIdentity(directory: CheckedDirectory, identity: Identity, do
 }
 
 /**
- * Reads what was signed; null when this server has signed nothing.
- * Errors: DAMAGED, NEWER_FORMAT, or the disk's own.
+ * Reads the record that this server has signed to create a cluster, with the signatures collected
+ * so far; null when this server has signed nothing. Errors: DAMAGED, NEWER_FORMAT, or the disk's
+ * own.
  */
 export function loadBootstrap(
   directory: CheckedDirectory,
@@ -117,7 +124,7 @@ export function loadBootstrap(
   readDurable(directory, bootstrapName, format, signedBootstrap, done);
 }
 
-/** Writes what was signed; on disk when done. */
+/** Writes the signed record that creates a cluster. The file is on disk when `done` is called. */
 export function saveBootstrap(
   directory: CheckedDirectory,
   bootstrap: SignedBootstrap,

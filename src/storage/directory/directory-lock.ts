@@ -3,12 +3,12 @@
  * no flock, and a process id proves nothing in another container. So the holder listens on a socket
  * in the directory. The kernel knows whether it runs, in any namespace, also after kill -9. If
  * other kernels may use the directory (NFS, SMB, virtiofs), or it does not support sockets, the
- * holder also renews a file. Other processes watch it for several seconds before they take the
- * directory.
+ * holder also renews a file. Other processes watch that file for several seconds before they take
+ * the directory.
  *
- * `lock/` contains the claim, which is two files: `ID.holder` and `ID.socket`. They are created in
- * another directory, which is then renamed to `lock`. That works only while `lock` is missing or
- * empty. Source: docs/adr/0008.
+ * `lock/` contains the holder's claim, which is two files: `ID.holder` and `ID.socket`. They are
+ * created in another directory, which is then renamed to `lock`. That works only while `lock` is
+ * missing or empty. Source: docs/adr/0008.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -43,25 +43,29 @@ export interface DirectoryLockOptions {
   /** Called when the lock is lost. Another process may use the directory, so stop writing.
    * @default no call */
   readonly lost?: (reason: string) => void;
-  /** Called before a check of several seconds whether the holder still runs. @default no call */
+  /** Called with a description of the present holder, before this process spends several seconds to
+   * check whether that holder still runs. @default no call */
   readonly watching?: (holder: string) => void;
   /** A file that may be deleted if the disk has no space for the lock, and no process holds the
    * directory. @default none */
   readonly reserve?: string;
-  /** A holder that does not renew its file for this time has ended, milliseconds. File servers and
-   * busy machines may pause for seconds. @default 8000 */
+  /** A holder counts as dead if it does not renew its file for this many milliseconds. File servers
+   * and busy machines may pause for seconds. @default 8000 */
   readonly silenceMillisMax?: number;
 }
 
-/** Contents of `ID.holder`. */
+/** The JSON in the file `ID.holder`, which describes the process that holds the lock. */
 interface Holder {
   readonly pid: number;
   readonly host: string;
-  /** The kernel that it runs on; null if unknown. */
+  /** Identifies the running kernel of the holder's machine (the boot id on Linux); null if
+   * unknown. */
   readonly kernel: string | null;
-  /** Whether the holder renews this file, because its socket is not proof enough. */
+  /** Whether the holder rewrites this file regularly to show that it is alive. It does so where
+   * other processes may be unable to reach its socket, as on NFS. */
   readonly isRenewed: boolean;
-  /** Changes with each renewal, but keeps its length. */
+  /** A counter that changes with each renewal of the file. Its length is fixed, so that the file
+   * can be overwritten in place. */
   readonly keepalive: string;
 }
 
@@ -80,7 +84,8 @@ const oneKernelTypes = new Set([
   0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0xca451a4e,
 ]);
 
-/** A claim that is not in its place after this time is abandoned, milliseconds. */
+/** A staging directory of the lock that is this old was left by a crashed process, and is removed,
+ * milliseconds. */
 const abandonedMillis = 3_600_000;
 
 /**
@@ -96,7 +101,7 @@ export async function lockDirectory(
     const claim = await takeClaim(directory, options).catch(async (error) => {
       const { reserve } = options;
       if (reserve === undefined || !isOutOfSpace(error)) throw error;
-      // The reserve of a running server must stay.
+      // The reserve file must not be deleted under a running server, so check for a holder first.
       rejectHeld(directory, await removeDead(new LockDirectory(directory, options)));
       await rm(reserve, { force: true });
       return await takeClaim(directory, options);
@@ -127,11 +132,12 @@ function rejectHeld(directory: string, holder: string | null): void {
   throw new QuorateError('CONFLICT', `data directory ${directory} is in use by ${holder}`);
 }
 
-/** The claim of this process. */
+/** This process's claim on a directory: a holder file and a listening socket. */
 class OwnClaim implements DirectoryLock {
   readonly id = randomBytes(8).toString('hex');
   readonly #directory: string;
-  /** Its directory: first one beside `lock`, then `lock`. */
+  /** The directory with the claim's files: a staging directory at first, and `lock` once the claim
+   * has succeeded. */
   #location: string;
   readonly #server = net.createServer((socket) => socket.destroy());
   #holder: Holder | null = null;
@@ -144,7 +150,7 @@ class OwnClaim implements DirectoryLock {
     this.#location = stagingDirectory(directory, this.id);
   }
 
-  /** Creates the complete claim beside its place. */
+  /** Creates the claim's socket and holder file in a staging directory beside `lock`. */
   async make(): Promise<void> {
     await mkdir(this.#location, { mode: 0o700 });
     const hasSocket = await this.#listen();
@@ -155,7 +161,8 @@ class OwnClaim implements DirectoryLock {
     await writeFile(this.#path('holder'), JSON.stringify(this.#holder), { mode: 0o600 });
   }
 
-  /** Checks and renews the claim from now on. It must be in its place. */
+  /** Starts to check and renew the claim periodically. The staging directory must have been renamed
+   * to `lock`. */
   hold(lost: (reason: string) => void): void {
     this.#location = lockDirectoryOf(this.#directory);
     const scheduleCheck = (count: number): void => {
@@ -165,14 +172,15 @@ class OwnClaim implements DirectoryLock {
     };
     scheduleCheck(1);
     try {
-      // Where supported, this reports a removal before another process reads the directory.
+      // Where the system supports watches, the holder notices at once that its claim was removed,
+      // before another process reads the data directory.
       const watching = { persistent: false };
       this.#watcher = fs.watch(this.#location, watching, (event) => {
         if (event === 'rename') void this.#check(0, lost);
       });
       this.#watcher.on('error', () => {});
     } catch {
-      // The system has no more watches to give: the looks are enough.
+      // The system has run out of file watches. The periodic check still finds a lost lock.
     }
   }
 
@@ -181,7 +189,7 @@ class OwnClaim implements DirectoryLock {
     this.#isClosed = true;
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#watcher?.close();
-    // This comes first, or NFS would keep the file of the open socket.
+    // The socket is closed before its file is removed, or NFS would keep the file.
     this.#server.close();
     for (const remove of [
       () => fs.unlinkSync(this.#path('holder')),
@@ -191,7 +199,8 @@ class OwnClaim implements DirectoryLock {
       try {
         remove();
       } catch {
-        // It is gone, or the disk takes no changes: nobody listens, so it is in nobody's way.
+        // The file is already gone, or the disk is read-only. A leftover claim blocks nobody,
+        // because no process listens on its socket.
       }
     }
   }
@@ -200,11 +209,13 @@ class OwnClaim implements DirectoryLock {
     this.release();
   }
 
-  /** @returns false if the file system does not support sockets. */
+  /** Listens on the claim's socket.
+   * @returns false if the file system does not support sockets. */
   #listen(): Promise<boolean> {
     return withSocketPath(this.#path('socket'), (path) => {
       return new Promise((resolve) => {
-        // Stays registered, so that later errors, such as too many open files, are ignored.
+        // This handler stays registered, so that a later error, such as too many open files, does
+        // not crash the process.
         this.#server.on('error', () => resolve(false));
         // The lock alone must not keep a process alive that has nothing else to do.
         this.#server.listen({ path }, () => resolve(true)).unref();
@@ -222,7 +233,8 @@ class OwnClaim implements DirectoryLock {
         await file.write(text, 0).finally(() => file.close());
       } else await stat(path);
     } catch (error) {
-      // Other errors pass, or the log has them too.
+      // Only a missing file means that the lock is lost. Other errors are transient, or will also
+      // make the write-ahead log fail.
       if (this.#isClosed || !['ENOENT', 'ENOTDIR', 'ESTALE'].includes(codeOf(error))) return;
       this.release();
       lost(`${path} was deleted, so another process may use the data directory`);
@@ -234,7 +246,7 @@ class OwnClaim implements DirectoryLock {
   }
 }
 
-/** What file systems and file managers leave in any directory. */
+/** Names of files that file systems and file managers create in any directory. */
 const systemFiles = /^(?:\.(?:DS_Store|_|nfs|smb|fuse_hidden)|@eaDir$|Thumbs\.db$|desktop\.ini$)/;
 
 function foreignFile(path: string): Error {
@@ -243,7 +255,7 @@ function foreignFile(path: string): Error {
 
 type Part = 'holder' | 'socket';
 
-/** The directory `lock` of a directory, which all processes see. */
+/** The subdirectory `lock` of a data directory, through which processes see each other's claims. */
 class LockDirectory implements ClaimStore {
   readonly #directory: string;
   readonly #options: DirectoryLockOptions;
@@ -290,12 +302,14 @@ class LockDirectory implements ClaimStore {
     const holder = parse(text);
     const name = nameOf(holder);
     if (answer === 'alive') return name;
-    // Its owner, or a process that found it dead, is removing it.
+    // The holder file is gone, so the claim is being removed, by its owner or by a process that
+    // found the owner dead.
     if (text === null) return null;
     const kernel = await kernelId();
     if (answer === 'dead' && kernel !== null && holder?.kernel === kernel) return null;
     if (holder?.isRenewed !== true) {
-      // After a power cut the file may be empty.
+      // On a local file system, a claim without a live socket is dead. That includes a claim whose
+      // holder file is empty after a power cut.
       if (await isOfOneKernel(this.#directory)) return null;
       if (holder !== null) return `${name}; if that has ended, remove ${lockDirectory}`;
     }
@@ -305,7 +319,8 @@ class LockDirectory implements ClaimStore {
 
   async remove(claim: string): Promise<void> {
     const lockDirectory = lockDirectoryOf(this.#directory);
-    // In this order, because a holder file alone would look like a claim without a socket.
+    // The holder file goes first. Left alone, it would look like the claim of a live process on a
+    // file system without sockets.
     await rm(pathOf(lockDirectory, claim, 'holder'), { force: true });
     await rm(pathOf(lockDirectory, claim, 'socket'), { force: true });
   }
@@ -337,12 +352,14 @@ async function probeSocket(socketPath: string): Promise<'alive' | 'dead' | 'unkn
     return 'alive';
   } catch (error) {
     if (codeOf(error) === 'ECONNREFUSED') return 'dead';
-    // Others, such as a full queue or missing permissions, mean that the socket is in use.
+    // Errors other than a missing file, such as a full backlog or missing permissions, mean that
+    // the socket may be in use.
     return codeOf(error) === 'ENOENT' ? 'unknown' : 'alive';
   }
 }
 
-/** Calls `use` with a path of the socket that is short enough. */
+/** Calls `use` with a path to the socket that fits the system's limit. A long path is replaced by a
+ * path through /proc/self/fd. */
 async function withSocketPath<T>(path: string, use: (path: string) => Promise<T>): Promise<T> {
   if (Buffer.byteLength(path) <= socketPathBytesMax) return await use(path);
   const slash = path.lastIndexOf('/');
@@ -431,22 +448,26 @@ function codeOf(error: unknown): string {
   return (error as NodeJS.ErrnoException).code ?? '';
 }
 
-/** Where the claims of one directory are kept. */
+/** The operations on the `lock` directory that the locking algorithm needs. A claim is the files by
+ * which one process holds the lock. */
 export interface ClaimStore {
-  /** Puts a claim in, if there is none. @returns false if there is one. */
+  /** Atomically installs a claim, if the lock has no claim yet.
+   * @returns false if there already is a claim. */
   enter(claim: string): Promise<boolean>;
-  /** Ids of the claims in the place: at most one, which may be incomplete. */
+  /** The ids of the claims in the lock directory. There is at most one claim, and some of its files
+   * may be missing. */
   list(): Promise<readonly string[]>;
-  /** The process that holds the directory by this claim; null if it has ended. */
+  /** Describes the process that owns this claim; null if that process has ended. */
   holder(claim: string): Promise<string | null>;
   /** Removes a claim, if it still exists. */
   remove(claim: string): Promise<void>;
 }
 
 /**
- * Puts a claim in its place. This works only while there is none, in one atomic step. A claim is
- * removed by its own name, after its owner has ended. So if two processes find the same dead claim,
- * neither can remove the new claim of the other, and at most one running owner has its claim there.
+ * Takes the lock by installing a claim. That is one atomic step, and works only while no other
+ * claim is installed. A claim is removed by its own name, after its owner has ended. So if two
+ * processes find the same dead claim, neither can remove the new claim of the other, and at most
+ * one running owner has its claim there.
  * @returns null, or the process that holds the directory.
  */
 export async function enterClaim(lockDirectory: ClaimStore, claim: string): Promise<string | null> {

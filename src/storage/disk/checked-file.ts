@@ -1,7 +1,8 @@
 /**
- * Small files that people can read: one line of JSON, and one with its CRC-32. They are written
- * completely or not at all (temporary name, sync, rename, directory sync). Reading distinguishes
- * missing files, damaged ones and newer formats, because each needs a different action.
+ * Small files that people can read: one line of JSON, and a second line with its CRC-32. They are
+ * written completely or not at all (temporary name, sync, rename, directory sync). Reading
+ * distinguishes missing files, damaged files and newer formats, because each needs a different
+ * action.
  */
 
 import { type Schema, validated } from '../../base/encoding/schemas.js';
@@ -10,14 +11,15 @@ import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 import { readWhole, writeWhole } from '../segments/segment-files.js';
 import type { Checksum, Disk, DiskError, Done } from './disk.js';
 
-/** A directory with checked files. */
+/** A directory of small JSON files with checksums, and the means to read and write them. */
 export interface CheckedDirectory {
   readonly disk: Disk;
   readonly directory: string;
   readonly checksum: Checksum;
 }
 
-/** Callback of reading. Both are null if there is no file. */
+/** Callback of reading a checked file. Both `error` and `value` are null if the file does not
+ * exist. */
 export type CheckedDone<T> = (error: DiskError | null, value: T | null) => void;
 
 /**

@@ -1,6 +1,7 @@
 /**
- * Promises for the callbacks of the disk, and errors for people, with a code of `base/errors.ts`
- * and advice. They are for starts, stops and tools: the simulator does not run promises.
+ * Turns the callbacks of disk operations into promises, and disk errors into errors for people,
+ * with a code of `base/errors.ts` and advice. Use these functions only while a server starts or
+ * stops, and in tools: the deterministic simulator cannot run promises.
  */
 
 import { QuorateError } from '../../base/errors.js';
@@ -9,12 +10,15 @@ import { type DiskError, isOutOfSpace } from './disk.js';
 /** An operation on the disk. */
 type Work<T> = (done: (error: DiskError | null, value?: T | null) => void) => void;
 
-/** Runs an operation. It never rejects, for callers that go on after an error. */
+/** Runs a disk operation, and resolves with its error and its result. The promise never rejects,
+ * which suits callers that continue after an error. */
 export function attempted<T = void>(work: Work<T>): Promise<[DiskError | null, T | null]> {
   return new Promise((resolve) => work((error, value = null) => resolve([error, value])));
 }
 
-/** Runs an operation. @param advice what to do next, by error code @throws QuorateError */
+/** Runs a disk operation, and resolves with its result.
+ * @param advice what the operator should do, by error code; it is appended to the error's message
+ * @throws QuorateError */
 export async function promised<T = void>(
   work: Work<T>,
   advice: Readonly<Record<string, string>> = {},
@@ -28,19 +32,22 @@ export async function promised<T = void>(
   throw Object.assign(new QuorateError(code, message), { cause: error });
 }
 
-/** Converts an error of `promised` back to an error of the disk. */
+/** Converts an exception that `promised` has thrown back to a `DiskError`. */
 export function diskErrorOf(error: unknown): DiskError {
   const cause = error instanceof QuorateError ? (error.cause as DiskError | undefined) : undefined;
-  // Callers wait for space, so they need its code, and not the advice to start again.
+  // On a full disk, callers wait for space. So they need the original code (ENOSPC), and not the
+  // message that advises a restart.
   if (cause !== undefined && isOutOfSpace(cause)) return cause;
   const code = error instanceof QuorateError ? error.code : 'EIO';
   return { code, message: error instanceof Error ? error.message : String(error) };
 }
 
-/** A running server waits for free space by itself; a starting one cannot. */
+/** The advice for a full disk. It asks for a restart, because only a running server waits for free
+ * space by itself. */
 const makeSpace = 'free some space, then start this server again';
 
-/** Why the log stopped, and what to do. No acknowledged write is lost by such an end. */
+/** The message for a server that stops because its write-ahead log cannot be written: the reason,
+ * and what to do. Such a stop loses no acknowledged write. */
 export function logErrorText(error: DiskError): string {
   return (
     `the log cannot be written (${error.code}): ${error.message}; check the disk before ` +

@@ -10,24 +10,25 @@ export interface DiskError {
   readonly code: string;
   /** One line: operation, path, reason. */
   readonly message: string;
-  /** For DAMAGED, if known: the damaged place. */
+  /** The location of the damage, if the code is DAMAGED and the location is known. */
   readonly damage?: DamagedRange;
 }
 
 /** A part of a file that differs from what was written. */
 export interface DamagedRange {
   readonly file: string;
-  /** Bytes from the start of the file. */
+  /** Where the damage begins, in bytes from the start of the file. */
   readonly offset: number;
-  /** Log entries that are lost with it. If `last` is null, all from `first` on. */
+  /** The log entries that are lost with the damaged part; null: unknown. If `last` is null, all
+   * entries from `first` on are affected. */
   readonly entries: { readonly first: number; readonly last: number | null } | null;
-  /** One line. */
+  /** What is wrong with the damaged part, in one line. */
   readonly reason: string;
 }
 
 /**
- * Whether an operation failed for lack of space: the disk is full, or a quota is used up. Only this
- * error can pass; all others are fatal (docs/design/storage.md).
+ * Whether an operation failed for lack of space: the disk is full, or a quota is used up. This is
+ * the only disk error that a server waits out; all others are fatal (docs/design/storage.md).
  */
 export function isOutOfSpace({ code }: DiskError): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT';
@@ -70,7 +71,7 @@ export interface OpenOptions {
 /** A file system. Paths are absolute, or relative to the working directory. */
 export interface Disk {
   open(path: string, options: OpenOptions, done: ResultDone<DiskFile>): void;
-  /** Size in bytes. */
+  /** Gets the size of a file, bytes. */
   size(path: string, done: BytesDone): void;
   /** Names in a directory, sorted. */
   list(path: string, done: (error: DiskError | null, names: readonly string[]) => void): void;
@@ -84,14 +85,16 @@ export interface Disk {
   syncDirectory(path: string, done: Done): void;
 }
 
-/** Computes the CRC-32 of `bytes` as zlib does, continued from `seed`. Injected, like the disk.
+/** Computes the CRC-32 of `bytes` as zlib does, continued from `seed`. The function is injected,
+ * because this code must not import Node's modules.
  * @returns 0 … 2³²−1. */
 export type Checksum = (bytes: Uint8Array, seed: number) => number;
 
-/** Opens an existing file for reading. */
+/** The options that open an existing file for reading. */
 export const readOnly: OpenOptions = { create: false, write: false, dataSync: false };
 
-/** An asynchronous step. It calls `done` after it has returned. */
+/** One asynchronous step of a sequence of disk operations. A step calls `done` only after it has
+ * returned. */
 export type Step = (done: Done) => void;
 
 /** Runs steps one after the other, up to the first that fails. */
@@ -127,12 +130,12 @@ export class TaskQueue {
   }
 }
 
-/** One step for each item. */
+/** Makes one asynchronous step for each item, to be run by `inSequence`. */
 export function stepsOf<T>(items: Iterable<T>, step: (item: T, done: Done) => void): Step[] {
   return Array.from(items, (item) => (done) => step(item, done));
 }
 
-/** What to do with an open file. */
+/** Returns the asynchronous steps to run on an open file. */
 export type FileSteps = (file: DiskFile) => Iterable<Step>;
 
 /** Runs steps on a file, and closes it in any case. */
@@ -140,7 +143,8 @@ export function useAndClose(file: DiskFile, steps: FileSteps, done: Done): void 
   inSequence(steps(file), (error) => file.close((closeError) => done(error ?? closeError)));
 }
 
-/** Opens an existing file, runs steps on it, and closes it. Writes need a sync. */
+/** Opens an existing file, runs steps on it, and closes it. Steps that write must also sync the
+ * file. */
 export function withFile(
   disk: Disk,
   { path, write }: { readonly path: string; readonly write: boolean },
@@ -174,15 +178,16 @@ export function readFile<T>(
   });
 }
 
-/** The error for a damaged place. The message always has file, offset and entries in the same
- * words, so that one search finds all of them. @param advice what to do, if known */
+/** Creates the error for a damaged part of a file. All such messages give file, offset and entries
+ * in the same wording, so that one search of the logs finds them all. @param advice what to do, if
+ * known */
 export function damageError(damage: DamagedRange, advice = ''): DiskError {
   const { file, offset, entries, reason } = damage;
   const text = `${file}: damaged at byte ${offset}${entriesText(entries)} (${reason})`;
   return { code: 'DAMAGED', message: advice === '' ? text : `${text}; ${advice}`, damage };
 }
 
-/** The lost entries, to append to a message; empty if they are unknown. */
+/** Describes the lost log entries, as a suffix for an error message; empty if they are unknown. */
 export function entriesText(entries: DamagedRange['entries']): string {
   if (entries === null) return '';
   const { first, last } = entries;

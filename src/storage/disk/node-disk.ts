@@ -1,8 +1,8 @@
 /**
- * The real disk. In src/storage, only this file and directory-lock.ts import node:fs. It adds four
- * rules to those of the system: a short write and a failed close are errors; so is a durable write
- * to a file that has lost its name; files have mode 0600 and directories 0700; every error message
- * has operation, path and reason in one line.
+ * The real disk. In src/storage, only this file, directory-lock.ts and store/ import node:fs. This
+ * file adds four rules to the rules of the operating system: a short write and a failed close are
+ * errors; so is a durable write to a file that was deleted or replaced; files have mode 0600 and
+ * directories 0700; every error message has operation, path and reason in one line.
  */
 
 import * as fs from 'node:fs';
@@ -19,14 +19,16 @@ import type {
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = fs.constants;
 
-/** Number of spare open files: enough to create a segment and to read another. */
+/** How many file descriptors are held back for when the process runs out of them: enough to create
+ * a log segment and to read another. */
 const sparesMax = 4;
 
 /** Pause before opening is tried again while too many files are open, milliseconds. */
 const reopenMillis = 100;
 const refillMillis = 1000;
 
-/** Least time between two checks that a file still has its name, milliseconds. */
+/** Least time between two checks that a file being written was not deleted or replaced,
+ * milliseconds. */
 const nameCheckMillis = 100;
 
 /** Callback of an `fs` function that opens something. */
@@ -35,8 +37,9 @@ type Opened<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 /** Options of `NodeDisk`. */
 export interface NodeDiskOptions {
   /**
-   * Called once each time too many files are open, in this process or on the machine. Opening then
-   * waits instead of failing, and closes spare files that are kept open for this.
+   * Called once each time too many files are open, in this process or on the machine. With this
+   * option, opening does not fail in that case: it frees one of a few spare file descriptors, or
+   * waits.
    * @default opening fails
    */
   readonly outOfFiles?: (reason: string) => void;
@@ -50,7 +53,7 @@ export class NodeDisk implements Disk {
     this.#spares = outOfFiles === undefined ? null : new SpareFiles(outOfFiles);
   }
 
-  /** Closes the spare files. */
+  /** Closes the spare file descriptors that are held for when too many files are open. */
   close(): void {
     this.#spares?.close();
   }
@@ -85,8 +88,9 @@ export class NodeDisk implements Disk {
     );
   }
 
-  /** Node's asynchronous `recursive` reports a full disk as ENOENT, and the server would then end
-   * instead of waiting for space. */
+  /** Creates a directory and its parents, one level at a time. Node's asynchronous `recursive`
+   * option reports a full disk as ENOENT, and the server would then exit instead of waiting for
+   * space. */
   makeDirectory(path: string, done: Done): void {
     const make = (then: Done): void => {
       const made: Done = (error) => then(error?.code === 'EEXIST' ? null : error);
@@ -137,7 +141,8 @@ export class NodeDisk implements Disk {
   }
 }
 
-/** Spare open files. One is closed when another file cannot be opened. */
+/** Holds a few spare file descriptors, and closes one of them whenever a file cannot be opened
+ * because too many files are open. */
 class SpareFiles {
   readonly #outOfFiles: (reason: string) => void;
   readonly #open: number[] = [];
@@ -148,7 +153,7 @@ class SpareFiles {
     this.#refill();
   }
 
-  /** Closes a spare file, or waits if there is none, then calls `again`. */
+  /** Closes a spare file, or waits a moment if no spare is left, then calls `again`. */
   make(error: Error, again: () => void): void {
     if (this.#refilling === null) {
       this.#outOfFiles(error.message);
@@ -222,13 +227,15 @@ class NodeFile implements DiskFile {
     fs.close(this.#descriptor, reporting('close', this.path, done));
   }
 
-  /** The system goes on writing to a file that was deleted or moved, but a restart would not find
-   * the data. SQLite makes the same check (SQLITE_READONLY_DBMOVED). */
+  /** Fails if this file's path no longer leads to the open file. The system goes on writing to a
+   * file that was deleted or moved, but a restart would not find the data. SQLite makes the same
+   * check (SQLITE_READONLY_DBMOVED). */
   #checkName(done: Done): void {
     if (!this.#isDurable || performance.now() < this.#nextCheckAt) return done(null);
     fs.fstat(this.#descriptor, { bigint: true }, (failed, own) => {
       fs.stat(this.path, { bigint: true }, (error, named) => {
-        // Other errors prove nothing, and the write has succeeded.
+        // Only ENOENT or a different inode shows that the file is gone. Another error of `stat`
+        // must not fail a write that has succeeded.
         if (error ? error.code === 'ENOENT' : !failed && own.ino !== named.ino) {
           const message = `write ${this.path}: the file was deleted or replaced while in use`;
           return done({ code: 'ESTALE', message });
@@ -239,7 +246,8 @@ class NodeFile implements DiskFile {
     });
   }
 
-  /** The system may return fewer bytes than requested (a signal, 2 GiB). Only 0 means the end. */
+  /** Reads until `into` is full or the file ends. One system call may return fewer bytes than
+   * requested (after a signal, or above 2 GiB). Only a count of 0 means the end of the file. */
   #readFrom(into: Uint8Array, filled: number, position: number, done: BytesDone): void {
     const wanted = into.length - filled;
     fs.read(this.#descriptor, into, filled, wanted, position + filled, (error, count) => {
@@ -257,7 +265,8 @@ function failure(operation: string, path: string, error: NodeJS.ErrnoException):
   return { code, message: `${operation} ${path}: ${code} ${reason}` };
 }
 
-/** The callback of an operation without a result. */
+/** Adapts `done` to the callback of an `fs` function without a result, and converts Node's error to
+ * a `DiskError`. */
 function reporting(operation: string, path: string, done: Done): fs.NoParamCallback {
   return (error) => done(error ? failure(operation, path, error) : null);
 }

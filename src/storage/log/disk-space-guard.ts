@@ -1,8 +1,9 @@
 /**
- * Provides disk space for the log. It creates the next segment and a reserve, and handles a full
- * disk (ENOSPC, EDQUOT). On a full disk, writes wait instead of failing. The reserve is used for
- * them, the watcher is notified, and every few seconds the guard tries again until there is space.
- * No restart is needed. Any other error is reported to the log, and is fatal.
+ * Provides disk space for the log. It creates the next segment and a reserve (a file of zeros that
+ * holds space for emergencies), and handles a full disk (ENOSPC, EDQUOT). On a full disk, writes
+ * wait instead of failing. The reserve is used for them, the watcher is notified, and every few
+ * seconds the guard tries again until there is space. No restart is needed. Any other error is
+ * reported to the log, and is fatal.
  *
  * The log needs no new space to go on: where a file cannot be created, an old segment is filled
  * with zeros and takes its place. Free pages in the store's file can stand in for the reserve.
@@ -33,13 +34,14 @@ import type { Shortage } from './log-store.js';
 /** How often the guard checks for free space during a shortage, milliseconds. */
 const checkMillis = 2000;
 
-/** Time from opening a log to creating its next segment and its reserve, milliseconds. A starting
- * server has more urgent writes. */
+/** Time from opening a log to creating its next segment and its reserve file, milliseconds. A
+ * starting server has more urgent writes. */
 const reserveAfterMillis = 5000;
 
 /**
- * The pause doubles up to this, milliseconds, if the disk reports free space but has none (a
- * quota). Each try fills the space that is left, and so takes it from others for a moment.
+ * The longest pause between two tries to create a file, milliseconds. The pause doubles while the
+ * disk reports free space but writes fail, as under a quota. Each try fills the remaining space,
+ * and so takes it from other programs for a moment.
  */
 const checkMillisMax = 60_000;
 
@@ -47,7 +49,8 @@ const checkMillisMax = 60_000;
 export interface DiskSpaceGuardOptions {
   readonly directory: string;
   readonly segmentBytesMax: number;
-  /** See `WalOptions`. */
+  /** Whether to keep a reserve file, and to wait for space on a full disk. If false, a full disk is
+   * fatal. */
   readonly waitsForDiskSpace: boolean;
 }
 
@@ -57,7 +60,8 @@ export interface DiskSpaceGuardDeps {
   readonly clock: Clock;
   /** Called when the log has to wait for space. */
   readonly stuck: () => void;
-  /** Called on a fatal disk error in a shortage, which the log itself might not notice. */
+  /** Called on a fatal disk error while the disk is full. The log itself may not be writing then,
+   * and so might not notice the error. */
   readonly failed: (error: DiskError) => void;
 }
 
@@ -68,7 +72,8 @@ export interface DiskSpaceGuardStart {
   readonly hasReserve: boolean;
 }
 
-/** Name of the reserve in the directory of the log. */
+/** Name of the file of zeros, in the log's directory, that holds space for when the disk is
+ * full. */
 export const reserveName = 'reserve';
 
 type FileDone = ResultDone<DiskFile>;
@@ -80,46 +85,50 @@ type MakeZeros = (name: string, done: Done) => void;
 export class DiskSpaceGuard {
   readonly #options: DiskSpaceGuardOptions;
   readonly #deps: DiskSpaceGuardDeps;
-  /** The next segment. It is created as soon as the current one begins, so that the log has two
-   * files to alternate between whenever the disk fills. */
+  /** The next segment. It is created as soon as the log begins the current segment, so that the log
+   * has two files to alternate between whenever the disk fills. */
   #spare: 'none' | 'preparing' | DiskFile = 'none';
   /**
-   * Space for a full disk: a file of zeros beside the segments, as long as one of them. On a full
-   * disk it becomes the next segment, which needs no new space, or it is deleted to free space for
-   * other files. So a server with a full disk can still write terms, votes and truncations.
-   * `busy`: it is being made, used or removed.
+   * The state of the reserve, which is a file of zeros beside the segments, as long as a segment.
+   * On a full disk it becomes the next segment, which needs no new space, or it is deleted to free
+   * space for other files. So a server with a full disk can still write terms, votes and
+   * truncations. `busy`: it is being made, used or removed.
    *
-   * Invariant: a file with its name is complete and on disk (`writeWhole`).
+   * Invariant: a file named `reserve` is complete and on disk (`writeWhole`).
    */
   #reserve: 'none' | 'busy' | 'there';
   #nextSegmentId: number;
   #shortage: Shortage | null = null;
   #watcher: ((shortage: Shortage | null) => void) | null = null;
-  /** Set while the log waits for its next segment. */
+  /** The callback of the log while it waits for its next segment; null: the log is not waiting. */
   #segmentWaiter: FileDone | null = null;
-  /** Repeats a write that found no space. */
+  /** Repeats the log's write that failed on a full disk; null: no write is waiting. */
   #retryWrite: (() => void) | null = null;
-  /** Why a file could not be created, except for lack of space. Reported when the log needs one. */
+  /** The error, other than lack of space, with which creating a file has failed. The log gets this
+   * error when it asks for its next segment. */
   #error: DiskError | null = null;
   #timer: Timer | null = null;
   #pauseMillis = checkMillis;
-  /** The log will soon need its next segment. */
+  /** True once the log has announced that it will soon need its next segment, until it gets that
+   * segment. */
   #isSpareDue = false;
-  /** Why the next segment or the reserve could not be created; null once both exist. */
+  /** The out-of-space error from creating the next segment or the reserve file; null once both
+   * files exist. */
   #noSpace: DiskError | null = null;
-  /** Free pages in the store's file, bytes. */
+  /** The size of the free pages within the LMDB store's file, as last reported, bytes. */
   #freePagesBytes = 0;
-  /** A write of the log has found no space since the reserve was made. The file system may copy on
-   * write, and then free pages are of no use. */
+  /** True if a write of the log has failed for lack of space since the reserve was created. The log
+   * only overwrites existing space, so the file system may be copy-on-write. Free pages in the
+   * store's file are then of no use. */
   #hasWriteFailed = false;
   #isStuck = false;
-  /** The reserve is becoming the next segment. */
+  /** True while the reserve file is being renamed to the next segment. */
   #isReserveGiven = false;
-  /** The store waits for space. */
+  /** True while a write to the LMDB store waits for disk space. */
   #isStoreWaiting = false;
   #isQueryingSpace = false;
   #isStopped = false;
-  /** Set by `close`, which waits for the operations in progress. */
+  /** The callback of `close`, while `close` waits for the file operations in progress. */
   #closed: (() => void) | null = null;
 
   constructor(
@@ -140,23 +149,24 @@ export class DiskSpaceGuard {
     return this.#isStuck;
   }
 
-  /** See `LogStore.lacksSegment`. */
+  /** Whether the next segment is missing because the disk had no space for it. */
   get lacksSegment(): boolean {
     return this.#noSpace !== null && this.#spare === 'none';
   }
 
-  /** Sets the watcher. It receives a shortage when it begins, or at once if there is one, and null
-   * when it ends. */
+  /** Sets the callback that is told about a shortage of disk space. It gets the shortage when one
+   * begins, or at once if the disk is already full, and null when the shortage ends. */
   watch(watcher: (shortage: Shortage | null) => void): void {
     this.#watcher = watcher;
     if (this.#shortage !== null) watcher(this.#shortage);
   }
 
-  /** The log will soon need its next segment. A shortage begins if there is no space for it. */
+  /** Announces that the log will soon need its next segment, and creates that file. If there is no
+   * space for the file, a shortage is reported. */
   prepare(): void {
     this.#isSpareDue = true;
     if (this.#spare !== 'none' || this.#error !== null || this.#isStopped) return;
-    // After a lack of space, `#check` tries again.
+    // If the disk was found full before, do not try again now: the timer of `#check` does that.
     if (this.#noSpace !== null || this.#shortage !== null) this.#updateShortage();
     else this.#makeSpare(this.#writeZeros);
   }
@@ -183,8 +193,9 @@ export class DiskSpaceGuard {
     return true;
   }
 
-  /** Deletes the reserve to make space for a small file that is needed to delete large ones. The
-   * reserve is created again later. @param done receives whether there was one. */
+  /** Deletes the reserve to make space for a small file, such as the manifest, that must be written
+   * before large files can be deleted. The reserve is created again later. @param done receives
+   * whether a reserve existed. */
   freeSpace(done: (wasThere: boolean) => void): void {
     if (this.#reserve !== 'there' || this.#isStopped) return done(false);
     this.#removeReserve(() => {
@@ -194,7 +205,8 @@ export class DiskSpaceGuard {
     });
   }
 
-  /** See `LogStore.reportShortage`. */
+  /** Notes that the LMDB store has found the disk full, or with null that it has space again. On a
+   * full disk, the reserve file is deleted for the store. */
   reportShortage(error: DiskError | null): void {
     if (this.#isStopped) return;
     this.#isStoreWaiting = error !== null;
@@ -203,7 +215,8 @@ export class DiskSpaceGuard {
     this.freeSpace(() => {});
   }
 
-  /** See `LogStore.reportFreePages`. */
+  /** Notes how many bytes of free pages the LMDB store has in its file. Enough free pages make up
+   * for a missing reserve file. */
   reportFreePages(bytes: number): void {
     this.#freePagesBytes = bytes;
     this.#updateShortage();
@@ -221,7 +234,8 @@ export class DiskSpaceGuard {
     const reuse: MakeZeros = (name, made) => {
       recycleFile(this.#deps.disk, path, { directory, name, bytes: segmentBytesMax }, made);
     };
-    // The reserve comes second, and not while the store waits for the space.
+    // The next segment has priority over the reserve. And while the store waits for space, the old
+    // segment must be deleted to free some, not kept as the reserve.
     const mayBeReserve = typeof this.#spare === 'object' && !this.#isStoreWaiting;
     if (this.#spare === 'none' && !this.#isReserveGiven) this.#makeSpare(reuse, done);
     else if (this.#reserve === 'none' && mayBeReserve) this.#makeReserve(reuse, done);
@@ -229,7 +243,7 @@ export class DiskSpaceGuard {
     return true;
   }
 
-  /** Stops all further tries. */
+  /** Stops all retries and checks for free space, and forgets the write that waits. */
   stop(): void {
     this.#isStopped = true;
     this.#segmentWaiter = null;
@@ -247,7 +261,8 @@ export class DiskSpaceGuard {
 
   // ---- what the log waits for ----
 
-  /** Gives the log its next segment, if it waits for one and there is a way to get it. */
+  /** Gives the log its next segment, if the log is waiting. Creates the segment or uses the reserve
+   * where necessary. */
   #serve(): void {
     const waiter = this.#segmentWaiter;
     if (waiter === null) return;
@@ -263,7 +278,7 @@ export class DiskSpaceGuard {
     this.#getStuck();
   }
 
-  /** Turns the reserve into the next segment. After an error it may be gone too. */
+  /** Turns the reserve into the next segment. After an error, the reserve counts as lost. */
   #giveReserve(waiter: FileDone): void {
     const { disk } = this.#deps;
     const { directory } = this.#options;
@@ -284,7 +299,8 @@ export class DiskSpaceGuard {
     });
   }
 
-  /** The reserve was used or deleted. Continues what had to wait for that. */
+  /** Called after the reserve file was used or deleted. Repeats a waiting write, and schedules the
+   * next check for space. */
   #reserveSpent(): void {
     if (this.#shortage !== null) this.#checkLater();
     this.#tryAgain();
@@ -353,7 +369,8 @@ export class DiskSpaceGuard {
     }
   }
 
-  /** Whether the store has as much space in its own file as the reserve would give it. */
+  /** Whether the LMDB store has as much free space within its own file as deleting the reserve
+   * would give it. */
   get #hasFreePages(): boolean {
     return !this.#hasWriteFailed && this.#freePagesBytes >= this.#options.segmentBytesMax;
   }
@@ -368,32 +385,37 @@ export class DiskSpaceGuard {
 
   #check(): void {
     if (this.#retryWrite !== null) {
-      // Repeating the write shows whether there is space. Files are created at the next look.
+      // Repeating the write shows whether there is space. Missing files are created at the next
+      // check, so that they do not take the space from the write.
       this.#checkLater();
       this.#tryAgain();
     } else this.#refill();
   }
 
-  /** Creates the next missing file, or ends the shortage if none is missing. */
+  /** Creates the next segment or the reserve, whichever is missing, or ends the shortage if both
+   * exist. */
   #refill(): void {
     const { disk } = this.#deps;
     const { directory, segmentBytesMax, waitsForDiskSpace } = this.#options;
     if (!waitsForDiskSpace || this.#isStopped || this.#isQueryingSpace) return;
     if (this.#retryWrite !== null || this.#error !== null) return;
     if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#checkLater();
-    // Free space goes to the store first, unless the log waits for it.
+    // While the store waits for space, creating a file here would take that space away. Only a log
+    // that waits for its next segment has priority.
     if (this.#isStoreWaiting && this.#segmentWaiter === null) return this.#checkLater();
     const wantsSpare = this.#spare === 'none';
     const wantsReserve = this.#reserve === 'none';
     if (!wantsSpare && !wantsReserve) return this.#updateShortage();
-    // Wait until a shortage can end, to leave some space to others. A waiting log needs one file.
+    // During a shortage, wait until both missing files fit. Creating just one would not end the
+    // shortage, and would take the last space from others. A waiting log needs only one file.
     const needsBoth = wantsSpare && wantsReserve && this.#shortage !== null && !this.#hasFreePages;
     const wanted = (needsBoth && this.#segmentWaiter === null ? 2 : 1) * segmentBytesMax;
     this.#isQueryingSpace = true;
     disk.space(directory, (error, space) => {
       this.#isQueryingSpace = false;
       if (this.#isStopped) return;
-      // Meanwhile the log may have continued, with the reserve as its next segment.
+      // During the query, the log may have begun to create its next segment, or to use the reserve
+      // as that segment. Creating a file now would collide with that.
       if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#checkLater();
       if (error === null && space < wanted) {
         this.#pauseMillis = checkMillis;
@@ -406,7 +428,8 @@ export class DiskSpaceGuard {
 
   // ---- the files ----
 
-  /** @param make null: the file exists already, all zeros, and only has to be opened. */
+  /** Creates and opens the next segment.
+   * @param make null: the file exists already, all zeros, and only has to be opened. */
   #makeSpare(make: MakeZeros | null, done?: () => void): void {
     assert(!this.#isReserveGiven, 'the reserve becomes the segment that is to be made');
     assert(this.#spare === 'none', 'a second spare segment');
@@ -456,12 +479,13 @@ export class DiskSpaceGuard {
     });
   }
 
-  /** Ends `close` if no operation is in progress any more. @returns whether it was called. */
+  /** Ends `close` if no operation is in progress any more. @returns whether `close` has been
+   * called. */
   #maybeFinishClose(): boolean {
     const [closed, spare] = [this.#closed, this.#spare];
     if (closed === null) return false;
     if (spare === 'preparing' || this.#reserve === 'busy') return true;
-    // The spare contains only zeros, so a failed close loses nothing.
+    // The prepared next segment contains only zeros, so a failed close loses nothing.
     if (spare === 'none') closed();
     else spare.close(() => closed());
     return true;

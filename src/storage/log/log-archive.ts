@@ -1,8 +1,9 @@
 /**
- * The archive of a log: entries up to its base, in segments that are kept only for their stream
- * records. A start does not read them. The first read of a segment scans it for its batches, and
- * the indexes of recently used segments stay in memory. Damage here only affects records. It is
- * reported to their readers, and the log itself remains intact.
+ * The archive of a log: entries that compaction has removed from the Raft log, in segments that are
+ * kept only for their stream records. A starting server does not read these segments. The first
+ * read of a segment scans it for its batches, and the indexes of recently used segments stay in
+ * memory. Damage here only affects records. It is reported to their readers, and the log itself
+ * remains intact.
  */
 
 import { assert } from '../../base/assert.js';
@@ -21,11 +22,12 @@ interface ArchiveDeps extends SegmentFiles {
   readonly disk: Disk;
 }
 
-/** Number of archived ranges whose index stays in memory. One takes kilobytes, or 2 MB if all
- * batches have the smallest size. */
+/** Number of archived segments whose index stays in memory. An index takes kilobytes, or 2 MB if
+ * all batches have the smallest size. */
 const cachedMax = 16;
 
-/** The index of a range, the damage found in it, or the callbacks that wait for either. */
+/** The cached result of scanning an archived segment: its index, or the damage that was found.
+ * During the scan, the callbacks that wait for the result. */
 type CachedIndex =
   | { readonly index: SegmentIndex }
   | { readonly error: DiskError }
@@ -35,9 +37,9 @@ type CachedIndex =
 export class LogArchive {
   readonly #deps: ArchiveDeps;
   #ranges: readonly ArchivedSegment[];
-  /** By segment id, in the order of last use. */
+  /** The results of scans by segment id, the least recently used first. */
   readonly #cache = new Map<number, CachedIndex>();
-  /** The lengths of the files, which never change. */
+  /** Caches the size of each archived file, bytes. Archived files never change. */
   readonly #sizes = new WeakMap<ArchivedSegment, number>();
 
   constructor(ranges: readonly ArchivedSegment[], deps: ArchiveDeps) {
@@ -78,7 +80,8 @@ export class LogArchive {
     return this.#find(index) !== null;
   }
 
-  /** See `LogStore.readRecords`. The first entry must be within an archived range. */
+  /** Reads archived entries for their stream records, as `LogStore.readRecords` describes. The
+   * first wanted entry must be within an archived range. */
   read(wanted: WantedEntries, done: RecordsDone): void {
     const range = this.#find(wanted.indexes[0] as Index);
     assert(range !== null, 'the archive is asked for what it holds');
@@ -114,7 +117,7 @@ export class LogArchive {
     this.#cache.set(segmentId, { waiting });
     scanArchived(range, this.#deps, (error, index) => {
       if (index !== null) this.#remember(segmentId, { index });
-      // Other errors may pass, so they are not remembered.
+      // Only damage is cached. Other errors may be transient, so the next read scans again.
       else if (error?.code === 'DAMAGED') this.#remember(segmentId, { error });
       else this.#cache.delete(segmentId);
       for (const each of waiting) each(error, index);
@@ -122,7 +125,7 @@ export class LogArchive {
   }
 
   #remember(segmentId: number, cached: CachedIndex): void {
-    // The range may have been removed meanwhile.
+    // The segment may have left the archive during the scan, and must not return to the cache.
     if (!this.#cache.has(segmentId)) return;
     this.#cache.set(segmentId, cached);
     for (const [oldest, held] of this.#cache) {

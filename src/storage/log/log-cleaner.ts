@@ -1,13 +1,14 @@
 /**
  * Removes the beginning of an open log. It writes a manifest without the old segments. Then it
- * deletes them, or keeps them as archive if they have stream records. It also replaces files of the
- * archive by a copy of their records. The log continues meanwhile, and never waits for this.
+ * deletes these segments, or keeps them as the archive if they have stream records. It also
+ * replaces files of the archive by a copy of their records. The log continues meanwhile, and never
+ * waits for this.
  *
  * Invariants: a segment is deleted only when a manifest without it is on disk, and is named by a
  * manifest only when it is on disk. The newest segment with a batch is never removed, because it
- * has term and vote. Only one change of the files runs at a time. On a full disk the log reuses a
- * segment in place of deleting it. A read that overlaps with that fails, and `moves` makes the
- * reader repeat it.
+ * has the current term and vote. Only one change of the files runs at a time. On a full disk the
+ * log reuses a segment in place of deleting it. A read of a segment that is being reused fails. The
+ * reader then sees that `moves` has changed, and repeats the read.
  */
 
 import { assert } from '../../base/assert.js';
@@ -39,37 +40,42 @@ export interface LogCleanerDeps extends SegmentFiles {
   readonly log: Log;
   readonly options: Required<WalOptions>;
   readonly meters?: Meters | undefined;
-  /** Deletes the reserve to free space. @param done receives whether there was one. */
+  /** Deletes the reserve file to free disk space. @param done receives whether a reserve
+   * existed. */
   readonly freeSpace: (done: (wasThere: boolean) => void) => void;
-  /** See `DiskSpaceGuard.recycle`. */
+  /** Offers an old segment for reuse on a full disk (`DiskSpaceGuard.recycle`). Returns false if
+   * the segment is not needed, and then does not call `done`. */
   readonly recycle: (path: string, bytes: number, done: () => void) => boolean;
 }
 
 /** The part of a log that is not archived. */
 export interface LiveLog {
   readonly index: LogIndex;
-  /** The newest segment with a batch. */
+  /** The id of the newest segment that contains a batch. It has the current term and vote, so it
+   * must stay. */
   readonly newestSegment: number;
 }
 
 /** Compacts one log. */
 export class LogCleaner implements Archive {
   readonly archive: LogArchive;
-  /** Number of changes that removed, archived or replaced segments. */
+  /** Counts the changes that removed, archived or replaced segments. A reader repeats a failed read
+   * if this number has changed meanwhile. */
   moves = 0;
   readonly #deps: LogCleanerDeps;
   #manifest: Manifest;
-  /** The current base. It is ahead of the manifest while that is being written, and while there is
-   * no segment to remove. */
+  /** The position up to which the log is compacted. It is ahead of the manifest's base while a new
+   * manifest is being written, and while no whole segment can be removed. */
   #base: LogBase;
   /** Runs the changes of the files, one at a time. */
   readonly #changes = new TaskQueue();
   #isClosed = false;
-  /** The file that the cleaner is writing, and the id of the newest such file. */
+  /** The new archive file into which records are being copied; null: no copy is in progress. */
   #copy: ForeignSegments | null = null;
+  /** The segment id of the newest archive file that was created as a copy. */
   #lastCleaned: number;
 
-  /** @param manifest the current one; `firstManifest` if there is none on disk. */
+  /** @param manifest the log's manifest; `firstManifest` if there is no manifest on disk. */
   constructor(manifest: Manifest, deps: LogCleanerDeps) {
     this.#manifest = manifest;
     this.#base = manifest.base;
@@ -83,14 +89,16 @@ export class LogCleaner implements Archive {
     return this.#base;
   }
 
-  /** Ranges in files that a log with this base does not need. */
+  /** The ranges of entries in the files that the log would not need after a compaction up to
+   * `base`, including the archive. */
   rangesUpTo(base: Index, live: LiveLog): readonly SegmentRange[] {
     const segments = live.index.segments();
     const closed = segments.slice(0, firstLive(base, segments, live));
     return [...this.archive.ranges, ...closed.filter(({ first, last }) => first <= last)];
   }
 
-  /** See `LogStore.compact`. */
+  /** Removes the log up to `base`, and archives the segments for which `holdsRecords` is true.
+   * `LogStore.compact` has the details. */
   compact(
     base: LogBase,
     live: LiveLog,
@@ -138,7 +146,7 @@ export class LogCleaner implements Archive {
     this.#deps.freeSpace(done);
   }
 
-  /** Begins no more changes, and calls `done` when none runs any more. */
+  /** Rejects further changes of the files, and calls `done` when the queued changes have ended. */
   close(done: () => void): void {
     this.#enqueue((ended) => {
       this.#closeCopy();
@@ -147,7 +155,7 @@ export class LogCleaner implements Archive {
     this.#isClosed = true;
   }
 
-  /** Runs `change` after all earlier ones, and passes its result to `done`. */
+  /** Runs `change` after all earlier changes of the files, and passes its result to `done`. */
   #enqueue<Result extends unknown[]>(
     change: (ended: (...result: Result) => void) => void,
     done: (...result: Result) => void,
@@ -182,7 +190,8 @@ export class LogCleaner implements Archive {
     });
   }
 
-  /** See `ArchiveCopy.commit`. A compaction may have deleted some of the sources meanwhile. */
+  /** Replaces the archive files `sources` by their copy `written` in the manifest, and deletes
+   * them. A compaction may have deleted some of the sources meanwhile. */
   #replace(
     sources: readonly SegmentRange[],
     written: readonly ArchivedSegment[],
@@ -215,8 +224,12 @@ export class LogCleaner implements Archive {
     this.archive.replace(manifest.archive);
   }
 
-  /** A manifest may have its name although saving it failed. Then the log continues with it, but
-   * the sources stay, because a power cut may bring the old one back. */
+  /**
+   * Finds out which manifest is in place after a failed save, because the rename may have
+   * succeeded. If the new manifest is in place, the log uses it, but keeps the replaced files: a
+   * power cut may bring the old manifest back. If the old manifest is in place, the copy is
+   * deleted.
+   */
   #resolveFailedSave(manifest: Manifest, done: () => void): void {
     readManifest(this.#deps, (_error, found) => {
       const isNamed = found?.archive.some(({ segmentId }) => segmentId === this.#lastCleaned);
@@ -226,7 +239,8 @@ export class LogCleaner implements Archive {
     });
   }
 
-  /** The file may not exist. If it stays, the next opening deletes it. */
+  /** Deletes an unfinished copy of archive files. Errors are ignored: the file may not exist, and
+   * the next opening of the log deletes a leftover. */
   #deleteCopy(done: () => void): void {
     this.#closeCopy();
     this.#deps.disk.remove(segmentPath(this.#deps.directory, this.#lastCleaned), () => done());
@@ -237,7 +251,8 @@ export class LogCleaner implements Archive {
     this.#copy = null;
   }
 
-  /** A full disk may not even have space for the manifest. Then the reserve is deleted for it. */
+  /** Writes the manifest. If the disk is too full even for that, and the change will free space,
+   * deletes the reserve file and tries again. */
   #save(manifest: Manifest, willFree: boolean, done: Done): void {
     saveManifest(this.#deps, manifest, (error) => {
       if (error === null || !willFree || !isOutOfSpace(error)) return done(error);
@@ -276,7 +291,8 @@ export class LogCleaner implements Archive {
   }
 }
 
-/** Position in `segments` of the first one that a log with this base needs. */
+/** The position in `segments` of the first segment that the log needs after a compaction up to
+ * `base`. */
 function firstLive(base: Index, segments: readonly SegmentRange[], live: LiveLog): number {
   return segments.findIndex(({ segmentId, last }) => {
     return last > base || segmentId === live.newestSegment;

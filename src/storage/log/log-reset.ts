@@ -1,8 +1,8 @@
 /**
  * Creates the first segment of a log, when the log is created and when it starts over after a
- * snapshot. `firstContent` returns its contents: the header sector, and one batch with term and
- * vote. In a new log, this batch also has the base. A log that starts over has its base in the
- * manifest.
+ * snapshot. `firstContent` returns the segment's contents: the header sector, and one batch with
+ * term and vote. In a new log, this batch also has the base: the index, term and configuration
+ * before the first entry. A log that starts over has its base in the manifest.
  *
  * `beginAnew` starts a log over, once a manifest with `begins` is on disk. It removes the old
  * segments, creates the first new one, and clears `begins`. After a crash, the next opening repeats
@@ -38,7 +38,8 @@ export interface LogContext {
   readonly deps: WalDeps;
 }
 
-/** Creates the first segment of a log whose manifest has `begins`. @param names its files. */
+/** Creates the first segment of a log whose manifest has `begins`. @param names the files in the
+ * log's directory. */
 export function beginAnew(
   names: readonly string[],
   manifest: Manifest,
@@ -61,7 +62,8 @@ export function beginAnew(
     (next) => file.write([whole.content], 0, next),
     (next) => file.sync(next),
   ];
-  // The reserve is renamed first, because a file with its name must contain only zeros.
+  // The reserve gets a temporary name before it is written to. After a crash, a file named
+  // `reserve` must contain only zeros.
   const useReserve: Step[] = [
     (next) => disk.rename(reserve, prepared, next),
     (next) => withFile(disk, { path: prepared, write: true }, write, next),
@@ -82,21 +84,24 @@ export function beginAnew(
 /** What the first segment of a log contains. */
 export interface FirstSegment {
   readonly segmentId: number;
-  /** Number of its first batch. */
+  /** The sequence number of the segment's first batch. */
   readonly sequence: number;
-  /** Null if the manifest has it. */
+  /** The index, term and configuration before the log's first entry; null if the manifest holds
+   * them instead. */
   readonly base: LogBase | null;
   readonly hardState: HardState;
 }
 
-/** The start of the segment. The rest is zeros. */
+/** Encodes the header and the first batch of a log's first segment. The rest of that file is
+ * zeros. */
 export function firstContent(
   owner: LogOwner,
   { segmentId, sequence, base, hardState }: FirstSegment,
   checksum: Checksum,
 ): Uint8Array {
   const builder = new WriteBuilder(owner, checksum);
-  // The segment gets its name only when it is on disk, with its header.
+  // `durableEnd` can already include the header, because the segment gets its final name only when
+  // all of it is on disk.
   builder.begin({ segmentId, offset: 0, durableEnd: sectorBytes, sequence, previousEnd: 0 });
   if (base !== null) builder.setBase(base);
   builder.setHardState(hardState);

@@ -15,7 +15,8 @@ import type { DamagedRange, DiskError, Done } from '../disk/disk.js';
 /** Default length of a segment, bytes. */
 export const segmentBytesMaxDefault = 64 * 1024 * 1024;
 
-/** A write of the core: truncates from `truncateFrom` on, then stores hard state and entries. */
+/** One write that the Raft core asks for: truncate the log from `truncateFrom` on, then store the
+ * hard state (term and vote) and the entries. */
 export interface LogAppend {
   readonly truncateFrom: Index | null;
   readonly hardState: HardState | null;
@@ -31,19 +32,23 @@ export interface IndexRange {
 /** The state of a log, as read from disk when it was opened. */
 export interface RecoveredLog {
   readonly hardState: HardState;
-  /** The base of the cluster's first log: the bootstrap record. New members have it too. */
+  /** The base of the cluster's very first log, with the configuration that the cluster was created
+   * with. Members that joined later have it too. */
   readonly origin: LogBase;
-  /** The current base of the log: `origin`, or the last entry of a snapshot. */
+  /** The position before the log's first entry: `origin`, or the last entry that a compaction or a
+   * snapshot has replaced. */
   readonly base: LogBase;
-  /** The terms of all entries after the base: first index and term of each run of equal terms. */
+  /** The terms of all entries in the log: the first index and the term of each run of entries with
+   * equal terms. */
   readonly termRuns: readonly TermRun[];
-  /** Every configuration entry after the base, in order. */
+  /** Every configuration entry in the log, in order. */
   readonly configurations: readonly ConfigurationAt[];
   /** Last index in the log; `base.index` when it is empty. */
   readonly lastIndex: Index;
   /** The newest entries, up to `lastIndex`, limited by `tailBytesMax`. */
   readonly tail: readonly Entry[];
-  /** Bytes cut as a torn tail (never acknowledged), 0 when the log ended cleanly. */
+  /** Bytes of an incomplete last write (a torn tail) that opening has cut off. They were never
+   * acknowledged. 0: the log ended cleanly. */
   readonly tornBytes: number;
 }
 
@@ -69,23 +74,24 @@ export interface Shortage {
 /** The duration of all writes since the log was opened, including the write in flight so far. */
 export interface WriteTimes {
   readonly count: number;
-  /** Sum, milliseconds, without the time in which the process was held up. */
+  /** The total duration of the writes, milliseconds, without the time in which the process itself
+   * was busy or paused. */
   readonly millis: number;
 }
 
 /** Damage that was found while the log was in use. */
 export interface ScrubFinding extends DamagedRange {
-  /** `log`: a start reads the file, and would fail. `records`: the file is kept only for its stream
-   * records. */
+  /** What the damage affects. `log`: a file that the server reads when it starts, so the next start
+   * would fail. `records`: an archived file that is kept only for its stream records. */
   readonly kind: 'log' | 'records';
 }
 
 /** The progress of scrubbing. */
 export interface ScrubStatus {
-  /** Bytes read in this round, of `total`. */
+  /** Bytes read so far in the current pass over all files, out of `total`. */
   readonly bytes: number;
   readonly total: number;
-  /** Completed rounds since the process started. */
+  /** The number of complete passes over all files since the process started. */
   readonly rounds: number;
 }
 
@@ -93,7 +99,7 @@ export interface ScrubStatus {
 export interface ScrubListener {
   /** Called when damage is found, and again in each round that still finds it. */
   found(finding: ScrubFinding): void;
-  /** All files were read. */
+  /** Called when a pass over all files has ended. */
   roundEnded(): void;
 }
 
@@ -110,35 +116,38 @@ export type ReadDone = (error: DiskError | null, entries: readonly Entry[]) => v
 /** Callback of `LogStore.readRecords`. */
 export type RecordsDone = (error: DiskError | null, entries: readonly (Entry | null)[]) => void;
 
-/** A file that is kept only for its records. */
+/** An old log segment that is kept only for the stream records in its entries. */
 export interface ArchiveFile extends IndexRange {
   readonly segmentId: number;
-  /** Its length; 0 if that cannot be read. */
+  /** The size of the file, bytes; 0 if the size cannot be read. */
   readonly bytes: number;
-  /** Only in a file of the cleaner: the estimated bytes of its records when it was written. */
+  /** Set only if the file was made by copying the remaining records of older files: the estimated
+   * bytes of its records at that time. */
   readonly recordBytes?: number;
 }
 
-/** The archive and its disk at one moment. */
+/** The archived log segments and the free disk space at one moment. */
 export interface ArchiveSurvey {
-  /** In the order of the log. */
+  /** The archived files, in the order of their entries. */
   readonly files: readonly ArchiveFile[];
-  /** The length of a segment, and of the reserve. */
+  /** The size of a log segment, and so also of the reserve file, bytes. */
   readonly segmentBytes: number;
-  /** A hint, because it ignores quotas; infinite if it is unknown. */
+  /** Free space on the disk, bytes; infinite if unknown. It is only a hint, because it ignores
+   * quotas. */
   readonly freeBytes: number;
 }
 
-/** A new file for the archive. One call at a time. Once the log is closing, calls never end. */
+/** A new archive file, into which the remaining records of older files are copied. Only one call
+ * may be in progress at a time. Once the log is closing, new calls never call back. */
 export interface ArchiveCopy {
   /** Bytes written so far. */
   readonly bytes: number;
   /** Adds entries in ascending order. After an error only `abandon` is allowed. */
   add(entries: readonly Entry[], done: Done): void;
   /**
-   * Replaces neighbouring files by this one, in one step that survives a power cut, and deletes
-   * them. Reads in progress continue. After an error the old files stay.
-   * @param recordBytes see `ArchiveFile`.
+   * Replaces neighbouring files of the archive by this copy, in one step that survives a power cut,
+   * and deletes them. Reads in progress continue. After an error the old files stay.
+   * @param recordBytes the estimated bytes of the records in the copy.
    * @param done receives the number of bytes deleted.
    */
   commit(
@@ -146,26 +155,31 @@ export interface ArchiveCopy {
     recordBytes: number,
     done: (error: DiskError | null, freedBytes: number) => void,
   ): void;
-  /** Deletes the file. */
+  /** Gives up the copy, and deletes its file. */
   abandon(done: () => void): void;
 }
 
-/** The files before the log, as the cleaner uses them. */
+/** The old segments that are kept only for their stream records.
+ * replica/compaction/segment-cleaner.ts uses this interface to rewrite them without their trimmed
+ * records. */
 export interface Archive {
   survey(done: (survey: ArchiveSurvey) => void): void;
-  /** Only one copy may exist at a time. Compactions continue meanwhile. */
+  /** Starts a new archive file. Only one such copy may exist at a time. Compactions continue
+   * meanwhile. */
   beginCopy(): ArchiveCopy;
-  /** Deletes the log's reserve, so that a copy fits on a full disk. It is created again later. */
+  /** Deletes the log's reserve file, so that a copy fits on a full disk. The reserve is created
+   * again later. */
   releaseReserve(done: (wasThere: boolean) => void): void;
 }
 
 /** An open log. */
 export interface LogStore {
   /**
-   * Writes a batch. Batches reach the disk in the order given. Those that arrive while a write is
-   * in flight share the next one (group commit). `done` is called when this batch and all earlier
-   * ones are on disk. On a full disk, this waits for space (`watchSpace`). Any other failed write
-   * or sync is fatal: it calls `onFatal` of `WalDeps` once, and no `done` is called any more.
+   * Appends to the log. Requests reach the disk in the order given. Requests that arrive while a
+   * write is in flight share the next write (group commit). `done` is called when this request and
+   * all earlier requests are on disk. On a full disk, this waits for space (`watchSpace`). Any
+   * other failed write or sync is fatal: it calls `onFatal` of `WalDeps` once, and no `done` is
+   * called any more.
    */
   append(request: LogAppend, done: () => void): void;
   /**
@@ -175,10 +189,11 @@ export interface LogStore {
    */
   read(firstIndex: Index, lastIndex: Index, bytesMax: number, done: ReadDone): void;
   /**
-   * Reads committed entries for their records, from the log or the archive. They may lack all but
-   * their kept records, and so must never be applied or replicated.
+   * Reads committed entries for their stream records, from the log or the archive. An archived
+   * entry may be reduced to the records that are still kept, so these entries must never be applied
+   * or replicated.
    * @param indexes ascending or descending, at least one.
-   * @param bytesMax limits what is read, but one batch always is.
+   * @param bytesMax limits what is read, but at least one batch is read.
    * @param done receives a result for each of the first indexes, at least one. Null: this server
    * does not have the entry. With an error, there is a null for each entry that it affects.
    */
@@ -203,20 +218,25 @@ export interface LogStore {
     done: (freedBytes: number) => void,
   ): void;
   readonly archive: Archive;
-  /** Sets the watcher of shortages, called at once if there is one, and with null at its end. */
+  /** Sets the callback for shortages of disk space. It is called when a shortage begins, at once if
+   * the disk is already full, and with null when the shortage ends. */
   watchSpace(watcher: (shortage: Shortage | null) => void): void;
-  /** The store has found no space on this disk, or has found some again (null). The shortage lasts
-   * at least until then, and the store gets the space of the reserve. */
+  /** Reports that the LMDB store has found this disk full, or with null that it has space again.
+   * The shortage lasts at least until that null, and the log deletes its reserve file for the
+   * store. */
   reportShortage(error: DiskError | null): void;
-  /** The store has this many bytes of free pages in its file. With as many as a segment has, the
-   * store does not need the reserve, and a missing reserve is no shortage. */
+  /** Reports how many bytes of free pages the LMDB store has in its file. With a segment's worth of
+   * them, the store does not need the log's reserve file, and a missing reserve is no shortage. */
   reportFreePages(bytes: number): void;
   /** Whether the disk has no space for the next segment. A compaction must then free an old segment
-   * for reuse before the current one is half full, or a shortage begins. */
+   * for reuse before the current segment is half full, or a shortage begins. */
   lacksSegment(): boolean;
-  /** The share of the current segment that is free once all batches are written, 0 … 1; 0 while a
-   * write waits for space.
-   * @param more what to subtract too: a number of entries of average length, and of bytes. */
+  /**
+   * The share of the current segment that is free once all queued appends are written, 0 … 1; 0
+   * while a write waits for space.
+   * @param more further data to count as written: a number of entries of average length, and a
+   * number of bytes.
+   */
   segmentLeft(more: { readonly entries: number; readonly bytes: number }): number;
   writeTimes(): WriteTimes;
   /** Waits for the write in flight, marks the log as cleanly stopped and closes the files. A write

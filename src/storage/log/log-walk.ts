@@ -27,7 +27,7 @@ import {
   scanSegment,
 } from '../segments/segment-scan.js';
 
-/** A segment that holds batches. */
+/** A segment file with a valid header, and the result of scanning its batches. */
 export interface StartedSegment {
   readonly segmentId: number;
   readonly bytes: Uint8Array;
@@ -42,7 +42,7 @@ export interface UnstartedSegment {
   readonly tailEnd: number;
 }
 
-/** A walk over a log from its first segment to its last. */
+/** Verifies the segments of a log, which the caller passes in from the first to the last. */
 export class LogWalk {
   readonly image: LogImage;
   /** The last segment that holds batches. */
@@ -93,9 +93,10 @@ export class LogWalk {
   }
 
   #takeUnstarted(segmentId: number, bytes: Uint8Array): DiskError | null {
-    // The first segment gets its name only when it is complete, so this is damage.
+    // The first segment gets its name only when it is complete, so a bad header there is damage.
     if (this.last === null) return this.#damage(segmentId, 0, 'the header is bad');
-    // The header was on disk before a second batch was begun. So a later batch proves damage.
+    // A bad header may be a torn first write. But the header was on disk before a second write
+    // began, so a valid batch of a later write proves damage.
     if (provesDurable(bytes, segmentId, { from: sectorBytes, beyond: 0 }, this.#checksum)) {
       return this.#damage(segmentId, 0, 'the header is bad and batches after it are good');
     }
@@ -169,28 +170,32 @@ export class LogWalk {
 
 /**
  * The contents of a log, collected batch by batch: hard state, base, terms, configurations and the
- * places of entries. A batch that contradicts earlier ones is damage, even if its CRC is right: a
- * write was lost, or went to the wrong place.
+ * offsets of entries. A batch that contradicts earlier batches is damage, even if its CRC is right:
+ * a write was lost, or went to the wrong place.
  *
  * A compacted log is read from a later segment on, and has its base in the manifest. Its batches
  * may still have entries up to the base, and may truncate entries in deleted segments.
  */
 export class LogImage {
   hardState: HardState = { term: 0, vote: 0 };
-  /** The base of the log; null until the bootstrap record was read. */
+  /** The position before the log's first entry; null until it was read from the log's first
+   * batch. */
   base: LogBase | null;
-  /** Before `finish`, of all entries read; then only of those after the base. The same holds for
-   * `configurations`. */
+  /** The first index and the term of each run of entries with equal terms. Until `finish` is
+   * called, this list and `configurations` cover all entries read; afterwards, only the entries
+   * after the base. */
   termRuns: TermRun[] = [];
   configurations: ConfigurationAt[] = [];
   readonly index = new LogIndex();
-  /** The last batch has contents, and so no later batch proves that they were on disk. */
+  /** True if the last batch read has data. No later batch then proves that the data was on disk, so
+   * the log must write an empty batch (a mark) after it. */
   needsMark = false;
   readonly #isCompacted: boolean;
-  /** The index of the first entry read is known. */
+  /** True once the index at which the log's entries start is known. */
   #hasStart = false;
 
-  /** @param base from the manifest; null if the first batch has it. */
+  /** @param base the log's base from the manifest; null if the log was never compacted, and so has
+   * its base in its first batch. */
   constructor(base: LogBase | null) {
     this.base = base;
     this.#isCompacted = base !== null;
@@ -232,8 +237,9 @@ export class LogImage {
   }
 
   /**
-   * Call it after the last batch.
-   * @returns why the log does not fit its base, in one line, or null.
+   * Ends the collection, after the last batch, and drops the terms and configurations up to the
+   * log's base.
+   * @returns why the entries do not fit the base, in one line, or null.
    */
   finish(): string | null {
     const { base, index } = this;

@@ -1,7 +1,8 @@
 /**
- * Creates and opens the write-ahead log of a member. Creating it writes one segment with the base
- * record, from which the log starts, and reports success once that is on disk. Opening reads and
- * verifies the whole log (`wal-recovery.ts`). It returns a `Wal` and the recovered state.
+ * Creates and opens the write-ahead log of a member. Creating it writes one segment with the log's
+ * base (the index, term and configuration before its first entry), and reports success once that
+ * segment is on disk. Opening reads and verifies the whole log (`wal-recovery.ts`). It returns a
+ * `Wal` and the recovered state.
  */
 
 import { assert } from '../../base/assert.js';
@@ -29,8 +30,8 @@ const firstSegmentId = 1;
 
 /**
  * Opens the log in `options.directory`. Errors: ENOENT (there is no log), DAMAGED (the message has
- * file, byte, entries and what to do), WRONG_CLUSTER, NEWER_FORMAT, or the disk's own. The first
- * four leave the log unchanged.
+ * file, byte, entries and what to do), WRONG_CLUSTER, NEWER_FORMAT, or the disk's own. The four
+ * named errors leave the log unchanged.
  * @throws RangeError when the options are wrong.
  */
 export function openWal(options: WalOptions, deps: WalDeps, done: OpenDone): void {
@@ -90,7 +91,8 @@ function start(
   const { image, segmentId } = files;
   const { base, hardState, index } = image;
   assert(base !== null, 'recovery lets no log without a base pass');
-  // The newest segment has just been created, or rewritten by the recovery.
+  // The size that the scan saw may be out of date: the newest segment has just been created, or
+  // rewritten by the recovery.
   index.resizeNewest(options.segmentBytesMax);
   openSegment(deps.disk, options.directory, segmentId, (error, file) => {
     if (file === null) return done(error, null);

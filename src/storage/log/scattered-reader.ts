@@ -1,7 +1,7 @@
 /**
- * Reads single entries of a segment for their records. They may be far apart in the log, and the
- * segment may lack the entries between them. One call makes one read of the disk, for the batches
- * that are close together there.
+ * Reads single entries of a segment for their stream records. The entries may be far apart in the
+ * log, and the segment may lack the entries between them. One call makes one read of the disk, for
+ * the batches that are close together there.
  *
  * Invariant: an entry is returned only from a batch whose checksums are right.
  */
@@ -11,15 +11,18 @@ import type { SegmentIndex } from '../segments/segment-index.js';
 import type { IndexRange, RecordsDone } from './log-store.js';
 import { type BatchExtent, checkedEntries, type SegmentFiles } from './wal-reader.js';
 
-/** Batches further apart than this are read separately, bytes: a read costs about as much. */
+/** Batches that are more than this many bytes apart are read separately. Reading a gap of this size
+ * costs about as much as another read. */
 const gapBytesMax = 32 * 1024;
 
-/** A segment, and the entries that are to be taken from it. */
+/** The index of a segment's batches, and the range of entries that may be read from that
+ * segment. */
 export interface IndexedSegment extends IndexRange {
   readonly batches: SegmentIndex;
 }
 
-/** What to read. See `LogStore.readRecords`. */
+/** The indexes of the entries to read, ascending or descending, and a limit on the bytes to read
+ * (see `LogStore.readRecords`). */
 export interface WantedEntries {
   readonly indexes: readonly Index[];
   readonly bytesMax: number;
@@ -30,8 +33,8 @@ interface WantedBatch extends BatchExtent {
   readonly indexes: Index[];
 }
 
-/** Reads the first of the wanted entries, which must be in the segment's range, and those after it
- * that are near. */
+/** Reads the first wanted entry, which must be in the segment's range, and as many of the following
+ * wanted entries as lie near it in the file. */
 export function readScattered(
   files: SegmentFiles,
   segment: IndexedSegment,
@@ -42,7 +45,8 @@ export function readScattered(
   const { batches, start, end } = nearBatches(segment, wanted);
   const memory = new Uint8Array(end - start);
   files.pool.read(segmentId, memory, start, (readError) => {
-    // The error may concern only a later batch.
+    // The error may concern only a later batch. Read the first batch alone, so that its entries are
+    // not reported as lost.
     if (readError !== null && batches.length > 1) {
       return readScattered(files, segment, { ...wanted, bytesMax: 0 }, done);
     }
@@ -58,7 +62,8 @@ export function readScattered(
   });
 }
 
-/** One null for each of the first indexes that `isAffected`. */
+/** The result for entries that cannot be read: one null for each of the leading indexes for which
+ * `isAffected` is true. */
 export function nothingFor(
   indexes: readonly Index[],
   isAffected: (index: Index) => boolean = () => true,

@@ -22,13 +22,13 @@ export interface WalOptions {
    */
   readonly segmentBytesMax?: number;
   /**
-   * Size of the newest entries that opening returns, bytes.
+   * How many bytes of the newest entries are read and returned when the log is opened.
    * @default 16777216
    */
   readonly tailBytesMax?: number;
   /**
    * Whether to keep a reserve of one segment, and to wait for space when the disk is full. Tools
-   * set it to false: then a full disk is fatal like any other error.
+   * set this option to false, so that a full disk is fatal like any other error.
    * @default true
    */
   readonly waitsForDiskSpace?: boolean;
@@ -45,7 +45,8 @@ export interface WalDeps {
    * and the process must stop. A full disk is only reported without `waitsForDiskSpace`.
    */
   readonly onFatal: (error: DiskError) => void;
-  /** @default nothing is measured */
+  /** Receives the durations of writes, and the sizes of the archive.
+   * @default nothing is measured */
   readonly meters?: Meters | undefined;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Reads entries from the segments. It finds batches by the index, reads adjacent ones together,
+ * Reads entries from the segments. It finds batches by the index, reads adjacent batches together,
  * verifies header and CRC of each, and returns entries as views of the bytes read. Written bytes of
  * a segment never change, so reads need no lock against appends. The caller must detect truncations
  * that happen meanwhile.
@@ -22,7 +22,8 @@ export interface ReadRange extends IndexRange {
   readonly bytesMax: number;
 }
 
-/** A batch in a segment, and its entries that are in the log. Offset and length are bytes. */
+/** A batch in a segment, and the range of its entries that were not truncated later. Offset and
+ * length are bytes. */
 export interface BatchExtent extends IndexRange {
   readonly offset: number;
   readonly length: number;
@@ -35,7 +36,7 @@ export interface SegmentBytes {
   readonly memory: Uint8Array;
 }
 
-/** The segments of one log. */
+/** What is needed to read and verify the segment files of one log. */
 export interface SegmentFiles {
   readonly pool: SegmentPool;
   readonly directory: string;

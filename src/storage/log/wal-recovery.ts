@@ -2,10 +2,11 @@
  * Opens the log that an earlier process left on disk. First it reads and verifies everything. A
  * damaged log is rejected, and not changed. Then it repairs the end: it copies a torn tail to
  * another file and cuts it off, and rewrites the last segment. After a failed sync, the page cache
- * may have bytes that the disk does not have. This can happen even after a clean stop, whose mark
- * may be such bytes (the simulator lost acknowledged entries that way). After a crash, the next
- * opening does all this again. Rewriting needs space. On a full disk, the reserve or the prepared
- * next segment is deleted for it. Source: docs/design/storage.md.
+ * may have bytes that the disk does not have. This can happen even after a clean stop, because the
+ * mark of the clean stop may itself be only in the page cache (the simulator lost acknowledged
+ * entries that way). After a crash, the next opening does all this again. Rewriting needs space. On
+ * a full disk, the reserve or the prepared next segment is deleted for it. Source:
+ * docs/design/storage.md.
  */
 
 import { ProgressLog } from '../../base/progress-log.js';
@@ -29,15 +30,18 @@ export interface RecoveredFiles {
   readonly image: LogImage;
   /** Null if the log was never compacted. */
   readonly manifest: Manifest | null;
-  /** The segment to continue in, and the offset there, bytes. */
+  /** The id of the segment to which the log appends next. `end` is the offset of the next write
+   * there, bytes. */
   readonly segmentId: number;
   readonly end: number;
   readonly nextSequence: number;
-  /** The next segment exists already, all zeros. */
+  /** True if the next segment exists already, filled with zeros. */
   readonly hasSpare: boolean;
-  /** The reserve exists, and is as long as a segment. */
+  /** True if the reserve file, which holds space for a full disk, exists and is as long as a
+   * segment. */
   readonly hasReserve: boolean;
-  /** The last batch is no mark. Until one follows, damage to it would look like a torn tail. */
+  /** True if the last batch has data. Until an empty batch (a mark) follows, damage to the last
+   * batch would be mistaken for a torn tail. */
   readonly needsMark: boolean;
   /** Bytes of the torn tail that was cut. */
   readonly tornBytes: number;
@@ -46,7 +50,8 @@ export interface RecoveredFiles {
 /** A log that this process has just written and synced. So the page cache can be trusted, and the
  * last segment is not rewritten. */
 export interface JustMade {
-  /** The contents of its only segment, without the zeros; null if it must be read. */
+  /** The contents of the log's only segment, without the trailing zeros; null if the segments must
+   * be read from the disk. */
   readonly content: Uint8Array | null;
 }
 
@@ -87,7 +92,7 @@ export function recoverWal(
   });
 }
 
-/** The directory of a log, and how to open it. */
+/** The inputs of a recovery: the files in the log's directory, its manifest, and the options. */
 interface Recovery {
   readonly names: readonly string[];
   readonly manifest: Manifest | null;
@@ -159,7 +164,8 @@ function repairEnd(repair: Repair, done: RecoveryDone): void {
   const { directory } = options;
   const { end, tail, tailEnd, nextSequence } = last.scanned;
   const steps: Step[] = [];
-  // These go first, because later steps create temporary files that may have the same names.
+  // Leftover temporary files are removed first, because later steps create temporary files that may
+  // have the same names.
   const halfMade = names.filter((each) => each.endsWith(temporarySuffix));
   for (const name of [...halfMade, ...unnamedSegments(names, manifest)]) {
     steps.push((next) => deps.disk.remove(`${directory}/${name}`, next));
@@ -220,7 +226,8 @@ function copyTorn(repair: Repair, segmentId: number, offset: number, content: Ui
  */
 function rewrite(repair: Repair): Step {
   const { walk, names, last, options, deps } = repair;
-  // A write that failed may have left a whole batch without the zeros that fill its last sector.
+  // `end` may lie beyond the end of the file: a failed write can leave a whole batch without the
+  // zeros that pad its last sector. `writeWhole` adds the missing zeros.
   const { end } = last.scanned;
   const content = last.bytes.subarray(0, end);
   const name = segmentName(last.segmentId);

@@ -1,5 +1,5 @@
 /**
- * The write-ahead log while it is open. Only one write is in flight. Batches that arrive meanwhile
+ * The write-ahead log while it is open. Only one write is in flight. Appends that arrive meanwhile
  * wait and share the next write (group commit). A write ends when it is on disk, because segments
  * are opened with O_DSYNC. Then the index is updated and the callbacks are called in order. A write
  * without disk space waits (`disk-space-guard.ts`). Any other failure is fatal, and no callback is
@@ -7,7 +7,7 @@
  * the format of batches, and `wal-reader.ts` reads them.
  *
  * Invariant: a byte of a segment never changes once it was written, and a write starts only when
- * the one before it is on disk. Recovery depends on both.
+ * the previous write is on disk. Recovery depends on both.
  */
 
 import { assert } from '../../base/assert.js';
@@ -40,8 +40,8 @@ import type { RecoveredFiles } from './wal-recovery.js';
 import { WriteTimer } from './write-timer.js';
 
 /**
- * Longest write, bytes, so that the first batches do not wait for all later ones. The largest entry
- * fits with its overhead.
+ * Longest write to the disk, bytes, so that the first appends of a long queue do not wait for all
+ * later appends. The largest entry fits with its overhead.
  */
 const writeBytesMax = frameBytesMax;
 
@@ -51,18 +51,19 @@ const writeBytesMax = frameBytesMax;
  */
 const markDelayMillis = 100;
 
-/** A batch in the queue, and how much of it was passed to a write. */
+/** A queued append, and how much of it was already passed to a write. */
 interface Pending {
   readonly request: LogAppend;
   readonly done: () => void;
-  /** Entries passed to a write; −1 if truncation and hard state were not passed yet either. */
+  /** The number of the request's entries that were passed to a write; −1 if not even its truncation
+   * and hard state were passed yet. */
   taken: number;
 }
 
 /** The state from which an opened log continues. */
 export interface WalStart extends Omit<RecoveredFiles, 'manifest'> {
   readonly manifest: Manifest;
-  /** The segment to continue in. */
+  /** The open segment file to which the log appends next. */
   readonly file: DiskFile;
 }
 
@@ -77,7 +78,7 @@ export class Wal implements LogStore {
   readonly #builder: WriteBuilder;
   readonly #timer: WriteTimer;
 
-  // Where the next write goes: everything before is on disk.
+  // The next write goes to offset `#end` of this segment. Everything before that is on disk.
   #file: DiskFile;
   #segmentId: number;
   #end: number;
@@ -85,22 +86,26 @@ export class Wal implements LogStore {
   #nextSequence: number;
   #hardState: HardState;
 
-  /** Last index passed to `append`, and last one for `read`: on disk, and not to be truncated. */
+  /** The index of the last entry that was passed to `append`, whether or not it is on disk yet. */
   #lastAppended: Index;
+  /** The last index that `read` may return: it is on disk, and no queued truncation removes it. */
   #readableLast: Index;
-  /** Counts truncations, so that a read detects one that came meanwhile. */
+  /** Counts truncations, so that a read can detect that the log was truncated while it was
+   * reading. */
   #truncations = 0;
 
   readonly #queue: Pending[] = [];
-  /** The next entry is the first one in a new segment, so it may have any length. */
+  /** True if the next entry is the first in a new segment. Such an entry is accepted at any length,
+   * because it would not fit into another segment either. */
   #mayOverflow = false;
   #isWriting = false;
   #isDead = false;
   #closing: (() => void) | null = null;
-  /** No later batch proves yet that the newest one is on disk. */
+  /** True while no later batch proves that the newest batch is on disk. An empty batch (a mark) is
+   * then written after a short idle time. */
   #needsMark: boolean;
   #markTimer: Timer | null = null;
-  /** The newest batch marks a clean stop. */
+  /** True if the newest batch is the mark of a clean stop. */
   #isStopWritten = false;
 
   constructor(options: Required<WalOptions>, deps: WalDeps, start: WalStart) {
@@ -176,7 +181,8 @@ export class Wal implements LogStore {
   readRecords(indexes: readonly Index[], bytesMax: number, done: RecordsDone): void {
     const { moves, archive } = this.#cleaner;
     const ended: RecordsDone = (error, entries) => {
-      // The file may have been removed, and its records may be in another one now.
+      // A compaction may have removed the file during the read, and its records may be in another
+      // file now. So the read is repeated.
       if (error !== null && moves !== this.#cleaner.moves)
         this.readRecords(indexes, bytesMax, done);
       else done(error, entries);
@@ -259,12 +265,13 @@ export class Wal implements LogStore {
   }
 
   get #live(): LiveLog {
-    // A segment without a batch has no hard state yet.
+    // A segment without a batch has no term and vote yet, so a compaction must keep the previous
+    // segment.
     const newestSegment = this.#hasBatch ? this.#segmentId : this.#segmentId - 1;
     return { index: this.#index, newestSegment };
   }
 
-  /** Whether the segment has a batch. A crash can leave one with only its header. */
+  /** Whether the current segment has a batch. A crash can leave a segment with only its header. */
   get #hasBatch(): boolean {
     return this.#end > sectorBytes;
   }
@@ -280,7 +287,7 @@ export class Wal implements LogStore {
     return bytes;
   }
 
-  /** Checks that the batch continues the log, and updates the last indexes. */
+  /** Checks that an append continues the log, and updates the last indexes. */
   #admit(request: LogAppend): void {
     const { entries } = request;
     encodeEntries(entries);
@@ -320,7 +327,8 @@ export class Wal implements LogStore {
     if (!this.#hasBatch) this.#builder.setHardState(this.#hardState);
   }
 
-  /** Adds what fits to the write. @returns number of complete batches; −1 if nothing fits. */
+  /** Adds as many queued appends to the next write as fit. @returns the number of appends that were
+   * added completely; −1 if nothing fits. */
   #takeFromQueue(): number {
     const space = this.#options.segmentBytesMax - this.#end;
     const limit = Math.min(space, writeBytesMax);
@@ -337,7 +345,7 @@ export class Wal implements LogStore {
     return this.#queue.length;
   }
 
-  /** Adds as much of one batch to the write as fits. @returns whether all of it fits. */
+  /** Adds as much of one append to the write as fits. @returns whether all of it fits. */
   #take(pending: Pending, limit: number): boolean {
     const builder = this.#builder;
     const { truncateFrom, hardState, entries } = pending.request;
@@ -366,8 +374,8 @@ export class Wal implements LogStore {
   }
 
   /**
-   * Repeats the write while the disk has no space. Each try writes the same bytes to the same
-   * place. So a crash leaves at most a torn tail.
+   * Writes the prepared bytes, and repeats the write while the disk has no space. Each try writes
+   * the same bytes to the same place. So a crash leaves at most a torn tail.
    */
   #writeParts(finished: readonly Pending[]): void {
     this.#timer.begun();
@@ -400,7 +408,7 @@ export class Wal implements LogStore {
     for (let i = 0; i < finished.length; i++) (finished[i] as Pending).done();
   }
 
-  /** The last readable index, lowered by truncations that are still in the queue. */
+  /** Returns `last`, lowered to below any truncation that is still in the queue. */
   #cutByQueue(last: Index): Index {
     let readable = last;
     for (const { request } of this.#queue) {
@@ -419,13 +427,13 @@ export class Wal implements LogStore {
       this.#previousEnd = this.#end;
       this.#end = 0;
       this.#index.addSegment(this.#segmentId, this.#options.segmentBytesMax);
-      // All its data is on disk already, so a failed close loses nothing.
+      // All data of the old segment is on disk already, so a failed close loses nothing.
       old.close(() => {});
       this.#startWrite();
     });
   }
 
-  /** The next segment is due once this one is half full. */
+  /** Asks for the next segment file once the current segment is half full. */
   #maybePrepareSpare(): void {
     const isTime = this.#end * 2 >= this.#options.segmentBytesMax;
     if (isTime && this.#closing === null) this.#space.prepare();
@@ -439,7 +447,8 @@ export class Wal implements LogStore {
     });
   }
 
-  /** Writes a batch that proves the one before it. It may exceed the segment's length. */
+  /** Writes an empty batch (a mark), which proves to recovery that the previous batch was on disk.
+   * The mark may make the segment longer than its nominal size. */
   #writeMark(cleanStop: boolean): void {
     if (cleanStop && this.#isStopWritten) return this.#closeFiles();
     this.#isWriting = true;
@@ -450,7 +459,8 @@ export class Wal implements LogStore {
     this.#write([]);
   }
 
-  /** Closes without waiting for disk space. What waits for it was never acknowledged. */
+  /** If the log is being closed, closes it without waiting for disk space. The appends that wait
+   * for space were never acknowledged, so they may be dropped. */
   #maybeGiveUp(): void {
     if (this.#closing === null || this.#isDead) return;
     this.#isDead = true;
@@ -463,7 +473,8 @@ export class Wal implements LogStore {
     this.#files.pool.close();
     this.#cleaner.close(() => {
       this.#space.close(() => {
-        // After a clean stop all data is on disk. After a failure nothing may be synced any more.
+        // The file is closed without a sync. After a clean stop all data is on disk, and after a
+        // failed write or sync nothing may be synced any more.
         this.#file.close(() => done?.());
       });
     });

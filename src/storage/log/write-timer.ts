@@ -10,11 +10,13 @@ import type { Clock, Timer } from '../../base/clock.js';
 import type { Histogram } from '../../base/metrics/meters.js';
 import type { WriteTimes } from './log-store.js';
 
-/** The interval between ticks, milliseconds. A good disk has finished before the first. */
+/** The interval between ticks, milliseconds. A good disk has finished a write before the first
+ * tick. */
 const tickMillis = 20;
 
-/** The most that counts from one tick to the next, milliseconds. The process can be held up before
- * a tick and again after it. Both together stay below the 100 ms of a slow disk. */
+/** The most time that is charged to the disk between two ticks, milliseconds. The process can stall
+ * before a tick and again after it. Twice this limit is still below the 100 ms from which a disk
+ * counts as slow. */
 const countedMillisMax = 2 * tickMillis;
 
 /** Sums up the disk's time, including that for the write in flight so far. */
@@ -22,14 +24,15 @@ export class WriteTimer {
   readonly #clock: Clock;
   readonly #durations: Histogram | undefined;
   #count = 0;
-  /** The sum up to the last tick. */
+  /** The disk's total time for all writes, up to the last tick, milliseconds. */
   #millis = 0;
   #begunAt = 0;
   #tickedAt = 0;
-  /** Null: no write is in flight. */
+  /** The timer of the next tick; null: no write is in flight. */
   #nextTick: Timer | null = null;
 
-  /** @param durations gets the whole time of each write, as requests have to wait for it. */
+  /** @param durations gets the full duration of each write, including stalls of the process,
+   * because requests wait that long. */
   constructor(clock: Clock, durations?: Histogram) {
     this.#clock = clock;
     this.#durations = durations;

@@ -18,26 +18,30 @@ import { promised } from '../disk/disk-errors.js';
 /** The parts of a data directory that belong to one cluster, besides its identity. */
 const clusterParts = ['log', 'snapshots', 'store', 'incoming'];
 
-/** The directories within `data` in which a switch is prepared. */
+/** The directories within the data directory `data` in which `force-new-cluster` prepares the new
+ * contents. */
 export function switchPaths(data: string) {
   const work = `${data}/force-new-cluster.work`;
   return { work, restored: `${work}/restored` };
 }
 
-/** The directory that keeps the old data. @param clusterId that of the new cluster */
+/** The directory to which `force-new-cluster` moves the old data.
+ * @param clusterId the id of the new cluster */
 export function asideDirectory(data: string, clusterId: string): string {
   return `${data}/before-${clusterId.slice(0, 12)}`;
 }
 
-/** Commits the switch. The restored directory must be complete and on disk.
+/** Commits the switch to the new cluster, by writing the new identity into the work directory. The
+ * restored directory must be complete and on disk.
  * @throws QuorateError when the disk fails; the switch may be committed nevertheless. */
 export function commitSwitch(data: CheckedDirectory, next: Identity): Promise<void> {
   const directory = switchPaths(data.directory).work;
   return promised((done) => saveIdentity({ ...data, directory }, next, done));
 }
 
-/** Finishes a committed switch, durably, if there is one. Afterwards the work directory may be
- * deleted. @throws QuorateError when the disk fails. */
+/** If a switch to a new cluster was committed, moves the old data aside and the new data in,
+ * durably. Afterwards the work directory may be deleted. @throws QuorateError when the disk
+ * fails. */
 export async function finishSwitch(data: CheckedDirectory): Promise<void> {
   const { disk, directory } = data;
   const { work, restored } = switchPaths(directory);
@@ -45,7 +49,8 @@ export async function finishSwitch(data: CheckedDirectory): Promise<void> {
   if (!next?.membership) return;
   const old = await identityIn(data);
   if (old?.incarnation === next.incarnation) return;
-  // The new log is moved in first. Once it has left `restored`, the parts here are the new ones.
+  // The new log is the first part to be moved in. If it has left `restored`, the data directory
+  // already has new parts, which must not be moved aside as old data.
   if (await hasFiles(disk, `${restored}/log`)) {
     const aside = asideDirectory(directory, next.membership.clusterId);
     await promised((done) => disk.makeDirectory(aside, done));
@@ -57,7 +62,8 @@ export async function finishSwitch(data: CheckedDirectory): Promise<void> {
   await promised((done) => saveIdentity(data, next, done));
 }
 
-/** Moves the parts that exist. Each is on disk under its new name before the next one moves. */
+/** Moves a cluster's subdirectories (log, store, …) from one directory to another, and skips
+ * missing subdirectories. Each rename is on disk before the next begins. */
 async function moveParts(disk: Disk, from: string, to: string): Promise<void> {
   for (const name of clusterParts) {
     await promised((done) => {

@@ -1,8 +1,8 @@
 /**
- * Checks a whole log and reports all damage: in the manifest, the segments that a start reads,
- * those kept for their records, and the reserve. The walk that a start uses (log-walk.ts) decides
- * whether the log can be opened, but ends at the first error. So every segment is also checked byte
- * by byte.
+ * Checks a whole log and reports all damage: in the manifest, the segments that a start reads, the
+ * archived segments that are kept for their stream records, and the reserve file. The walk that a
+ * start uses (log-walk.ts) decides whether the log can be opened, but ends at the first error. So
+ * every segment is also checked byte by byte.
  *
  * Invariant: nothing on disk is changed, and a tail that a start would treat as torn is not
  * reported as damage.
@@ -26,7 +26,7 @@ import type { LogOwner } from '../segments/segment-header.js';
 import { SegmentIndex, type SegmentRange } from '../segments/segment-index.js';
 import { ArchivedRange, endOfNonZero, SegmentAudit } from '../segments/segment-scan.js';
 
-/** Advice for a damaged file that is kept only for its records. */
+/** Advice for a damaged archive file, which is kept only for its stream records. */
 const archiveAdvice =
   'these records cannot be read on this server, which takes part as before; restore the file ' +
   'from a copy, or remove the data directory and let this server join again as a new member';
@@ -34,11 +34,12 @@ const archiveAdvice =
 const strayReason = 'a byte that holds nothing is not zero';
 const strayAdvice = 'nothing is lost, but the disk changed what it keeps: see to it';
 
-/** Damage, or a remark. */
+/** One result of checking a data directory: damage, or a harmless oddity. */
 export interface Finding extends Omit<DamagedRange, 'offset'> {
-  /** `remark`: the directory is intact nevertheless. */
+  /** `damage`: data cannot be read. `remark`: something is unusual, but the directory is intact. */
   readonly type: 'damage' | 'remark';
-  /** Bytes from the start of the file; null: the finding concerns the whole file. */
+  /** The position of the finding, in bytes from the start of the file; null: the finding concerns
+   * the whole file. */
   readonly offset: number | null;
   /** What to do next, one line. */
   readonly todo: string;
@@ -47,13 +48,13 @@ export interface Finding extends Omit<DamagedRange, 'offset'> {
 /** Receives findings and progress. */
 export interface CheckListener {
   found(finding: Finding): void;
-  /** Called with each segment, and with the reserve, before it is checked. */
+  /** Called with each segment, and with the file that reserves disk space, before it is checked. */
   read(file: string, bytes: Uint8Array): void;
 }
 
 /** The log to check. */
 export interface LogCheckInput extends CheckedDirectory {
-  /** The expected owner; null: any. */
+  /** The cluster and member that the log must belong to; null: any owner is accepted. */
   readonly owner: LogOwner | null;
 }
 
@@ -63,7 +64,8 @@ export type CheckedLog = Pick<
   'origin' | 'base' | 'lastIndex' | 'termRuns' | 'configurations'
 >;
 
-/** Checks a log. Null: it cannot be opened. @throws QuorateError if its directory is unreadable */
+/** Checks a log, and reports all findings to `listener`. Returns null if a server could not open
+ * the log. @throws QuorateError if its directory is unreadable */
 export async function checkLog(
   input: LogCheckInput,
   listener: CheckListener,
@@ -71,12 +73,13 @@ export async function checkLog(
   const names = await promised<readonly string[]>((done) => input.disk.list(input.directory, done));
   const [error, manifest] = await attempted<Manifest>((done) => readManifest(input, done));
   const check = new LogCheck(input, manifest, listener);
-  // Without the manifest, the composition of the log is unknown.
+  // Without a readable manifest it is unknown which segments form the log, so the log cannot be
+  // opened.
   if (error !== null) check.reject(`${input.directory}/${manifestName}`, unreadableText(error));
   return await check.run(names);
 }
 
-/** Why a small file with a checksum cannot be read. */
+/** Describes, for a finding, why a small file with a checksum cannot be read. */
 export function unreadableText({ code, message }: DiskError): string {
   return code === 'DAMAGED' ? 'its contents are not as they were written' : message;
 }
@@ -91,7 +94,7 @@ export function aboutFile(
   return { type, file, offset: null, entries: null, reason, todo };
 }
 
-/** A segment whose end can be checked only when it is known whether another one follows. */
+/** A segment whose end can be checked only when it is known whether another segment follows. */
 interface OpenSegment {
   readonly file: string;
   readonly audit: SegmentAudit;
@@ -102,10 +105,11 @@ class LogCheck {
   readonly #manifest: Manifest | null;
   readonly #listener: CheckListener;
   readonly #walk: LogWalk;
-  /** False after the first error, because the walk then no longer knows what to expect. */
+  /** True as long as a server could open the log. After the first error the `LogWalk` is no longer
+   * used, because it does not know what to expect next. */
   #isValidated = true;
   #open: OpenSegment | null = null;
-  /** Places already reported. */
+  /** The locations (`file:offset`) of the findings so far, so that none is reported twice. */
   readonly #reported = new Set<string>();
 
   constructor(input: LogCheckInput, manifest: Manifest | null, listener: CheckListener) {
@@ -125,7 +129,8 @@ class LogCheck {
     const manifest = this.#manifest;
     const { image } = this.#walk;
     for (const range of manifest?.archive ?? []) await this.#archived(range);
-    // A log that is to start over has only its manifest and its archive.
+    // A log that is about to start over after a snapshot has no live segments to check, only its
+    // manifest and its archive.
     if (manifest?.begins) image.finish();
     else {
       for (const segmentId of liveSegments(names, manifest)) await this.#live(segmentId);
@@ -138,7 +143,8 @@ class LogCheck {
     return { origin, base, termRuns, configurations, lastIndex: index.lastIndex };
   }
 
-  /** Reads a file. Null: it is unreadable, which was reported with this type and advice. */
+  /** Reads a whole file. If that fails, reports a finding with `type` and `todo`, and returns
+   * null. */
   async #read(file: string, type: Finding['type'], todo: string): Promise<Uint8Array | null> {
     const { disk } = this.#input;
     const [error, bytes] = await attempted<Uint8Array>((done) => readWhole(disk, file, done));
@@ -166,7 +172,8 @@ class LogCheck {
     } else if (!this.#isValidated && audit.end.sequence > 0) this.#reportAll({ file, audit });
   }
 
-  /** Checks the end of the open segment. Another one follows, so all of this one was on disk. */
+  /** Checks the end of the previous segment. Another segment follows it, so all of its writes were
+   * on disk, and its end cannot be a torn tail. */
   #close(): void {
     const open = this.#open;
     if (open === null) return;
@@ -188,7 +195,7 @@ class LogCheck {
       if (open !== null) this.#reportAll(open);
       return;
     }
-    // For the newest segment, only the walk can distinguish a torn tail from damage.
+    // For the newest segment, only `LogWalk` can distinguish a torn tail from damage.
     if (open !== null) for (const offset of open.audit.strays) this.#stray(open.file, offset);
     const { last, unstarted } = this.#walk;
     this.#gap(last?.segmentId ?? 0, unstarted[0]?.segmentId ?? 0);
@@ -200,7 +207,8 @@ class LogCheck {
     }
   }
 
-  /** Reports a missing segment between the newest written one and the prepared one. */
+  /** Reports a missing segment between the newest written segment, `last`, and the empty segment
+   * `ready` that was prepared in advance. */
   #gap(last: number, ready: number): void {
     if (last === 0 || ready <= last + 1) return;
     const file = segmentPath(this.#input.directory, last + 1);
@@ -225,7 +233,8 @@ class LogCheck {
     if (audit.tailAt !== null) this.#stray(file, audit.tailAt);
   }
 
-  /** Checks the owner in the header. Foreign segments contain this server's ids too. */
+  /** Checks that an archived segment's header names this cluster and member. That holds even for
+   * entries that came from other servers, because this server wrote the file. */
   #owner(file: string, { header }: SegmentAudit): void {
     const { owner } = this.#input;
     if (owner === null || header === null) return;

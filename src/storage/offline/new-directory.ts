@@ -1,11 +1,11 @@
 /**
- * Creates the data directory of the first server of a cluster that is restored from a backup. It
- * looks like that of a server whose log was compacted: a manifest based on a snapshot, and the
- * entries with its records in separate segments. So a start opens it like any other directory, and
- * joining servers receive the snapshot as usual.
+ * Creates the data directory of the first server of a cluster that is restored from a backup. The
+ * result looks like the directory of a server whose log was compacted: a manifest based on a
+ * snapshot, and the entries with stream records in separate segments. So a start opens it like any
+ * other directory, and joining servers receive the snapshot as usual.
  *
- * Invariant: the identity is written last. Without it no start accepts the directory, so a power
- * loss at any moment is harmless.
+ * Invariant: the identity is written last. Without the identity no start accepts the directory, so
+ * a power loss at any moment is harmless.
  */
 
 import { silentLog } from '../../base/log.js';
@@ -26,18 +26,19 @@ export interface NewDirectoryInput {
   /** An existing, empty directory. */
   readonly directory: CheckedDirectory & BackupChecksums;
   readonly identity: Identity & { readonly membership: Membership };
-  /** The bootstrap record of the new cluster, from which joining servers start. */
+  /** The log base with the new cluster's first configuration. The logs of joining servers start
+   * from it. */
   readonly origin: LogBase;
-  /** The base of the new log, and the state there. */
+  /** The header of the snapshot from which the new log starts. `chunks` has the snapshot's rows. */
   readonly header: SnapshotHeader;
   readonly chunks: StateChunks;
-  /** Path of the backup with the entries; null: there are none. */
+  /** Path of the backup file from which log entries are copied; null: no entries are copied. */
   readonly backup: string | null;
-  /** Adds entries that follow those of the backup, in ascending order. @default there are none */
+  /** Adds entries that follow the backup's entries, in ascending order. @default there are none */
   readonly addLater?: (add: ForeignSegments['add'], done: Done) => void;
   /** Length at which a segment is closed, bytes. */
   readonly segmentBytesMax: number;
-  /** Called with the bytes of the backup read so far, and their total. */
+  /** Called with the bytes of the backup read so far, and the size of the backup. */
   readonly progress: (bytes: number, total: number) => void;
 }
 

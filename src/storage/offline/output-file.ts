@@ -2,7 +2,7 @@
  * Writes a file that an operator takes away: a backup, or an export for etcd or ZooKeeper.
  *
  * Invariant: the file gets its name only when all of it is on disk, and was checked. An existing
- * file of that name stays unchanged until then. After an error nothing of the new one is left.
+ * file of that name stays unchanged until then. After an error nothing of the new file is left.
  */
 
 import type { Disk, DiskFile, Done } from '../disk/disk.js';
@@ -24,18 +24,21 @@ export const outputAdvice = {
   EROFS: allowWrites,
 };
 
-/** The contents of a file. */
+/** The contents of an output file, and how to check them once they are written. */
 export interface Output<Result> {
   readonly parts: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /** Called with the bytes written so far. */
   readonly progress?: (bytes: number) => void;
-  /** Gets the complete file under its temporary name, and may reject it. */
+  /** Gets the complete file under its temporary name, and throws if the file is not good. */
   readonly check: (path: string) => Promise<Result> | Result;
 }
 
-/** @param temporary its name until it is complete, without the suffix of temporary files
+/**
+ * Writes a file under a temporary name, checks it, and then gives it its final name. @param
+ * temporary the file's name until it is complete, without the suffix of temporary files
  * @returns the result of `check`
- * @throws QuorateError when the disk fails; errors of `parts` and `check` */
+ * @throws QuorateError when the disk fails; errors of `parts` and `check`
+ */
 export async function writeOutput<Result>(
   disk: Disk,
   name: FileName,

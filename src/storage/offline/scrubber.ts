@@ -1,12 +1,13 @@
 /**
- * Checks files of a running server that are no longer written to: all segments but the newest, the
- * archive. Then it has the store checked. Most are not read for months, and disks lose data
- * silently. The scrubber reads small pieces at a limited rate, to not slow down the server. It
- * finds the files on disk alone, locks nothing, and keeps no file open between two reads. A file
- * that disappears meanwhile was no longer needed, unless the manifest still has it.
+ * Checks files of a running server that are no longer written to: all log segments but the newest,
+ * and the archive. Then it has the store checked. Most of these files are not read for months, and
+ * disks lose data silently. The scrubber reads small pieces at a limited rate, to not slow down the
+ * server. It finds the files by listing the directory, locks nothing, and keeps no file open
+ * between two reads. A file that disappears meanwhile was no longer needed, unless the manifest
+ * still has it.
  *
- * Invariant: a segment is read only when the next one has its header, which contains the end of
- * this one. From then on no byte of it changes.
+ * Invariant: a segment is read only when the next segment has its header, which records where the
+ * previous segment ends. From then on no byte of the previous segment changes.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -34,25 +35,30 @@ import { decodeSegmentHeader, sectorBytes } from '../segments/segment-header.js'
 import type { SegmentRange } from '../segments/segment-index.js';
 import { SegmentAudit } from '../segments/segment-scan.js';
 
-/** Bytes per read. One takes a fraction of a millisecond of the event loop. */
+/** Bytes per read. Checking this many bytes blocks the event loop for a fraction of a
+ * millisecond. */
 const pieceBytes = 256 * 1024;
 
-/** Default pause and length of a round. */
+/** The default pause before a pass over all files (a round), and the default time between the
+ * starts of two rounds. */
 const paceDefault = { restMillis: 10 * 60 * 1000, roundMillis: 24 * 60 * 60 * 1000 } as const;
 
 /** Reading rate, and time between rounds. */
 export interface ScrubPace {
   /** Bytes read per second. 0 turns scrubbing off. */
   readonly bytesPerSecond: number;
-  /** Minimum pause before each round. The first round waits too, because the start has just read
-   * most files. A round that found damage is repeated after this pause, to show whether it was
-   * repaired. @default ten minutes */
+  /** Minimum pause before each round, which is one pass over all files. The first round waits too,
+   * because the start has just read most files. A round that found damage is repeated after this
+   * pause, to show whether the damage was repaired. @default ten minutes */
   readonly restMillis?: number;
-  /** Time from the beginning of one round to that of the next. @default a day */
+  /** Time from the beginning of one pass over all files to the beginning of the next. @default a
+   * day */
   readonly roundMillis?: number;
 }
 
-/** Scrubs the store, and reports its damage by itself. @returns a function that stops it */
+/** Verifies the LMDB store at a limited rate. The function reports any damage itself, not through
+ * the scrubber.
+ * @returns a function that stops the verification */
 export type StoreScrub = (
   bytesPerSecond: number,
   onProgress: (bytes: number) => void,
@@ -64,7 +70,7 @@ export interface ScrubberDeps {
   readonly disk: Disk;
   readonly checksum: Checksum;
   readonly clock: Clock;
-  /** @default the store is not scrubbed */
+  /** Verifies the LMDB store after the log's files. @default the store is not scrubbed */
   readonly store?: StoreScrub | undefined;
 }
 
@@ -144,11 +150,13 @@ export class Scrubber implements Scrub {
     this.#timer = clock.after(Math.max(restMillis, leftMillis), () => this.#round());
   }
 
-  /** The steps for the archive, then for all live segments but the newest. */
+  /** Returns the steps of one pass: add up the sizes, check the archived segments, then check all
+   * segments of the log but the newest. */
   #segments(names: readonly string[], manifest: Manifest | null): readonly Step[] {
     const archive = manifest?.archive ?? [];
     const archived = archive.map(({ segmentId }) => segmentId);
-    // They are found by their successors, because they may be missing.
+    // The ids of closed segments are derived from the ids of their successors. A segment whose file
+    // is missing would otherwise go unnoticed.
     const closed = liveSegments(names, manifest)
       .map((id) => id - 1)
       .filter((id) => isLiveSegment(id, manifest));
@@ -170,7 +178,8 @@ export class Scrubber implements Scrub {
     const sector = new Uint8Array(sectorBytes);
     this.#read(segmentId + 1, sector, 0, () => {
       const next = decodeSegmentHeader(sector, this.#deps.checksum);
-      // Without a next header, the segment is still being written or was only prepared.
+      // If the next segment has no header, this segment is still being written or is still empty,
+      // so its end cannot be checked yet.
       if (next.state !== 'valid') return done(null);
       const { header } = next;
       this.#audit(segmentId, 'log', done, (file, audit) => {
@@ -186,7 +195,8 @@ export class Scrubber implements Scrub {
 
   #archived({ segmentId, first, last }: SegmentRange, done: Done): void {
     this.#audit(segmentId, 'records', done, (file, audit) => {
-      // A file of the cleaner may have a single batch, and so no good one.
+      // A file that the cleaner has written may have just one batch. If that batch is lost, the
+      // audit has seen no entries, and the whole range is missing.
       const entries = { first: audit.entriesFrom?.first ?? first, last };
       if (audit.errors.length > 0 || entries.first > last) return null;
       const reason = 'batches are missing';
@@ -222,8 +232,9 @@ export class Scrubber implements Scrub {
     readFrom(0);
   }
 
-  /** A compaction may have removed the file since the round began. The log may then have filled it
-   * with zeros for reuse, or a snapshot that is being received may have taken its name. */
+  /** Reports findings, unless the manifest no longer needs the segment. A compaction may have
+   * removed the segment since the pass began. Its file may then have been zeroed for reuse, or an
+   * incoming snapshot may have taken its name, and neither is damage. */
   #report(segmentId: number, findings: readonly ScrubFinding[], done: Done): void {
     const report = (isNeeded: boolean): void => {
       if (isNeeded) for (const finding of findings) this.#found(finding);
@@ -236,7 +247,8 @@ export class Scrubber implements Scrub {
     });
   }
 
-  /** A compaction may have just removed the file. It changes the manifest before that. */
+  /** Reports a missing segment, if the manifest still needs it. A compaction may have just deleted
+   * the file, but a compaction always updates the manifest first. */
   #missing(segmentId: number, file: string, done: Done): void {
     readManifest({ ...this.#deps, directory: this.#logDirectory }, (error, manifest) => {
       const range = manifest?.archive.find((one) => one.segmentId === segmentId);

@@ -1,10 +1,11 @@
 /**
- * The record of the log: one batch, which is valid as a whole or not at all. A header of 64 bytes
- * is followed by sections (truncate, hard state, base, clean stop), then by entries in their wire
- * format. The header has its own CRC, so a damaged length is detected. Both CRCs are seeded with
- * the segment id, and the header contains its own offset, so a batch from another file or place is
- * invalid. `durableEnd` is the end of the log on disk when this batch was written. It shows whether
- * a bad batch before it is damage or a torn tail. Source: docs/design/storage.md.
+ * The record of the log: one batch, which is valid as a whole or not at all. (In src/storage,
+ * "batch" always means this record.) A header of 64 bytes is followed by sections (truncate, hard
+ * state, base, clean stop), then by entries in their wire format. The header has its own CRC, so a
+ * damaged length is detected. Both CRCs are seeded with the segment id, and the header contains its
+ * own offset, so a batch from another file or place is invalid. `durableEnd` is the end of the log
+ * on disk when this batch was written. That offset shows whether an earlier bad batch is damage or
+ * a torn tail. Source: docs/design/storage.md.
  *
  * Header, little-endian: magic u32 · payloadBytes u32 · segmentId u64 · sequence u64 · offset u32 ·
  * durableEnd u32 · firstIndex u64 · lastIndex u64 · lastTerm u64 · payload CRC u32 · header CRC
@@ -26,14 +27,16 @@ import { encodeSegmentHeader, type LogOwner, sectorBytes } from './segment-heade
 export const batchHeaderBytes = 64;
 
 /**
- * Kinds of section. Zero is not a kind, so unwritten space is no section. `entries` is the last.
+ * The codes of the sections in a batch's payload. Zero is not a code, so unwritten space is never
+ * read as a section. `entries` is always the last section of a batch.
  */
 const section = { truncate: 1, hardState: 2, base: 3, cleanStop: 4, entries: 5 } as const;
 
 const magic = 0x54_42_52_51;
 const headerCrcAt = 60;
 
-/** The header between its magic and its CRC. Offsets are bytes within the segment. */
+/** The fields of a batch's header between its magic number and its CRC. Offsets are bytes within
+ * the segment. */
 const headerFields = record({
   payloadBytes: u32,
   segmentId: u64,
@@ -41,7 +44,8 @@ const headerFields = record({
   sequence: u64,
   offset: u32,
   durableEnd: u32,
-  /** First and last entry, and the term of the last; 0 when there are no entries. */
+  /** The index of the batch's first entry. This field, `lastIndex` and `lastTerm` are 0 if the
+   * batch has no entries. */
   firstIndex: u64,
   lastIndex: u64,
   lastTerm: u64,
@@ -59,16 +63,18 @@ export interface BatchSections {
   readonly hardState: HardState | null;
   readonly base: LogBase | null;
   readonly cleanStop: boolean;
-  /** Offset of the entries in the given array; the end of the batch when there are none. */
+  /** Where the batch's entries start in the array that was decoded; the end of the batch if it has
+   * no entries. */
   readonly entriesStart: number;
 }
 
-/** Seed of all CRCs in a segment. */
+/** The seed of the CRCs of all batches in a segment. It depends on the segment's id, so that a
+ * batch from another file is invalid. */
 export function segmentSeed(segmentId: number): number {
   return (segmentId ^ 0x5157_414c) >>> 0;
 }
 
-/** Writes a header at `at`. */
+/** Writes a batch's header, with its magic number and its CRC, at offset `at`. */
 export function writeBatchHeader(
   bytes: Uint8Array,
   at: number,
@@ -83,8 +89,8 @@ export function writeBatchHeader(
 }
 
 /**
- * Reads the header at `at`; null when there is no valid one for this segment. The caller must check
- * `offset`, because only it knows where in the file `bytes` were read.
+ * Reads the batch header at `at`; null when there is no valid header of this segment. The caller
+ * must check `offset`, because only the caller knows where in the file `bytes` were read.
  */
 export function readBatchHeader(
   bytes: Uint8Array,
@@ -142,7 +148,7 @@ export function decodeSections(bytes: Uint8Array, start: number, end: number): B
   return { truncateFrom, hardState, base, cleanStop, entriesStart: reader.position };
 }
 
-/** Decodes the entries of a verified batch, which are views of it. @throws WireError */
+/** Decodes the entries of a verified batch, as views of the batch's bytes. @throws WireError */
 export function entriesOfBatch(batch: Uint8Array): readonly Entry[] {
   return decodeEntries(batch, decodeSections(batch, batchHeaderBytes, batch.length).entriesStart);
 }
@@ -155,9 +161,9 @@ export function toSectors(bytes: number): number {
 /** A batch is closed at this many bytes of entries. Reading one entry reads its whole batch. */
 const batchBytesTarget = 64 * 1024;
 
-/** Small batches share buffers of this size, bytes. The first one is for a log that writes
- * little. */
+/** Small batches are encoded into shared buffers of this size, bytes. */
 const slabBytes = 128 * 1024;
+/** The first shared buffer is smaller, to save memory in a log that writes little, bytes. */
 const firstSlabBytes = 16 * 1024;
 
 const zeros = new Uint8Array(sectorBytes);
@@ -165,23 +171,24 @@ const zeros = new Uint8Array(sectorBytes);
 /** Maximum size of a batch without its entries, bytes: header, sections, padding. */
 export const batchOverheadBytes = batchHeaderBytes + 9 + 17 + 1 + 1 + 511;
 
-/** Where a write is placed. */
+/** The position of a write in the log's segments. */
 export interface WritePosition {
   readonly segmentId: number;
-  /** Bytes from the start of the segment. */
+  /** Where the write begins, in bytes from the start of the segment. */
   readonly offset: number;
   /** End of the part of this segment that is on disk, bytes. */
   readonly durableEnd: number;
-  /** Number of the write's first batch. */
+  /** The sequence number of the write's first batch. */
   readonly sequence: number;
-  /** For the segment's header, which a write at offset 0 begins with: see `SegmentHeader`. */
+  /** The offset at which the previous segment ends. It is used only by a write at offset 0, which
+   * begins with the segment's header. */
   readonly previousEnd: number;
 }
 
 /** One batch of a finished write, as the index of the log needs it. */
 export interface WrittenBatch {
   readonly truncateFrom: Index | null;
-  /** 0 when the batch has no entries. */
+  /** The index of the batch's first entry; 0 when the batch has no entries. */
   readonly firstIndex: Index;
   readonly lastIndex: Index;
   readonly offset: number;
@@ -207,8 +214,9 @@ export class WriteBuilder {
   readonly #checksum: Checksum;
   parts: Uint8Array[] = [];
   written: WrittenBatch[] = [];
-  /** Length of the write so far, bytes, and the number of the next batch. */
+  /** Length of the write so far, bytes. */
   bytes = 0;
+  /** The sequence number that the next batch gets. */
   sequence = 0;
   /** The last hard state in this write; null: none. */
   hardState: HardState | null = null;
@@ -228,7 +236,7 @@ export class WriteBuilder {
     this.#checksum = checksum;
   }
 
-  /** Starts a new write. The previous one must have ended. */
+  /** Starts a new write. The previous write must have ended. */
   begin(position: WritePosition): void {
     this.#position = position;
     this.parts = [];
@@ -247,7 +255,8 @@ export class WriteBuilder {
     return this.bytes + (this.#open === null ? 0 : batchOverheadBytes + this.#open.entriesBytes);
   }
 
-  /** Only for the first batch of a new log. */
+  /** Stores the log's base (the position before its first entry) in the batch. Only the first batch
+   * of a new log has a base. */
   setBase(base: LogBase): void {
     this.#batch().base = base;
   }
@@ -263,7 +272,7 @@ export class WriteBuilder {
     this.hardState = hardState;
   }
 
-  /** Adds an entry after the last one. It must be encoded. */
+  /** Adds an entry to the write. The entry must already be encoded. */
   addEntry(entry: Entry): void {
     const count = (entry.encoded as Uint8Array).length;
     const { entries, entriesBytes } = this.#batch();
@@ -273,7 +282,8 @@ export class WriteBuilder {
     batch.entriesBytes += count;
   }
 
-  /** Adds an empty batch, or the mark of a clean stop. */
+  /** Adds an empty batch, which proves that earlier writes are on disk, or the mark of a clean
+   * stop. */
   addMark(cleanStop: boolean): void {
     this.#batch().cleanStop = cleanStop;
   }

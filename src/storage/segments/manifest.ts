@@ -1,8 +1,8 @@
 /**
  * The composition of the log, in the checked file `manifest` beside its segments: where the log
- * first began, its current base, the first segment that a start reads, and the older segments that
- * are kept only for their records. A log that was never compacted has no manifest: it begins with
- * segment 1, whose first batch contains the base.
+ * first began, its current base (the position before its first entry), the first segment that a
+ * start reads, and the older segments that are kept only for their stream records. A log that was
+ * never compacted has no manifest: it begins with segment 1, whose first batch contains the base.
  *
  * Invariant: replacing this file is the only step that moves the log from one state to the next.
  * Everything that a manifest names is on disk before the manifest is, and is not removed while the
@@ -24,15 +24,17 @@ import type { Done } from '../disk/disk.js';
 import { segmentIdOf } from './segment-header.js';
 import type { SegmentRange } from './segment-index.js';
 
-/** Name of the file. */
+/** Name of the manifest's file in the log's directory. */
 export const manifestName = 'manifest';
 
 const format = 1;
 
-/** Segments from this id on contain entries from other servers, kept only for their records. */
+/** Segments from this id on contain entries that were received from other servers or from a backup.
+ * They are kept only for their stream records. */
 export const foreignSegmentsFrom = 500_000_000_000;
 
-/** Segments from this id on were written by the cleaner, and are kept only for their records. */
+/** Segments from this id on were written by the cleaner, which copies the remaining stream records
+ * out of older archived segments. */
 export const cleanedSegmentsFrom = 900_000_000_000;
 
 /** Whether a segment contains entries from another server, as they were received. */
@@ -48,24 +50,27 @@ export const damageAdvice =
 /** Maximum number of ranges in an archive: 64 TiB of segments. */
 const archivedRangesMax = 1_000_000;
 
-/** A segment that is kept for its records. It may lack the entries of its range that have none. */
+/** An old segment that is kept only for its stream records. Entries without records may be missing
+ * from its range. */
 export interface ArchivedSegment extends SegmentRange {
-  /** See `ArchiveFile`. */
+  /** Set only if the cleaner wrote the file as a copy of older files: the estimated bytes of its
+   * records at that time. */
   readonly recordBytes?: number;
 }
 
 export interface Manifest {
-  /** Base of the very first log: the bootstrap record. */
+  /** The base of the cluster's very first log, with the configuration that the cluster was created
+   * with. */
   readonly origin: LogBase;
-  /** Current base of the log. A snapshot covers it. */
+  /** The position before the log's first entry. A snapshot covers all entries up to here. */
   readonly base: LogBase;
-  /** The first segment that a start reads. */
+  /** The id of the first segment that a starting server reads. */
   readonly firstSegment: number;
-  /** Entries up to the base, in segments that are no longer part of the log. Ascending, without
-   * overlaps, one range for each segment. */
+  /** The old segments that compaction has removed from the log, but that are kept for their stream
+   * records. Ascending, without overlaps, one range for each segment. */
   readonly archive: readonly ArchivedSegment[];
-  /** Set while the log is to start over at its base, without entries: its first segment does not
-   * exist yet, or nothing was written to it (installing.ts). */
+  /** Set while the log is about to start over, empty, after a snapshot (installing.ts). The new
+   * first segment does not exist yet, or nothing was appended to it. Null otherwise. */
   readonly begins: LogBeginning | null;
 }
 
@@ -73,11 +78,11 @@ export interface Manifest {
 export interface LogBeginning {
   /** This server's current term and vote. They are kept when the log is replaced. */
   readonly hardState: HardState;
-  /** Number of its first batch. */
+  /** The sequence number of the new log's first batch. */
   readonly sequence: number;
 }
 
-/** The manifest that a log without one on disk implicitly has: it was never compacted. */
+/** The implicit manifest of a log that was never compacted, and so has no manifest file. */
 export function firstManifest(origin: LogBase): Manifest {
   return { origin, base: origin, firstSegment: 1, archive: [], begins: null };
 }
@@ -87,7 +92,8 @@ export function firstManifest(origin: LogBase): Manifest {
  * Errors: DAMAGED, NEWER_FORMAT, or the disk's own.
  */
 export function loadManifest(directory: CheckedDirectory, done: CheckedDone<Manifest>): void {
-  // Files that it no longer names are deleted next, so its name must be on disk.
+  // The caller next deletes files that the manifest does not name. So the manifest's rename must be
+  // on disk, or a power cut could bring back an old manifest that needs these files.
   readDurable(directory, manifestName, format, manifestFile, advised(done));
 }
 
@@ -110,19 +116,20 @@ export function saveManifest(directory: CheckedDirectory, manifest: Manifest, do
   writeChecked(directory, manifestName, { format, ...manifest, begins: beginning }, done);
 }
 
-/** The ids of the segments that a start reads, ascending. `names`: files of the log's directory. */
+/** The ids of the segments that a starting server reads, ascending. `names`: files of the log's
+ * directory. */
 export function liveSegments(names: readonly string[], manifest: Manifest | null): number[] {
   const ids = names.map(segmentIdOf).filter((id) => id !== null);
   return ids.filter((id) => isLiveSegment(id, manifest));
 }
 
-/** Whether a start reads the segment with this id. */
+/** Whether the segment with this id is part of the log proper, which a starting server reads. */
 export function isLiveSegment(id: number, manifest: Manifest | null): boolean {
   return id >= (manifest?.firstSegment ?? 1) && id < foreignSegmentsFrom;
 }
 
 /** The log's own segments that the manifest does not name. A crash prevented their deletion, or
- * interrupted the cleaner. */
+ * interrupted the copy that was writing them. */
 export function unnamedSegments(names: readonly string[], manifest: Manifest | null): string[] {
   const live = new Set(liveSegments(names, manifest));
   const archived = new Set(manifest?.archive.map(({ segmentId }) => segmentId));
@@ -140,7 +147,7 @@ export function foreignSegments(names: readonly string[], manifest: Manifest | n
   return ids.filter((id) => isForeign(id) && !archived.has(id));
 }
 
-/** The schema of the field `archive`. */
+/** The schema of a list of archived segments, whose ranges must ascend without overlaps. */
 export const archivedSegments: Schema<readonly ArchivedSegment[]> = v.pipe(
   list(
     v.object({

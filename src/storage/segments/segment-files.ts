@@ -1,8 +1,8 @@
 /**
- * Creates and opens segment files. New files are filled with zeros and named durably. The log then
- * writes into existing space, so a data-sync write changes neither size nor extents. On the
- * reference machine one O_DSYNC write of 512 bytes took 117–139 µs into zero-filled space and
- * 150–162 µs when the file grew. write + fdatasync took 111–211 µs, with one more call each.
+ * Creates and opens segment files. New files are filled with zeros, and synced with their names.
+ * The log then writes into existing space, so a data-sync write changes neither size nor extents.
+ * On the reference machine one O_DSYNC write of 512 bytes took 117–139 µs into zero-filled space
+ * and 150–162 µs when the file grew. write + fdatasync took 111–211 µs, with one more call each.
  */
 
 import {
@@ -125,7 +125,8 @@ export function recycleFile(
 /** A file by its directory and name. */
 export type FileName = Pick<WholeFile, 'directory' | 'name'>;
 
-/** Creates a file under its temporary name. Removes one that a crash left there. */
+/** Creates a file under its temporary name. First removes any file of that name that a crash has
+ * left. */
 export function openTemporary(
   disk: Disk,
   { directory, name }: FileName,
@@ -171,23 +172,26 @@ const openFilesMax = 16;
 
 interface OpenFile {
   readonly file: DiskFile;
-  /** Reads in progress. */
+  /** The number of reads of this file that are in progress. */
   users: number;
-  /** False for a second file of a segment, opened at the same time, and for a segment that may
-   * have been removed. The last read closes such a file. */
+  /** Whether the file stays open for later reads. False if two reads have opened the same segment
+   * at once and this is the second file, or if the segment may have been removed. The last read
+   * closes such a file. */
   isPooled: boolean;
 }
 
 /**
- * Reads from segments by id. Some files stay open for the next read. The least recently used one is
- * closed first, but never during a read.
+ * Reads from segments by id. Some files stay open for the next read. The least recently used file
+ * is closed first, but never during a read.
  */
 export class SegmentPool {
   readonly #disk: Disk;
   readonly #directory: string;
-  /** In the order of last use, because a Map keeps the order of insertion. */
+  /** The open files by segment id, the least recently used first. A Map keeps the order of
+   * insertion. */
   readonly #openFiles = new Map<number, OpenFile>();
-  /** How often `forget` was called. */
+  /** Counts the calls of `forget`. If the count changes while a file is being opened, that segment
+   * may have been removed, so the file is not kept open. */
   #removals = 0;
   #isClosed = false;
 

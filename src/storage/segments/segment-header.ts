@@ -28,12 +28,12 @@ const walFormat = 1;
 const magic = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x41, 0x57, 0x41, 0x4c);
 const crcAt = sectorBytes - 4;
 
-/** The header after its two formats. */
+/** The fields of a segment's header that follow the magic bytes and the two format numbers. */
 const headerFields = record({
-  /** Counts from 1. An id is never reused. */
+  /** The id of the segment. Ids count from 1, and are never reused. */
   segmentId: u64,
   memberId: u64,
-  /** Sequence number of its first batch. */
+  /** The sequence number of the segment's first batch. */
   firstSequence: u64,
   /** End of the previous segment, bytes; 0 in the first segment. */
   previousEnd: u32,
@@ -50,7 +50,8 @@ export type LogOwner = Pick<SegmentHeader, 'clusterId' | 'memberId'>;
 export type FoundHeader =
   | { readonly state: 'valid'; readonly header: SegmentHeader }
   | { readonly state: 'invalid' }
-  /** Written by a newer version; this version must not change the log. */
+  /** The segment was written by a newer version of Quorate, so this version must not change the
+   * log. */
   | { readonly state: 'newer'; readonly readerMin: number };
 
 /** Encodes the header as one sector. */

@@ -1,7 +1,7 @@
 /**
  * The index of the log, in memory. For every batch on disk with entries it has the first index, the
  * offset and the length: 16 bytes per batch in typed arrays. A batch ends before the first index of
- * the next one, so truncating the log removes batches from the end. The index is rebuilt from the
+ * the next batch, so truncating the log removes batches from the end. The index is rebuilt from the
  * segments at opening.
  */
 
@@ -12,7 +12,8 @@ import type { Index } from '../../raft/types.js';
 /** The batches of one segment whose entries are still in the log, in order. */
 export class SegmentIndex {
   readonly segmentId: number;
-  /** Length of its file, bytes. Segments differ in this after `segment-bytes-max` has changed. */
+  /** The size of the segment's file, bytes. Segments differ in size after the setting
+   * `segment-bytes-max` has changed. */
   fileBytes = 0;
   #firsts = new Float64Array(16);
   #offsets = new Uint32Array(16);
@@ -28,7 +29,7 @@ export class SegmentIndex {
     return this.#count;
   }
 
-  /** First entry of batch `i`. */
+  /** The log index of the first entry in batch `i`. */
   firstAt(i: number): Index {
     return this.#firsts[i] as number;
   }
@@ -91,7 +92,7 @@ export class LogIndex {
     return this.#lastIndex;
   }
 
-  /** The first entry; `lastIndex + 1` when there is none. */
+  /** The index of the log's first entry; `lastIndex + 1` when the log is empty. */
   get firstIndex(): Index {
     for (const segment of this.#segments) if (segment.count > 0) return segment.firstAt(0);
     return this.#lastIndex + 1;
@@ -103,7 +104,8 @@ export class LogIndex {
     this.#lastIndex = index;
   }
 
-  /** The range of each segment, the oldest first. If it has no entries, `last` is below `first`. */
+  /** The range of each segment, the oldest first. For a segment without entries, `last` is below
+   * `first`. */
   segments(): readonly SegmentRange[] {
     const ranges: SegmentRange[] = [];
     let last = this.#lastIndex;
@@ -194,7 +196,8 @@ export class LogIndex {
       const segment = this.#segments[s] as SegmentIndex;
       for (let i = segment.count - 1; i >= 0; i--) {
         bytes += segment.lengthAt(i);
-        // The newest entry is always included: a leader's next timestamps must not be lower.
+        // The newest batch is always included. A new leader needs the last entry's timestamp,
+        // because its own timestamps must not be lower.
         if (bytes > bytesMax && start <= this.#lastIndex) return start;
         start = segment.firstAt(i);
       }

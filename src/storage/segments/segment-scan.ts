@@ -1,16 +1,18 @@
 /**
- * Reads segments. `spansIn` lists the places of a segment: each is a batch with a valid header,
- * or a sector without one. All readers that start at the beginning of a segment use it:
+ * Reads segments. `spansIn` divides a segment into spans: each span is a batch with a valid header,
+ * or a sector without such a header. All readers that start at the beginning of a segment use that
+ * function:
  *
  *  - `scanSegment`, at a start: which batches are whole, and is the rest unwritten space, a torn
  *    tail or damage?
- *  - `SegmentAudit`: every error, including those after the first.
+ *  - `SegmentAudit`: what are all the errors, not just the first?
  *  - `ArchivedRange`: where are the entries of an archived range?
  *
- * Torn or damaged? A write begins only after the previous one is on disk, and every batch contains
- * `durableEnd`, the end of the log on disk at that time. If a valid batch after a bad one has a
- * `durableEnd` past the bad one, the bad one was on disk: it is damaged. If there is no such batch,
- * the bad one was never acknowledged: it is torn, and may be cut. Source: docs/design/storage.md.
+ * Torn or damaged? A write begins only after the previous write is on disk, and every batch
+ * contains `durableEnd`, the end of the log on disk at that time. If a later valid batch has a
+ * `durableEnd` past a bad batch, the bad batch was on disk: it is damaged. If there is no such
+ * later batch, the bad batch was never acknowledged: it is torn, and may be cut. Source:
+ * docs/design/storage.md.
  */
 
 import { joinBytes } from '../../base/encoding/join-bytes.js';
@@ -37,12 +39,14 @@ import { segmentPath } from './segment-files.js';
 import { decodeSegmentHeader, type SegmentHeader, sectorBytes } from './segment-header.js';
 import { SegmentIndex, type SegmentRange } from './segment-index.js';
 
-/** A place in a segment: the bytes `at` … `end`−1 of those that were read. */
+/** One batch, or one sector without a batch. It covers the offsets `at` … `end`−1 in the bytes that
+ * were read. */
 export interface SegmentSpan {
   readonly at: number;
-  /** A whole number of sectors after `at`. It may lie beyond the bytes that were read. */
+  /** The end of the span, a whole number of sectors after `at`. It may lie beyond the bytes that
+   * were read. */
   readonly end: number;
-  /** Null: no batch begins here, and the place is one sector. */
+  /** The header of the batch; null: no valid batch begins at `at`, and the span is one sector. */
   readonly header: BatchHeader | null;
 }
 
@@ -53,7 +57,8 @@ interface SegmentPart {
   readonly from: number;
 }
 
-/** Yields all places from `from` on, in order. Batches begin only on sector boundaries. */
+/** Yields each batch, and each sector without a batch, from offset `from` on, in order. Batches
+ * begin only on sector boundaries. */
 function* spansIn(
   bytes: Uint8Array,
   { segmentId, begin, from }: SegmentPart,
@@ -72,12 +77,13 @@ function* spansIn(
 /** One whole batch within the bytes of a segment. */
 export interface FoundBatch {
   readonly header: BatchHeader;
-  /** Payload in bytes start … end−1. */
+  /** The batch's payload is at the offsets `payloadStart` … `payloadEnd`−1 of the segment. */
   readonly payloadStart: number;
   readonly payloadEnd: number;
 }
 
-/** The end of the whole batches, and what follows them. Offsets are bytes. */
+/** The result of scanning a segment: where its intact batches end, and what follows them. Offsets
+ * are bytes. */
 export interface ScannedSegment {
   readonly end: number;
   /** Sequence number that the next batch must have. */
@@ -137,7 +143,8 @@ export function provesDurable(
 /** Offset after the last byte at or after `from` that is not zero; `from` when there is none. */
 export function endOfNonZero(bytes: Uint8Array, from: number): number {
   let end = bytes.length;
-  // A file that ends within a batch's last sector ends before `from`.
+  // `from` is rounded up to a whole sector, so it lies past the end of a file that stops within a
+  // batch's last sector.
   if (end <= from) return from;
   // Compares eight bytes at a time where memory is aligned, because unwritten space is large.
   if ((bytes.byteOffset + end) % 8 === 0) {
@@ -151,7 +158,7 @@ export function endOfNonZero(bytes: Uint8Array, from: number): number {
   return end;
 }
 
-/** A place whose content is not as it was written. */
+/** A part of a segment whose content differs from what was written. */
 export type SegmentDamage = Omit<DamagedRange, 'file'>;
 
 const nothing = new Uint8Array(0);
@@ -163,7 +170,7 @@ const nothing = new Uint8Array(0);
  * newest segment, where a bad batch may be a torn tail.
  */
 export class SegmentAudit {
-  /** In the order of the file. */
+  /** The damage found so far, in the order of the file. */
   readonly errors: SegmentDamage[] = [];
   /** Offsets of non-zero bytes outside batches, one per gap or padding. They do no harm, but show
    * that the disk has changed data. */
@@ -176,12 +183,12 @@ export class SegmentAudit {
   /** Bytes not checked yet, and the offset of the first of them in the file. */
   #rest = nothing;
   #at = 0;
-  /** Expected after the last batch with a good header: its end, the next batch number and the next
-   * entry. 0: any. */
+  /** The offset after the last batch with a good header. The two fields below are the sequence
+   * number and the entry index expected next; 0: not known yet. */
   #end = sectorBytes;
   #nextSequence = 0;
   #nextIndex: Index = 0;
-  /** Offset of the first non-zero byte after `#end`; null: none so far. */
+  /** Offset of the first non-zero byte after the last good batch; null: none so far. */
   #strayAt: number | null = null;
   #gapAt: number | null = null;
 
@@ -207,8 +214,8 @@ export class SegmentAudit {
     return this.#strayAt;
   }
 
-  /** Where the first lost batch was, between others or after the last; null: none is known to be
-   * lost. */
+  /** The offset of the first batch that is missing or has a bad header; null: no batch is known to
+   * be lost. */
   get lostAt(): number | null {
     return this.#gapAt ?? (this.#strayAt === null ? null : this.#end);
   }
@@ -261,7 +268,8 @@ export class SegmentAudit {
       this.#gapAt ??= this.#end;
       this.#report(this.#end, this.#lostBefore(firstIndex), 'a batch is bad or missing');
     }
-    // Batch numbers are consecutive, so these bytes were never a batch.
+    // No sequence number was skipped, so non-zero bytes before this batch cannot be a lost batch.
+    // They are only reported as stray bytes.
     else if (this.#strayAt !== null) this.strays.push(this.#strayAt);
     const used = batchHeaderBytes + payloadBytes;
     const end = toSectors(used);
@@ -288,7 +296,8 @@ export class SegmentAudit {
     this.#strayAt = this.#at + sector.findIndex((byte) => byte !== 0);
   }
 
-  /** The entries lost between the last good batch and one beginning with `next` (0: no entries). */
+  /** The entries lost between the last good batch and a batch whose first entry is `next` (0: that
+   * batch has no entries). Null: none, or unknown. */
   #lostBefore(next: Index): SegmentDamage['entries'] {
     const first = this.#nextIndex;
     if (first === 0 || (next > 0 && next <= first)) return null;
@@ -305,9 +314,9 @@ function entriesOf({ firstIndex, lastIndex }: BatchHeader): SegmentDamage['entri
 }
 
 /**
- * Finds the entries of an archived range in their segment. The segment may contain others: entries
- * that were truncated later. It may lack entries without records. Payloads are checked when they
- * are read (scattered-reader.ts).
+ * Finds the entries of an archived range in their segment. The segment may also contain entries
+ * that were truncated later, and may lack entries without stream records. Payloads are checked when
+ * they are read (scattered-reader.ts).
  *
  * Invariant: an index is returned only when no batch is lost. A lost batch may have truncated
  * entries, so then nothing in the segment is trusted.

@@ -1,9 +1,9 @@
 /**
- * Writes entries that are kept only for their records: those from another server or a backup, and
- * those that the cleaner copies. They go into separate segments in the log's directory, with ids
- * from a range that the log itself never uses. A batch may have gaps between its entries, so
- * scattered records take no more space than others. A manifest names these segments once they are
- * complete.
+ * Writes entries that are kept only for their stream records: entries from another server or a
+ * backup, and entries that the cleaner copies out of older segments. They go into separate segments
+ * in the log's directory, with ids from a range that the log itself never uses. A batch may have
+ * gaps between its entries, so scattered records take no more space than others. A manifest names
+ * these segments once they are complete.
  *
  * Invariant: `done` without an error means that the entries are on disk. Each segment is readable
  * up to the end of its last whole batch.
@@ -26,15 +26,15 @@ export interface ForeignTarget {
   readonly owner: LogOwner;
   /** Length at which a segment is closed, bytes. */
   readonly segmentBytesMax: number;
-  /** The entries written before, and the id of the next segment. */
+  /** The ranges of entries that earlier segments of this kind already hold. */
   readonly ranges: readonly SegmentRange[];
   readonly nextSegment: number;
 }
 
 export class ForeignSegments {
-  /** All entries in foreign segments, in ascending order. */
+  /** The range of entries in each segment written so far, in ascending order. */
   readonly ranges: SegmentRange[];
-  /** The last entry written here. */
+  /** The index of the last entry that was written. Only later entries may be added. */
   lastIndex: Index;
   readonly #target: ForeignTarget;
   readonly #builder: WriteBuilder;
@@ -53,7 +53,8 @@ export class ForeignSegments {
     this.#nextSegment = target.nextSegment;
   }
 
-  /** Adds entries in ascending order. The sender lacks those in gaps. On disk when done. */
+  /** Adds entries in ascending order. Their indexes may have gaps. The entries are on disk when
+   * `done` is called. */
   add(entries: readonly Entry[], done: Done): void {
     encodeEntries(entries);
     if (this.#segment !== null && this.#end < this.#target.segmentBytesMax) {
@@ -122,7 +123,8 @@ export class ForeignSegments {
   }
 }
 
-/** Adds a range after all others. Ranges in one segment are merged, with their gaps. */
+/** Appends a range of entries to `ranges`. If the last range is in the same segment, extends that
+ * range instead, across any gap. */
 export function addRange(ranges: SegmentRange[], { segmentId, first, last }: SegmentRange): void {
   const before = ranges.at(-1);
   if (before?.segmentId === segmentId) {

@@ -1,8 +1,8 @@
 /**
  * The files of a snapshot that this server is receiving. The snapshot itself is in the directory
- * `incoming`. The entries that come with it, kept for their records, go into separate segments in
- * the log's directory and stay there (foreign-segments.ts). The open log ignores all of these
- * files.
+ * `incoming`. The entries that come with it, kept for their stream records, go into separate
+ * segments in the log's directory and stay there (foreign-segments.ts). The open log ignores all of
+ * these files.
  *
  * Invariant: `done` without an error means that the data is on disk. A file can be continued after
  * its last whole frame or batch. Nothing is trusted before `complete` has verified it.
@@ -54,7 +54,7 @@ export const incomingSnapshotName = 'snapshot';
 /** Where the snapshot is written, and how much of it is there. */
 export interface IncomingTarget extends IncomingLocation, Omit<ForeignTarget, 'directory'> {
   readonly offer: SnapshotOffer;
-  /** The snapshot's file, truncated to whole frames. */
+  /** The open file of the snapshot, truncated after its last complete frame. */
   readonly file: DiskFile;
   readonly fileOffset: number;
 }
@@ -117,7 +117,7 @@ class IncomingFiles implements IncomingSnapshot {
   }
 }
 
-/** Name of the directory within the data directory. */
+/** Name of the subdirectory of the data directory that holds a snapshot while it is received. */
 export const incomingDirectory = 'incoming';
 
 const fileName = 'state';
@@ -125,17 +125,18 @@ const format = 1;
 
 /**
  * Progress of an incoming snapshot, in the checked file `state` of the directory `incoming`. With
- * it a transfer can continue after a restart, and a complete snapshot can replace the beginning of
- * the log (installing.ts).
+ * this file a transfer can continue after a restart, and a complete snapshot can replace the
+ * beginning of the log (installing.ts).
  */
 export interface IncomingState {
   readonly offer: SnapshotOffer;
-  /** The entries that came with the snapshot, by segment of the log's directory; null:
-   * incomplete. */
+  /** The ranges of log entries that came with the snapshot, one for each segment file; null: the
+   * snapshot is not complete and verified yet. */
   readonly archive: readonly SegmentRange[] | null;
 }
 
-/** Reads the state. Null when there is none or it is unusable; then everything is sent again. */
+/** Reads the progress of an incoming snapshot. The result is null if the file is missing or
+ * unusable, and the transfer then starts from the beginning. */
 export function loadIncoming(location: CheckedDirectory, done: CheckedDone<IncomingState>): void {
   const target = { ...location, directory: `${location.directory}/${incomingDirectory}` };
   readChecked(target, fileName, format, stateFile, (error, state) => {
@@ -144,7 +145,7 @@ export function loadIncoming(location: CheckedDirectory, done: CheckedDone<Incom
   });
 }
 
-/** Writes the state; on disk when done. */
+/** Writes the progress of an incoming snapshot. The file is on disk when `done` is called. */
 function saveIncoming(location: CheckedDirectory, state: IncomingState, done: Done): void {
   const target = { ...location, directory: `${location.directory}/${incomingDirectory}` };
   const { header, ...rest } = state.offer;
@@ -175,14 +176,15 @@ const writeBytesMax = Math.max(waitingBytesMax, 2 * frameBytesMax);
 export interface IncomingLocation {
   /** The data directory. */
   readonly directory: CheckedDirectory;
-  /** Ends the reading of the whole file, when it is opened or completed. */
+  /** Aborts the verification of the snapshot's file, which reads the whole file when a transfer is
+   * resumed or completed. */
   readonly signal?: AbortSignal;
   readonly logDirectory: string;
   readonly owner: LogOwner;
   readonly segmentBytesMax: number;
 }
 
-/** What is already on disk. */
+/** What an earlier, interrupted transfer of a snapshot has left on disk. */
 interface Received {
   offer: SnapshotOffer;
   readonly ranges: SegmentRange[];
@@ -191,7 +193,8 @@ interface Received {
   fileOffset: number;
 }
 
-/** See `DataDirectory.openIncoming`. */
+/** Opens the files for receiving an offered snapshot. Keeps what an earlier transfer has left, as
+ * far as it is intact and fits the offer. */
 export function openIncoming(
   where: IncomingLocation,
   offer: SnapshotOffer,
@@ -233,7 +236,8 @@ export function openIncoming(
   });
 }
 
-/** See `SnapshotStore.dropIncoming`. Files without a state are deleted too. */
+/** Deletes an incoming snapshot and the entries that came with it, unless the snapshot goes beyond
+ * the index `upTo`. Files without a readable progress file are deleted too. */
 export function dropIncoming(
   location: CheckedDirectory,
   logDirectory: string,
@@ -260,7 +264,9 @@ export function dropIncoming(
   });
 }
 
-/** Finds the entries received earlier. @param isKnown they are from this cluster. */
+/** Finds the log entries that an earlier transfer has received.
+ * @param isKnown whether that transfer is known to be from this cluster. If not, its entries are
+ * deleted. */
 function findEntries(where: IncomingLocation, found: Received, isKnown: boolean, done: Done): void {
   const { directory, logDirectory } = where;
   const { disk, checksum } = directory;
@@ -274,8 +280,8 @@ function findEntries(where: IncomingLocation, found: Received, isKnown: boolean,
       const paths = ids.map((id) => segmentPath(logDirectory, id));
       if (!isKnown) return removeAll(disk, paths, () => done(null));
       const newest = ids.at(-1) ?? 0;
-      // Entries are requested again only after the last one that is here. So nothing after damage
-      // may stay, not even after a power cut.
+      // The transfer resumes after the last entry on disk, so entries lost to damage would never be
+      // sent again. All segments after the damage must therefore be deleted, durably.
       let isCut = false;
       const steps = ids.map((id) => (next: Done) => {
         if (isCut) return disk.remove(segmentPath(logDirectory, id), next);
@@ -289,8 +295,8 @@ function findEntries(where: IncomingLocation, found: Received, isKnown: boolean,
   });
 }
 
-/** Adds the ranges of a segment, and truncates it at damage or at an interrupted write. `isWhole`:
- * neither was found. */
+/** Adds the entries of a received segment to `ranges`, and truncates the file at damage or at an
+ * interrupted write. `done` gets `isWhole` = true if neither was found. */
 function findRanges(
   { directory, logDirectory }: IncomingLocation,
   { id: segmentId, newest }: { readonly id: number; readonly newest: number },
@@ -310,7 +316,7 @@ function findRanges(
       const range = { segmentId, first: Math.max(first, before + 1), last };
       if (last > before) addRange(ranges, range);
     });
-    // Also false if a lost write reads as zeros.
+    // A lost write may read as zeros, so even trailing zeros mean that the segment is not whole.
     const isWhole = bytes.length === end;
     if (isWhole && segmentId !== newest) return done(null, true);
     const part = endPartOf(end);
@@ -351,8 +357,8 @@ interface EndPart {
   readonly from: number;
 }
 
-/** The part to rewrite in a file that is valid up to `end`, still all zeros. All before it is on
- * disk. */
+/** Allocates a zeroed buffer for the end of a file that is valid up to `end`. The buffer covers the
+ * longest possible last write, so everything before it is known to be on disk. */
 function endPartOf(end: number): EndPart {
   const from = Math.max(0, end - writeBytesMax);
   return { last: new Uint8Array(end - from), from };
@@ -362,7 +368,8 @@ function readEnd(file: DiskFile, { last, from }: EndPart): Step {
   return (done) => {
     file.read(last, from, (error, count) => {
       const message = `read ${file.path}: ${count} of ${last.length} bytes`;
-      // This part is written back, so it must be complete.
+      // The caller writes these bytes back to the file. After a short read, it would overwrite data
+      // with zeros.
       done(error ?? (count === last.length ? null : { code: 'EIO', message }));
     });
   };

@@ -1,15 +1,15 @@
 /**
  * Replaces the beginning of a closed log with a complete incoming snapshot. The log then starts
  * after the snapshot, with no entries. This server's entries up to its commit index are kept for
- * their records, and so are the entries that came with the snapshot. Term and vote are carried
- * over, because they are promises.
+ * their stream records, and so are the entries that came with the snapshot. Term and vote are
+ * carried over, because a server that forgot them could vote twice in a term.
  *
  * If the log already contains the snapshot's last entry, nothing is replaced: later entries may
  * have been acknowledged. Otherwise everything after the commit index belongs to another history or
  * is covered by the snapshot.
  *
  * Invariant: writing the manifest is the single step that switches. After a power loss before it,
- * `openWal` opens the old log; after it, the new one (log-reset.ts).
+ * `openWal` opens the old log; after it, the new log (log-reset.ts).
  */
 
 import type { HardState, Index, LogBase } from '../../raft/types.js';
@@ -51,7 +51,8 @@ export function installSnapshot(
       const message = `${location.directory}/${incomingDirectory}: no snapshot is complete`;
       return done(error ?? { code: 'NOT_COMPLETE', message });
     }
-    // This process wrote the log and has just closed it.
+    // This process has written the log and just closed it, so recovery need not rewrite the last
+    // segment.
     recoverWal(all, deps, { content: null }, (failed, files) => {
       if (files === null) return done(failed);
       const { base } = state.offer.header;
@@ -65,7 +66,8 @@ export function installSnapshot(
   });
 }
 
-/** Whether the log contains an entry, or is based on it or a later one. */
+/** Whether the log contains the entry with this index and term, or is already compacted up to that
+ * index. */
 function has({ base, termRuns, index }: LogImage, { index: wanted, term }: LogBase): boolean {
   if (base === null || wanted <= base.index) return true;
   const run = termRuns.findLast(({ firstIndex }) => firstIndex <= wanted);

@@ -1,6 +1,7 @@
 /**
- * The snapshots of one server, as files of a directory, each named after its index. One exists from
- * an installation or a restore until it is loaded into a new store. Spools lie there too.
+ * The snapshots of one server, as files of a directory, each named after its index. Such a file
+ * exists only from its installation or restore until it is loaded into a new store. The directory
+ * also holds spools: temporary files that buffer a snapshot for a slow receiver.
  *
  * Invariant: a snapshot has its name only when all of it is on disk.
  */
@@ -124,7 +125,8 @@ export type ListedSnapshot =
 
 /**
  * Reads every snapshot of a data directory to its end, the oldest first. Changes nothing.
- * @param admit like that of `SnapshotStore.load`; `index` is the one in the file's name.
+ * @param admit returns the sink for a snapshot's chunks, or the reason to skip the snapshot.
+ * `index` is taken from the file's name.
  */
 export function listSnapshots(
   parent: string,

@@ -1,9 +1,9 @@
 /**
- * The format of framed files, and of the snapshot, which is one. A snapshot is a preamble, then
- * frames: the header, chunks of rows, the end. The CRC of each frame is seeded with that of the
- * frame before it, so a frame in the wrong place or of another file is invalid. A truncated file
- * has no end. The content of chunks is defined in state/snapshots/state-codec.ts. Source:
- * docs/design/storage.md.
+ * The framing that snapshot files and backup files share, and the format of a snapshot. A snapshot
+ * is a preamble, then frames: the header, chunks of rows, the end. The CRC of each frame is seeded
+ * with the CRC of the previous frame, so a frame in the wrong place or of another file is invalid.
+ * A truncated file has no end. The content of chunks is defined in state/snapshots/state-codec.ts.
+ * Source: docs/design/storage.md.
  *
  *     preamble  magic 8 bytes · format u32 · lowest format a reader must support u32 · CRC u32
  *     frame     kind u8 · length of the payload u32 · payload · CRC u32 of the frame so far
@@ -32,15 +32,16 @@ export const frameTailBytes = 4;
 /** Kinds of frame. Zero is not a kind, so a hole in the file is never read as a frame. */
 export const frameKind = { header: 1, chunk: 2, end: 3 } as const;
 
-/** Bytes of the end's payload. */
+/** The length of the payload of a snapshot's last frame, bytes. */
 const endBytes = 24;
 
-/** How one kind of framed file differs from another. */
+/** Describes one kind of file that consists of checksummed frames: a snapshot or a backup. */
 export interface FramedFile {
-  /** Name of the kind in messages. */
+  /** What error messages call this kind of file, such as "a snapshot". */
   readonly title: string;
-  /** The first bytes of the file, and the seed of the CRCs of its preamble and first frame. */
+  /** The first bytes of the file, which identify its kind. */
   readonly magic: Uint8Array;
+  /** The seed of the CRCs of the file's preamble and first frame. */
   readonly seed: number;
   /** Kinds of the first and the last frame. Each occurs once. */
   readonly first: number;
@@ -49,7 +50,7 @@ export interface FramedFile {
   isPossible(kind: number, length: number): boolean;
 }
 
-/** A snapshot. */
+/** The magic bytes and the kinds of frame of a snapshot file. */
 export const snapshotFile: FramedFile = {
   title: 'a snapshot',
   magic: Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x53, 0x4e, 0x41, 0x50),
@@ -62,13 +63,15 @@ export const snapshotFile: FramedFile = {
     (kind === frameKind.end && length === endBytes),
 };
 
-/** The counts in the end of a snapshot. `bytes`: the total length of all chunks. */
+/** The format of a snapshot's last frame: the number of chunks, their total length in bytes, and
+ * the number of rows. */
 export const snapshotCounts = record({ chunks: u64, bytes: u64, rows: u64 });
 
-/** The values of `snapshotCounts`. */
+/** The totals in a snapshot's last frame: chunks, bytes of chunks, and rows. */
 export type SnapshotCounts = ValueOf<typeof snapshotCounts>;
 
-/** Checks a preamble. `older`, `newer`: only such a version of the program can read the file. */
+/** Checks the preamble of a snapshot or backup. `older` and `newer` mean that only an older or a
+ * newer version of Quorate can read the file. */
 export function validatePreamble(
   bytes: Uint8Array,
   { magic, seed }: FramedFile,
@@ -100,7 +103,7 @@ export function readFrameHead(
 export class FrameChain {
   readonly #file: FramedFile;
   readonly #checksum: Checksum;
-  /** The CRC of the last frame. */
+  /** The CRC of the previous frame, which is the seed for the CRC of the next frame. */
   #crc: number;
 
   constructor(file: FramedFile, checksum: Checksum) {
@@ -130,7 +133,8 @@ export class FrameChain {
     return frame.finish();
   }
 
-  /** Whether these bytes are the next frame. */
+  /** Whether a frame has the right CRC to be the next frame of the file. Advances the chain of
+   * CRCs. */
   check(head: Uint8Array, payloadAndCrc: Uint8Array): boolean {
     const at = payloadAndCrc.length - frameTailBytes;
     this.#crc = this.#checksum(head, this.#crc);

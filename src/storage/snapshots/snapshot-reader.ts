@@ -32,8 +32,9 @@ import {
 } from './snapshot-format.js';
 import type { SnapshotSink } from './snapshot-store.js';
 
-/** Eight usual chunks. On a busy machine, each read waits milliseconds for a thread and then for
- * the event loop. More would block that loop for too long. */
+/** How much is read ahead, bytes: eight chunks of the usual size. On a busy machine, each read
+ * waits milliseconds for a thread and then for the event loop, so small reads are slow. Processing
+ * a larger read would block the event loop for too long. */
 const readAheadBytes = 512 * 1024;
 
 /** Dependencies of a reader. */
@@ -44,13 +45,14 @@ export interface SnapshotReadDeps {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A snapshot file that is good from beginning to end. */
+/** What is known about a snapshot file after all of it was read and verified. */
 export interface ReadSnapshot extends SnapshotCounts {
   readonly header: SnapshotHeader;
   readonly fileBytes: number;
 }
 
-/** Returns the receiver of the chunks, or the reason not to use this snapshot, one line. */
+/** Decides from its header whether to read a snapshot. Returns the sink for its chunks, or one line
+ * with the reason not to use it. */
 export type Admit = (header: SnapshotHeader) => SnapshotSink | string;
 
 /** Reads and verifies a snapshot file. Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, NOT_ADMITTED,
@@ -101,7 +103,7 @@ export interface FrameSource {
   readonly size: number;
 }
 
-/** The step after a frame. */
+/** What the reader does after it has processed a frame. */
 export type Next = () => void;
 
 /** Reads a framed file, a snapshot or a backup, from beginning to end, one frame per step. */
@@ -110,13 +112,15 @@ export abstract class FrameReading<Result> {
   protected readonly size: number;
   protected readonly deps: SnapshotReadDeps;
   protected position = 0;
-  /** Length of the part whose frames are all good. */
+  /** The length of the file's beginning whose frames have all been verified, bytes. */
   wholeBytes = 0;
   readonly #kind: FramedFile;
   readonly #frames: FrameChain;
-  /** What was read last, and its position in the file. A sink may keep views of it. */
+  /** The bytes that were last read from the disk, and their offset in the file. The buffer is never
+   * reused, because a sink may keep views of it. */
   #buffer: { readonly bytes: Uint8Array; readonly at: number } = { bytes: new Uint8Array(), at: 0 };
-  /** The step that runs, and the next one. */
+  /** The running step and the step that follows it. `#step` runs them in a loop instead of
+   * recursively. */
   readonly #steps: Next[] = [];
   #done: ResultDone<Result> = () => {};
 
@@ -132,7 +136,8 @@ export abstract class FrameReading<Result> {
    * payload is invalid. */
   protected abstract content(kind: number, payload: Uint8Array): Next;
 
-  /** Is told of the preamble and of each good frame but the end, in parts. */
+  /** A hook that gets the bytes of the preamble and of each verified frame except the last, in
+   * order. The reader of backups hashes them. */
   protected passed(_bytes: Uint8Array): void {}
 
   run(done: ResultDone<Result>): void {
@@ -183,7 +188,8 @@ export abstract class FrameReading<Result> {
     this.fail('DAMAGED', `damaged at byte ${this.wholeBytes} (${why})`);
   }
 
-  /** Invalid content is damage, even if its CRC is correct. */
+  /** Runs `work`, and turns a WireError into a step that reports damage. Content that cannot be
+   * decoded is damage, even if its CRC is correct. */
   protected orDamaged(work: () => Next): Next {
     try {
       return work();
@@ -212,7 +218,7 @@ export abstract class FrameReading<Result> {
     });
   }
 
-  /** Runs a step after the current one has returned, or small frames would overflow the stack. */
+  /** Runs a step after the current step has returned, or small frames would overflow the stack. */
   #step(next: Next): void {
     if (this.#steps.push(next) > 1) return;
     for (; this.#steps.length > 0; this.#steps.shift()) this.#steps[0]?.();

@@ -1,6 +1,6 @@
 /**
- * The port through which replica/ uses snapshots on disk. `snapshot-files.ts` implements it over a
- * `Disk`. Chunks are only bytes here; wire/ and machine/ define their content.
+ * The interface through which replica/ uses snapshots on disk. `snapshot-files.ts` implements it
+ * over a `Disk`. Chunks are only bytes here; state/snapshots/state-codec.ts defines their content.
  */
 
 import type { Entry, Index } from '../../raft/types.js';
@@ -8,8 +8,9 @@ import type { StateChunks } from '../../state/snapshots/state-codec.js';
 import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
 import type { Done } from '../disk/disk.js';
 
-/** How much of an incoming snapshot may wait for the disk, and so the most that is added at once,
- * bytes: the window of a correct sender, a frame of the largest entry, and a reserve. */
+/** How many bytes of an incoming snapshot may be queued for the disk, and so the most that is
+ * written at once. The limit covers the flow-control window of a correct sender, a frame with the
+ * largest entry, and a margin. */
 export const waitingBytesMax = 16 * 1024 * 1024;
 
 /** Makes the chunks of a snapshot. */
@@ -17,10 +18,11 @@ export type ChunkSource = Pick<StateChunks, 'next' | 'count'>;
 
 /** Receives the chunks of a snapshot that is being read. */
 export interface SnapshotSink {
-  /** Processes the next chunk; its CRC is correct. @returns its rows. @throws WireError */
+  /** Processes the next chunk; its CRC is correct. @returns the number of its rows. @throws
+   * WireError */
   chunk(bytes: Uint8Array): number;
-  /** Called before the next chunk is read, and with `isLast` before `end`. The reading waits for
-   * `done`. @default it never waits */
+  /** Lets the sink slow the reader down. Called before the next chunk is read, and with `isLast`
+   * before `end`. The reading waits for `done`. @default it never waits */
   readonly drain?: (done: Done, isLast?: boolean) => void;
   /** Called after all chunks of a good file. @throws WireError when they are not a whole state. */
   end(): void;
@@ -29,24 +31,27 @@ export interface SnapshotSink {
 /** A snapshot that another server offers to send. */
 export interface SnapshotOffer {
   readonly header: SnapshotHeader;
-  /** Offers with the same id have the same file. */
+  /** Identifies the snapshot's content. Offers with the same id have identical files, so a transfer
+   * can resume. */
   readonly id: number;
-  /** Length of the file, roughly. */
+  /** The approximate size of the snapshot's file, bytes. */
   readonly estimatedBytes: number;
-  /** This server's own entries up to here are committed and on its disk. They are kept. */
+  /** The receiving server's own entries up to this index are committed and on its disk. It keeps
+   * these entries, so they need not be sent. */
   readonly committed: Index;
 }
 
 /**
- * A snapshot being received from another server, with the entries whose records this server lacks.
- * One call at a time. After an error only `close` is allowed.
+ * A snapshot being received from another server, with the log entries whose stream records this
+ * server lacks. One call at a time. After an error only `close` is allowed.
  */
 export interface IncomingSnapshot {
-  /** Entries up to here are on disk. Only later ones are needed. */
+  /** The entries up to this index are on disk. The sender needs to send only later entries. */
   readonly entriesAfter: Index;
-  /** Bytes of the file that are on disk. */
+  /** How many bytes of the snapshot's file are on disk. The transfer continues from there. */
   readonly fileOffset: number;
-  /** Adds entries in ascending order. The sender lacks those in gaps. On disk when done. */
+  /** Adds entries in ascending order. Their indexes may have gaps, where the sender lacks entries.
+   * The entries are on disk when `done` is called. */
   addEntries(entries: readonly Entry[], done: Done): void;
   /** Appends the next bytes of the file. On disk when done. */
   addBytes(parts: readonly Uint8Array[], done: Done): void;
@@ -58,22 +63,24 @@ export interface IncomingSnapshot {
   close(): void;
 }
 
-/** A temporary file. Its operations run in the order of their calls. */
+/** A temporary file that buffers a snapshot for a slow receiver. Its operations run in the order of
+ * their calls. */
 export interface Spool {
   append(parts: readonly Uint8Array[], done: Done): void;
-  /** Fills `into` with appended bytes. */
+  /** Fills `into` with bytes that were appended earlier, from `position` on. */
   read(into: Uint8Array, position: number, done: Done): void;
-  /** Call it once, and nothing afterwards. */
+  /** Closes and deletes the file. No call may follow. */
   remove(): void;
 }
 
 /** The snapshots of one server. A file exists while it is received, and until it is loaded. */
 export interface SnapshotStore {
-  /** Encodes a snapshot file, one frame for each step. It touches no disk. */
+  /** Encodes a snapshot file, lazily, one frame for each step of the iterator. Nothing is written
+   * to the disk. */
   encode(header: SnapshotHeader, chunks: ChunkSource): Iterator<Uint8Array>;
-  /** Creates a file for the rest of a snapshot whose receiver is slow. */
+  /** Creates a temporary file to buffer the rest of a snapshot whose receiver is slow. */
   newSpool(): Spool;
-  /** Whether there is a snapshot at this entry, good or not. */
+  /** Whether a snapshot file for this log index exists. The file is not verified. */
   has(index: Index, done: (exists: boolean) => void): void;
   /**
    * Reads the snapshot at this entry. Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, NOT_ADMITTED,
@@ -82,8 +89,10 @@ export interface SnapshotStore {
    * the reason not to use this snapshot, one line.
    */
   load(index: Index, admit: (header: SnapshotHeader) => SnapshotSink | string, done: Done): void;
-  /** Removes all snapshots but an incoming one, and all spools. Errors are only logged. */
+  /** Removes all snapshots except a snapshot that is being received, and all temporary files of
+   * `newSpool`. Errors are only logged. */
   clear(done: () => void): void;
-  /** Removes the incoming snapshot, unless it goes beyond `upTo`. It must not be open. */
+  /** Removes the incoming snapshot, unless it covers entries after `upTo`. Its files must not be
+   * open. */
   dropIncoming(upTo: Index, done: (isKept: boolean) => void): void;
 }
