@@ -518,12 +518,8 @@ export class Member {
   }
 
   #makeMembership(configuration: Configuration): MembershipRunner {
-    const { clock, log, refs, gossip } = this.#deps;
     return new MembershipRunner(this.identity.memberId, configuration, {
-      clock,
-      log,
-      refs,
-      gossip,
+      ...this.#deps,
       driver: this.#driver,
       core: this.core,
       policy: () => this.policy.policy,
@@ -551,16 +547,8 @@ export class Member {
   }
 
   #makeSnapshots({ store, recovered, state, snapshots, scrub }: OpenedLog): MemberSnapshots {
-    const { clock, log, refs, peers, transport, gossip, directory, diskSpace } = this.#deps;
     return new MemberSnapshots(this.#options, recovered.base, {
-      clock,
-      log,
-      refs,
-      peers,
-      transport,
-      gossip,
-      directory,
-      diskSpace,
+      ...this.#deps,
       identity: this.identity,
       machine: this.machine,
       core: this.core,

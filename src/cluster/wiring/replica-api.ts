@@ -34,7 +34,7 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
   readonly changes: ChangeNotifier;
   readonly operator: Operator;
   readonly control: Pick<Control, 'askMember' | 'memberMethods'>;
-  readonly meters: Meters | undefined;
+  readonly meters?: Meters | undefined;
 }
 
 /** The API of one replica. */

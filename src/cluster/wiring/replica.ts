@@ -183,15 +183,7 @@ export class Replica {
     this.#leaders = new LeaderTracker({ clock, log, meters: deps.meters });
     const { loopDelayMillis } = deps.gossip;
     const member = (): Member | null => this.#member;
-    this.#report = new SelfReport({
-      clock,
-      log,
-      gossip,
-      loopDelayMillis,
-      member,
-      backups: deps.backups,
-      settings: deps.settings,
-    });
+    this.#report = new SelfReport({ ...deps, gossip, loopDelayMillis, member });
     const serving = (): Outcome<Member> => this.#serving();
     this.#news = new ChangeNotifier({ clock, serving });
     this.#votes = new VoteReport({ clock, log, status: () => this.#status() });
@@ -199,13 +191,10 @@ export class Replica {
   }
 
   #makeApi(): ReplicaApi {
-    const { clock, transport, meters } = this.#deps;
     const member = (): Member | null => this.#member;
     const status = (): ClusterStatus => this.#status();
     return replicaApi({
-      clock,
-      transport,
-      meters,
+      ...this.#deps,
       member,
       status,
       serving: () => this.#serving(),
@@ -293,12 +282,8 @@ export class Replica {
   #makeBootstrapRunner(clusterId: string | null): BootstrapRunner | null {
     const { bootstrap = null } = this.#options;
     if (bootstrap === null) return null;
-    const { clock, log, transport, fatal } = this.#deps;
     return new BootstrapRunner(bootstrap, clusterId, {
-      clock,
-      log,
-      transport,
-      fatal,
+      ...this.#deps,
       peers: this.#peers,
       send: (peer, message) => this.#control.send(peer, message),
       hasPeers: this.#seeds.areGiven,
@@ -308,16 +293,9 @@ export class Replica {
   }
 
   #makeFormation(): ClusterFormation {
-    const { clock, log, transport, directory, create, takeClusterName, fatal } = this.#deps;
     const options = { ...this.#options, seeds: this.#seeds };
     return new ClusterFormation(options, {
-      clock,
-      log,
-      transport,
-      directory,
-      create,
-      takeClusterName,
-      fatal,
+      ...this.#deps,
       bootstrapRunner: this.#bootstrapRunner,
       peers: this.#peers,
       requests: this.#control.requests,
@@ -328,10 +306,8 @@ export class Replica {
   }
 
   #makeControl(): Control {
-    const { clock, transport } = this.#deps;
     return new Control({
-      clock,
-      transport,
+      ...this.#deps,
       peers: this.#peers,
       refs: this.#refs,
       member: () => this.#member,
@@ -359,15 +335,8 @@ export class Replica {
   /** Creates the member for this log. It runs after its `start`. */
   #begin(membership: Membership, opened: OpenedLog): Member {
     const isNew = this.#member === null;
-    const { log, rng, transport, directory, distrusted, meters, diskSpace } = this.#deps;
     const member: Member = new Member(this.#options.member, membership, opened, {
-      log,
-      rng,
-      transport,
-      directory,
-      distrusted,
-      meters,
-      diskSpace,
+      ...this.#deps,
       clock: this.#gossip.clock,
       refs: this.#refs,
       peers: this.#peers,
