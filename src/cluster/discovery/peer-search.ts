@@ -12,7 +12,6 @@
  */
 
 import { noMember } from '../../raft/types.js';
-import type { ClusterRelation } from '../../transport/messages/discovery-answers.js';
 import type { Handshake, PeerId } from '../../transport/transport.js';
 import type { OtherClusters } from '../gossip/other-clusters.js';
 import type { JoinDeps } from '../join/join-deps.js';
@@ -29,8 +28,9 @@ export interface PeerSearchDeps extends LostMembersDeps, Pick<JoinDeps, 'log' | 
 
 /** The searches of one server. */
 export class PeerSearch implements Search {
+  /** Searches for lost members, and answers servers that look for a cluster. */
+  readonly lost: LostMembers;
   readonly #deps: PeerSearchDeps;
-  readonly #lost: LostMembers;
   #leaderlessSince: number | null = null;
   /** Addresses to dial once, with or without a leader: first the seeds, later others where members
    * may be. So an operator soon learns of a server in another cluster, or of one that runs on a
@@ -43,14 +43,14 @@ export class PeerSearch implements Search {
   constructor(deps: PeerSearchDeps) {
     this.#deps = deps;
     this.#unasked = new Set(deps.seeds.addresses);
-    this.#lost = new LostMembers(deps);
+    this.lost = new LostMembers(deps);
   }
 
   /** Begins, once this server is a member. */
   start(): void {
     this.#refreshSeeds();
     this.#deps.prober.add(this);
-    this.#deps.prober.add(this.#lost);
+    this.#deps.prober.add(this.lost);
   }
 
   addresses(): readonly string[] {
@@ -93,11 +93,6 @@ export class PeerSearch implements Search {
     // The two may have been linked until this server got into another cluster.
     if (handshake !== undefined) others.met(peer, handshake);
     if (!others.has(peer) && peer !== this.#renaming) peers.rejectedBy(peer, address, reason);
-  }
-
-  /** Answers a server that looks for a cluster: see `LostMembers.relationTo`. */
-  relationTo(peer: PeerId, seeds: readonly string[]): Promise<ClusterRelation> {
-    return this.#lost.relationTo(peer, seeds);
   }
 
   /** All known addresses, if there has been no leader for a while. */

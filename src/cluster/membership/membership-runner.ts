@@ -108,8 +108,7 @@ export class MembershipRunner {
     if (known !== undefined && this.#deps.core.status().applied >= known.id) {
       return answer({ ok: true, value: known.id });
     }
-    const deadline = this.#deps.clock.monotonicMillis() + changeMillisMax;
-    this.#enqueue({ kind: 'join', joiningServer, answer, deadline });
+    this.#enqueue({ kind: 'join', joiningServer, answer });
   }
 
   /**
@@ -133,13 +132,13 @@ export class MembershipRunner {
       undrains === this.#undrains.get(member)
         ? planDrain(input, member)
         : rest('it was put back into service meanwhile');
-    this.#request({ kind: 'drain', member, answer, step });
+    this.#enqueue({ kind: 'drain', member, answer, step });
   }
 
   /** Undoes a drain. */
   undrain(member: MemberId, answer: Answer<string>): void {
     this.#undrains.set(member, (this.#undrains.get(member) ?? 0) + 1);
-    this.#request({ kind: 'drain', member, answer, step: (input) => planUndrain(input, member) });
+    this.#enqueue({ kind: 'drain', member, answer, step: (input) => planUndrain(input, member) });
   }
 
   /** Whether these members, and all in a zone, may stop now. @param zone empty: none. */
@@ -324,7 +323,8 @@ export class MembershipRunner {
 
   // ---- within ----
 
-  #enqueue(request: Join | MemberRequest): void {
+  #enqueue(asked: Omit<Join, 'deadline'> | Omit<MemberRequest, 'deadline'>): void {
+    const request = { ...asked, deadline: this.#deps.clock.monotonicMillis() + changeMillisMax };
     if (this.#joins.length + this.#requests.length >= waitingMax) {
       request.answer({ ok: false, error: tooManyWaiting });
     } else if (request.kind === 'join') this.#joins.push(request);
@@ -335,11 +335,7 @@ export class MembershipRunner {
 
   #takeOut(request: LeaveRequest, answer: Answer<string>): void {
     const { member } = request;
-    this.#request({ kind: 'removal', member, answer, step: (input) => planLeave(input, request) });
-  }
-
-  #request(request: Omit<MemberRequest, 'deadline'>): void {
-    this.#enqueue({ ...request, deadline: this.#deps.clock.monotonicMillis() + changeMillisMax });
+    this.#enqueue({ kind: 'removal', member, answer, step: (input) => planLeave(input, request) });
   }
 
   /** Answers the waiting requests whose deadline has passed. */

@@ -213,9 +213,7 @@ export class Control {
   }
 
   #answerAsLeader(member: Member, peer: PeerId, { ref, method, request }: LeaderRequest): void {
-    const reject = (error: ErrorInfo): void => {
-      this.send(peer, { type: 'rejected', ref, error });
-    };
+    const reject = this.#rejecter(peer, ref);
     // Only servers of this cluster forward requests, each to the leader that it knows.
     if (this.#deps.peers.peerHandshake(peer)?.clusterId !== member.identity.clusterId) return;
     if (member.core.status().role !== 'leader') return reject(notLeader);
@@ -256,9 +254,7 @@ export class Control {
 
   #join(member: Member, peer: PeerId, request: JoinRequest): void {
     const { ref } = request;
-    const reject = (error: ErrorInfo): void => {
-      this.send(peer, { type: 'rejected', ref, error });
-    };
+    const reject = this.#rejecter(peer, ref);
     const { role, leader } = member.core.status();
     if (role === 'leader') return this.#admit(member, peer, request);
     const leaderPeer = leader === noMember ? undefined : this.#deps.peers.peerOf(leader);
@@ -278,9 +274,7 @@ export class Control {
     const trusted =
       peer === joiningServer.peerId || peerHandshake?.clusterId === member.identity.clusterId;
     if (!trusted) return;
-    const reject = (error: ErrorInfo): void => {
-      this.send(peer, { type: 'rejected', ref, error });
-    };
+    const reject = this.#rejecter(peer, ref);
     if (this.#deps.isAboutToGiveUp()) return reject(lookingForOthers);
     const problem = member.versions.validateJoiningServer(machineVersion);
     if (problem !== null) return reject(problem);
@@ -302,6 +296,11 @@ export class Control {
   }
 
   // ---- requests and answers ----
+
+  /** Returns a function that answers a peer's request with an error. */
+  #rejecter(peer: PeerId, ref: number): (error: ErrorInfo) => void {
+    return (error) => void this.send(peer, { type: 'rejected', ref, error });
+  }
 
   /** Sends a request; false when it could not be sent. `end` is called once. */
   #ask(

@@ -7,8 +7,8 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { membersMeantBy } from '../../proto/client/member-reference.js';
 import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
 import { type MemberId, noMember } from '../../raft/types.js';
-import type { OperatorAnswer, Outcome } from '../../replica/api.js';
-import { leadsNow } from '../membership/leader-transfer.js';
+import type { OperatorAnswer } from '../../replica/api.js';
+import { type Answer, leadsNow } from '../membership/leader-transfer.js';
 import type { Member } from '../wiring/member.js';
 
 type Operation<Method extends LeaderMethod> = (
@@ -16,9 +16,6 @@ type Operation<Method extends LeaderMethod> = (
   request: OperatorRequest<Method>,
   answer: OperatorAnswer<Method>,
 ) => void;
-
-/** Receives the outcome of a change, as one line for people. */
-type LineAnswer = (outcome: Outcome<string>) => void;
 
 const operations: { readonly [Method in LeaderMethod]: Operation<Method> } = {
   plan: (leader, _, answer) =>
@@ -53,7 +50,7 @@ function changeMember(
   else membership.remove(member, request.force, withMessage(answer));
 }
 
-function transfer(leader: Member, to: string, answer: LineAnswer): void {
+function transfer(leader: Member, to: string, answer: Answer<string>): void {
   const { core, membership } = leader;
   if (to === '') return membership.transfer(noMember, answer);
   const member = findMember(leader, to);
@@ -81,7 +78,7 @@ function canStop(
   answer(leader.membership.canStop(found as MemberId[], zone));
 }
 
-function withMessage(answer: OperatorAnswer<'leave'>): LineAnswer {
+function withMessage(answer: OperatorAnswer<'leave'>): Answer<string> {
   return (outcome) =>
     answer(outcome.ok ? { ok: true, value: { message: outcome.value } } : outcome);
 }

@@ -20,7 +20,6 @@ import {
 import { noMember } from '../../raft/types.js';
 import type { OperatorAnswer, Outcome } from '../../replica/api.js';
 import { encodeCommand } from '../../state/commands/command-codec.js';
-import type { Reply } from '../../state/commands/commands.js';
 import type { Member } from '../wiring/member.js';
 import type { Control } from './control.js';
 
@@ -88,7 +87,7 @@ export class Operator {
     const { leaderless } = this.#deps.status().self;
     if (leaderless !== null && leaderless.millis >= waitLimitMillis) return answer(here());
     this.#deps.control.administer(query, (outcome) =>
-      answer(isLeaderless(outcome) ? here() : outcome),
+      answer(!outcome.ok && outcome.error.code === 'NO_LEADER' ? here() : outcome),
     );
   }
 
@@ -109,7 +108,7 @@ export class Operator {
       member.requests.execute(command, (outcome) => {
         if (!outcome.ok) return reject(outcome.error);
         const reply = outcome.value;
-        if (wasOvertaken(reply) && attempts > 1) {
+        if (reply.kind === 'rejected' && reply.error.code === 'CONFLICT' && attempts > 1) {
           return this.#setPolicy(member, text, attempts - 1, answer);
         }
         if (reply.kind === 'rejected') return reject(reply.error);
@@ -187,12 +186,4 @@ function contactText(silentMillis: number | null): string {
   return silentMillis === 0
     ? 'a connection to it'
     : `had no connection to it for ${durationText(silentMillis)}`;
-}
-
-function isLeaderless(outcome: Outcome<unknown>): boolean {
-  return !outcome.ok && outcome.error.code === 'NO_LEADER';
-}
-
-function wasOvertaken(reply: Reply): boolean {
-  return reply.kind === 'rejected' && reply.error.code === 'CONFLICT';
 }

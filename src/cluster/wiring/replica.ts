@@ -316,7 +316,7 @@ export class Replica {
       isAboutToGiveUp: () => this.#unused.isAboutToGiveUp,
       answerDiscovery: async (peer, seeds) => {
         if (this.#member === null) return this.#formation?.state ?? 'waiting';
-        return this.#search.relationTo(peer, seeds);
+        return this.#search.lost.relationTo(peer, seeds);
       },
       removed: (index, isFree) => this.#removed(index, isFree),
     });

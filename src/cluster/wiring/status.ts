@@ -51,8 +51,7 @@ export function clusterStatus(sources: StatusSources): ClusterStatus {
 }
 
 function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
-  const { peers } = sources;
-  const { clusterName, version, name } = peers.self;
+  const { self, ...common } = statusOfNobody(sources);
   const core = own.core.status();
   const { configuration } = core;
   const leader = configuration.members.find(({ id }) => id === core.leader);
@@ -62,9 +61,8 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
   });
   const differing = differingSettings(members, sources.gossip);
   return {
-    cluster: clusterName,
+    ...common,
     clusterId: own.identity.clusterId,
-    version,
     term: core.term,
     leader: leader === undefined ? null : { name: leader.name, memberId: leader.id },
     commitIndex: core.commit,
@@ -76,18 +74,14 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
     configurationIndex: core.configurationIndex,
     machine: { ...own.versions.status(), alikeAt: own.states.alikeAt },
     members,
-    otherClusters: sources.otherClusters,
     ...(differing !== undefined && { differingSettings: differing }),
     self: {
-      name,
+      ...self,
       memberId: own.identity.memberId,
-      peerId: sources.selfPeerId,
       role: selfRole(core),
       waitingFor: core.leader === noMember ? waitingForLeader(core, sources) : null,
       leaderless: core.leader === noMember ? sources.leaderless : null,
       alarm: alarmOf(own),
-      gossipSent: sources.gossipSent,
-      clients: sources.clients,
       scrub: scrubOf(own),
     },
   };

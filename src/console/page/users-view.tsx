@@ -5,6 +5,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
+import { toHex } from '../../base/text/hex.js';
 import {
   type Names,
   namesOfRange,
@@ -261,8 +262,7 @@ function namesText({ on, name, isPrefix }: Names): string {
 
 /** 128 random bits, as `quorate user` makes them. */
 function newPassword(): string {
-  const bytes = crypto.getRandomValues(new Uint8Array(16));
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return toHex(crypto.getRandomValues(new Uint8Array(16)));
 }
 
 const validatePassword = (password: string | null): string | null =>

@@ -56,6 +56,14 @@ export interface HeldRecord extends SignedBootstrap {
   readonly reasons: Map<string, string>;
 }
 
+/** A server's refusal to sign a bootstrap record. */
+interface Rejection {
+  readonly recordId: string;
+  /** True if the server will never sign the record; false if it may sign later. */
+  readonly never: boolean;
+  readonly reason: string;
+}
+
 /** The events that a bootstrap handles. */
 export type BootstrapInput =
   /** A link to this server is up, or it repeated the handshake. */
@@ -63,13 +71,7 @@ export type BootstrapInput =
   | { readonly type: 'lost'; readonly peerId: string }
   | { readonly type: 'sighted'; readonly peerId: string; readonly sighting: Sighting }
   | { readonly type: 'offered'; readonly peerId: string; readonly bootstrap: SignedBootstrap }
-  | {
-      readonly type: 'rejected';
-      readonly peerId: string;
-      readonly recordId: string;
-      readonly never: boolean;
-      readonly reason: string;
-    }
+  | ({ readonly type: 'rejected'; readonly peerId: string } & Rejection)
   /** The last `write` is on disk. */
   | { readonly type: 'written' }
   /** The data directory now has this incarnation, on disk. */
@@ -86,13 +88,7 @@ export type BootstrapOutput =
   /** Write this, then answer with `written`. */
   | { readonly type: 'write'; readonly bootstrap: SignedBootstrap }
   | { readonly type: 'offer'; readonly to: string; readonly bootstrap: SignedBootstrap }
-  | {
-      readonly type: 'reject';
-      readonly to: string;
-      readonly recordId: string;
-      readonly never: boolean;
-      readonly reason: string;
-    }
+  | ({ readonly type: 'reject'; readonly to: string } & Rejection)
   /** Write a new incarnation, then answer with `renewed`. */
   | { readonly type: 'renew'; readonly reason: string }
   /** The certificate is on disk: become a member of its cluster. */

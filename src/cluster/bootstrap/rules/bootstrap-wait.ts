@@ -7,8 +7,8 @@ import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.js';
 import { namesTwice } from './bootstrap-candidates.js';
 import type { HeldRecord, SeenServer, Sighting } from './bootstrap-io.js';
 
-/** What a server without a record sees. */
-export interface Looking {
+/** The state to describe. */
+export interface Waiting {
   readonly self: BootstrapMember;
   readonly version: string;
   readonly expect: number | null;
@@ -16,11 +16,6 @@ export interface Looking {
   readonly sightings: ReadonlyMap<string, Sighting>;
   /** Peers seen for so long that they would have reported EXPECT if they had it. */
   readonly silent: ReadonlySet<string>;
-}
-
-/** The state to describe. */
-export interface Waiting {
-  readonly looking: Looking;
   readonly held: HeldRecord | null;
   /** A server of a cluster other than that of the record. */
   readonly foreign: SeenServer | null;
@@ -36,11 +31,11 @@ export function bootstrapWait(waiting: Waiting): string {
       'another one'
     );
   }
-  return missingBootstrapMembers(waiting.looking);
+  return missingBootstrapMembers(waiting);
 }
 
 function missingSigners(
-  { looking: { seen }, foreign }: Waiting,
+  { seen, foreign }: Waiting,
   { record, signatures, reasons }: HeldRecord,
 ): string {
   const signed = new Set(signatures.map(({ peerId }) => peerId));
@@ -62,8 +57,8 @@ function missingSigners(
   );
 }
 
-function missingBootstrapMembers(looking: Looking): string {
-  const { self, expect, version, seen, sightings, silent } = looking;
+function missingBootstrapMembers(waiting: Waiting): string {
+  const { self, expect, version, seen, sightings, silent } = waiting;
   if (expect === null) return 'a cluster to join';
   const errors: string[] = [];
   const bootstrapMembers: BootstrapMember[] = [self];

@@ -46,7 +46,7 @@ import {
   signRecord,
   validateRecord,
 } from './bootstrap-record.js';
-import { bootstrapWait, type Looking } from './bootstrap-wait.js';
+import { bootstrapWait } from './bootstrap-wait.js';
 
 /** What a bootstrap needs. Both are synchronous and have no side effects. */
 export interface BootstrapDeps {
@@ -124,15 +124,11 @@ export class Bootstrap {
 
   /** Describes in one line what it waits for. */
   waitingFor(): string {
-    return bootstrapWait({ looking: this.#looking(), held: this.#held, foreign: this.#foreign });
-  }
-
-  #looking(): Looking {
     const { expect, version } = this.#options;
     const old = this.#now - silentMillis;
     const silent = new Set([...this.#seenSince].flatMap(([id, at]) => (at <= old ? [id] : [])));
-    const seen = this.#seen;
-    return { self: this.#self, expect, version, seen, sightings: this.#sightings, silent };
+    const known = { seen: this.#seen, sightings: this.#sightings, foreign: this.#foreign };
+    return bootstrapWait({ ...known, self: this.#self, held: this.#held, expect, version, silent });
   }
 
   // ---- events ----

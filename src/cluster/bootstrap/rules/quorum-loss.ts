@@ -7,8 +7,8 @@
  * voter has a more advanced log: that log may contain committed entries that are missing here.
  */
 
+import { isVoter, voteResult } from '../../../raft/configuration/quorum.js';
 import type { Configuration, Index, MemberId, MemberInfo, Term } from '../../../raft/types.js';
-import { tolerated } from '../../membership/planner/tolerance.js';
 
 /** Where a log ends. */
 export interface LogEnd {
@@ -64,7 +64,8 @@ export function rebuildError(survivor: Survivor, asked: readonly AskedServer[]):
     return `${led.name} has a leader (${led.leader}): the cluster works; start this server again`;
   }
   const reached = voters.filter((voter) => includesPeer(running, voter));
-  if (hasMajority(configuration, [self, ...reached])) {
+  const votes = new Map([self, ...reached].map(({ id }) => [id, true]));
+  if (voteResult(configuration, votes) === 'won') {
     const others = reached.length === 0 ? '' : ` with ${namesOf(reached)}`;
     return `this server${others} forms a majority: start it again, and nothing is lost`;
   }
@@ -95,16 +96,7 @@ export function rebuildLosses(
 
 /** The members that vote; in a joint phase, those of both halves. */
 export function votingMembers(configuration: Configuration): readonly MemberInfo[] {
-  const { members, voters, votersOutgoing } = configuration;
-  return members.filter(({ id }) => voters.includes(id) || votersOutgoing.includes(id));
-}
-
-/** Whether `present` contains a majority; in a joint configuration, one of each half. */
-function hasMajority(configuration: Configuration, present: readonly MemberInfo[]): boolean {
-  return [configuration.voters, configuration.votersOutgoing].every((half) => {
-    const count = present.filter(({ id }) => half.includes(id)).length;
-    return half.length === 0 || tolerated(count, half.length) >= 0;
-  });
+  return configuration.members.filter(({ id }) => isVoter(configuration, id));
 }
 
 /** Servers of the same cluster whose log is more up to date than the survivor's, best first. */

@@ -39,10 +39,6 @@ export function timesMaxFor(members: number): number {
 export class UpdateQueue {
   #items: Item[] = [];
 
-  get isEmpty(): boolean {
-    return this.#items.length === 0;
-  }
-
   addUpdate(update: MembershipUpdate): void {
     const { subject, kind, reporter } = update;
     const isReplaced = (item: Item): boolean =>
