@@ -9,9 +9,6 @@
 import type { LogFields } from '../../base/log.js';
 import { formatDuration, formatSize, mebibyte } from '../../base/text/units.js';
 
-/** A message that begins like this is a sentence, and is shown as it is. */
-const sentenceStart = /^(?:an?|the|this|there|another|all|only|two|\w+ (?:is|are|may|finds)) /;
-
 /** Fields that are shown as sentences of their own, unless a template has them. */
 const proseFields = ['reason', 'finding', 'rule', 'error', 'errors', 'used', 'todo'];
 
@@ -193,11 +190,6 @@ export const actions: Readonly<Record<string, string>> = {
   SaveBackup: 'save a backup',
   DisconnectClient: 'disconnect a client',
 };
-
-/** Whether the timeline can show the event with this message as a sentence. */
-export function hasSentence(message: string): boolean {
-  return Object.hasOwn(rewordings, message) || sentenceStart.test(message);
-}
 
 /** The heading of an event, without a full stop, and its other sentences. A sentence is left out if
  * the event lacks one of its fields. */

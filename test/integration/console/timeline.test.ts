@@ -16,7 +16,6 @@ import {
   describeEvent,
   details,
   fieldsIn,
-  hasSentence,
   rewordings,
 } from '../../../src/console/backend/event-sentences.js';
 import { clusterEvents, Timeline } from '../../../src/console/backend/timeline.js';
@@ -26,6 +25,13 @@ import { encode } from '../../../src/proto/protobuf.js';
 import { logNote } from '../../../src/replica/consensus/core-notes.js';
 import { controlBytesMax } from '../../../src/transport/messages/control-codec.js';
 import { eventsIn, type LoggedEvent, loggedEvents } from './logged-events.js';
+
+/** A message that begins like this is a sentence, and the timeline shows it unchanged. */
+const sentenceStart = /^(?:an?|the|this|there|another|all|only|two|\w+ (?:is|are|may|finds)) /;
+
+function hasSentence(message: string): boolean {
+  return Object.hasOwn(rewordings, message) || sentenceStart.test(message);
+}
 
 /** The places whose messages other code makes, by file. A person has checked that each of these is
  * a sentence, or is found or listed where it is written. */

@@ -11,7 +11,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { settingsBytesMax } from '../../../src/base/encoding/text-limits.js';
 import { statusText } from '../../../src/cli/cluster/status-text.js';
-import { differingSettings } from '../../../src/cluster/gossip/differing-settings.js';
+import { differingSettings } from '../../../src/cluster/wiring/status.js';
 import { generateBackupKey } from '../../../src/server/backup/backup-keys.js';
 import type { ServerConfig } from '../../../src/server/settings/config.js';
 import { settings } from '../../../src/server/settings/settings.js';
