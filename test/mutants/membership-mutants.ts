@@ -221,8 +221,8 @@ export const membershipMutants: readonly Mutant[] = [
     name: 'own-sleep-is-silence',
     traps: [50],
     file: 'src/cluster/membership/member-tracker.ts',
-    from: 'const step = Math.min(stepMillisMax, nowMillis - (this.#lookedAt ?? nowMillis));',
-    to: 'const step = nowMillis - (this.#lookedAt ?? nowMillis);',
+    from: 'const step = Math.min(stepMillisMax, nowMillis - (this.#observedAt ?? nowMillis));',
+    to: 'const step = nowMillis - (this.#observedAt ?? nowMillis);',
     killer: {
       file: 'unit/cluster/membership/member-tracker.test.ts',
       test: "the leader's own sleep",

@@ -89,7 +89,7 @@ export class ClusterFormation {
   readonly #named = new Set<PeerId>();
   /** Whether a peer that counts (`#counts`) is in a cluster. */
   #hasMetCluster = false;
-  readonly #line: WaitingMessage;
+  readonly #waitingMessage: WaitingMessage;
   readonly #startedAtMillis: number;
   /** The ids of the clusters that it has found, and has not joined. */
   declined: readonly string[] = [];
@@ -99,12 +99,12 @@ export class ClusterFormation {
     this.#options = options;
     this.#deps = deps;
     this.#startedAtMillis = deps.clock.monotonicMillis();
-    this.#line = new WaitingMessage(this.#startedAtMillis);
+    this.#waitingMessage = new WaitingMessage(this.#startedAtMillis);
     this.#clusterDiscovery = new ClusterDiscovery(options, {
       ...deps,
       join: (cluster, addresses) => this.#joinFound(cluster, addresses),
       create: (others) => this.#create(others),
-      changed: () => this.#say(),
+      changed: () => this.#logWaitReason(),
     });
     const { restored, seeds } = options;
     this.#restored = restored && new RestoredStartRunner(restored, seeds, deps);
@@ -173,7 +173,7 @@ export class ClusterFormation {
     const { directory, fatal } = this.#deps;
     this.#clusterJoin = new ClusterJoin(seeds, {
       ...this.#deps,
-      met: (peer) => this.#name(peer),
+      met: (peer) => this.#addNamedPeer(peer),
       mayAsk: (handshake) => {
         if (clusterId !== null && handshake.clusterId !== clusterId) return false;
         return this.#bootstrapRunner?.mayJoin !== false;
@@ -186,7 +186,7 @@ export class ClusterFormation {
       },
       changed: () => {
         this.#bootstrapRunner?.seedsCounted(seeds.addresses.length);
-        this.#say();
+        this.#logWaitReason();
       },
       joined: (joined) => this.#joined(joined),
       foundNone: (isComplete) => {
@@ -310,7 +310,7 @@ export class ClusterFormation {
   seen(peer: PeerId, handshake: Handshake | undefined): void {
     if (handshake === undefined) return;
     this.#restored?.seen(peer);
-    if (!this.#counts(peer)) return;
+    if (!this.#isCountedPeer(peer)) return;
     if (handshake.clusterId !== null) this.#hasMetCluster = true;
     this.#bootstrapRunner?.seen(peer, handshake);
   }
@@ -337,18 +337,18 @@ export class ClusterFormation {
 
   /** A message between bootstrap members. */
   message(peer: PeerId, message: BootstrapMessage): void {
-    if (message.type === 'sighting' && message.hasPeers) this.#name(peer);
-    if (this.#counts(peer)) this.#bootstrapRunner?.message(peer, message);
+    if (message.type === 'sighting' && message.hasPeers) this.#addNamedPeer(peer);
+    if (this.#isCountedPeer(peer)) this.#bootstrapRunner?.message(peer, message);
   }
 
   /** Whether a peer counts. With PEERS, only those and signers of the same record do. */
-  #counts(peer: PeerId): boolean {
+  #isCountedPeer(peer: PeerId): boolean {
     if (!this.#options.seeds.areGiven) return true;
     return this.#named.has(peer) || this.#bootstrapRunner?.hasSignedWith(peer) === true;
   }
 
   /** A peer counts from now on. The bootstrap learns of its cluster before this server asks it. */
-  #name(peer: PeerId): void {
+  #addNamedPeer(peer: PeerId): void {
     if (this.#named.has(peer)) return;
     this.#named.add(peer);
     const { transport, peers } = this.#deps;
@@ -408,13 +408,13 @@ export class ClusterFormation {
   }
 
   /** Logs what it waits for, if that is news. Every round calls this. */
-  #say(): void {
+  #logWaitReason(): void {
     const waitingFor = this.waitingFor();
     if (waitingFor === null) return;
     const { clock, log } = this.#deps;
     const join = this.#question === null ? this.#clusterJoin : null;
     const parts = join === null ? [waitingFor] : this.#parts(join);
-    if (!this.#line.isDue(waitingFor, parts, clock.monotonicMillis())) return;
+    if (!this.#waitingMessage.isDue(waitingFor, parts, clock.monotonicMillis())) return;
     // Without a cluster to join, these two wait for the usual reasons.
     const isExpected = this.#bootstrapRunner?.isActive || this.#options.createsWithoutPeers;
     log[isExpected ? 'info' : 'warn']({ waitingFor }, 'not in a cluster yet; still looking');
@@ -423,7 +423,7 @@ export class ClusterFormation {
 
 /** The minimum time before a line with news, milliseconds, from the start or the last line. A
  * normal start takes less, so it logs none. So does a dial, so the first line has all answers. */
-const newsMillis = 4000;
+const newPartMillis = 4000;
 
 /** The minimum time between two lines without news, milliseconds. */
 const repeatMillis = 10_000;
@@ -442,7 +442,7 @@ export class WaitingMessage {
   #last = '';
   #lastAtMillis: number;
   /** The parts that were logged, oldest first. */
-  readonly #said = new Set<string>();
+  readonly #loggedParts = new Set<string>();
 
   /** @param startMillis when the server began to wait */
   constructor(startMillis: number) {
@@ -452,17 +452,17 @@ export class WaitingMessage {
   /** Whether to log the line now. If so, it counts as logged. */
   isDue(line: string, parts: readonly string[], nowMillis: number): boolean {
     if (line === this.#last) return false;
-    const hasNews = parts.some((part) => !this.#said.has(part));
-    if (nowMillis - this.#lastAtMillis < (hasNews ? newsMillis : repeatMillis)) return false;
+    const hasNewPart = parts.some((part) => !this.#loggedParts.has(part));
+    if (nowMillis - this.#lastAtMillis < (hasNewPart ? newPartMillis : repeatMillis)) return false;
     this.#last = line;
     this.#lastAtMillis = nowMillis;
     for (const part of parts) {
-      this.#said.delete(part);
-      this.#said.add(part);
+      this.#loggedParts.delete(part);
+      this.#loggedParts.add(part);
     }
-    for (const part of this.#said) {
-      if (this.#said.size <= partsMax) break;
-      this.#said.delete(part);
+    for (const part of this.#loggedParts) {
+      if (this.#loggedParts.size <= partsMax) break;
+      this.#loggedParts.delete(part);
     }
     return true;
   }

@@ -9,7 +9,7 @@ import type { Log } from '../../base/log.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
 
 /** How often a learner checks whether it has become a standby, milliseconds. */
-const lookMillis = 1000;
+const standbyCheckMillis = 1000;
 
 /** What the report reads of the status. */
 type Votes = Pick<ClusterStatus, 'members' | 'joint' | 'faultTolerance'> & {
@@ -30,7 +30,7 @@ export class VoteReport {
   /** The vote and the number of voters that were logged last. */
   #logged = '';
   /** The next check for a standby, monotonic milliseconds. Infinite if none is needed. */
-  #lookAt = Number.POSITIVE_INFINITY;
+  #checkAt = Number.POSITIVE_INFINITY;
   #wasStandby = false;
 
   constructor(deps: VoteReportDeps) {
@@ -48,7 +48,7 @@ export class VoteReport {
     this.#hasCaughtUp ||= isCurrent;
     if (!this.#hasCaughtUp) return;
     if (this.#isDue) this.#logVote();
-    else if (this.#deps.clock.monotonicMillis() >= this.#lookAt) this.#logStandby(votersWanted);
+    else if (this.#deps.clock.monotonicMillis() >= this.#checkAt) this.#logStandby(votersWanted);
   }
 
   #logVote(): void {
@@ -69,7 +69,7 @@ export class VoteReport {
     const without = isReplica ? 'this server is a read replica' : 'this server does not vote yet';
     const vote = votes ? 'this server votes' : without;
     this.#deps.log.info(fields, `${vote}; the cluster now tolerates ${failures}`);
-    this.#lookAt = votes || isReplica ? Number.POSITIVE_INFINITY : 0;
+    this.#checkAt = votes || isReplica ? Number.POSITIVE_INFINITY : 0;
     this.#wasStandby = false;
   }
 
@@ -79,10 +79,10 @@ export class VoteReport {
     const standbys = members.filter(({ role }) => role === 'standby');
     const wasStandby = this.#wasStandby;
     this.#wasStandby = standbys.some(({ memberId }) => memberId === self.memberId);
-    this.#lookAt = clock.monotonicMillis() + lookMillis;
+    this.#checkAt = clock.monotonicMillis() + standbyCheckMillis;
     // Every learner is a standby for a moment before its promotion, so one check is not enough.
     if (!wasStandby || !this.#wasStandby) return;
-    this.#lookAt = Number.POSITIVE_INFINITY;
+    this.#checkAt = Number.POSITIVE_INFINITY;
     const voters = members.filter(({ role }) => role === 'voter').length;
     const reason = whyStandby(voters, standbys.length, votersWanted);
     log.info({ reason }, 'this server stands by without a vote');

@@ -34,11 +34,11 @@ const answerMillisMax = 3000;
 
 /** A server that has not answered in this many looks in a row is no longer waited for. It is gone,
  * or has another secret. */
-const silentLooksMax = 3;
+const silentRoundsMax = 3;
 
 /** The most looks that wait for servers which have not proved their key. Anyone can announce new
  * ones, without the secret. */
-const unprovenLooksMax = 6;
+const unprovenRoundsMax = 6;
 
 /** The most servers that are asked: limits a flood of false announcements. */
 const serversMax = 256;
@@ -68,7 +68,7 @@ export interface ClusterDiscoveryDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
 
 interface FoundServer {
   readonly addresses: readonly string[];
-  silentLooks: number;
+  silentRounds: number;
   /** Whether it has completed a handshake. */
   isProven: boolean;
   /** Its answer, if it is a member. */
@@ -87,7 +87,7 @@ export class ClusterDiscovery {
   #choices: readonly FoundCluster[] = [];
   /** The servers that were about to start a cluster at the last look. */
   #creators: readonly string[] = [];
-  #unprovenLooks = 0;
+  #unprovenRounds = 0;
   #phase: 'new' | 'running' | 'stopped' = 'new';
 
   constructor(options: ClusterDiscoveryOptions, deps: ClusterDiscoveryDeps) {
@@ -139,7 +139,7 @@ export class ClusterDiscovery {
     if (!this.#servers.has(peer)) {
       if (this.#servers.size >= serversMax) this.#makeRoomFor(peer);
       if (this.#servers.size >= serversMax) return;
-      this.#servers.set(peer, { addresses, silentLooks: 0, isProven: false, cluster: null });
+      this.#servers.set(peer, { addresses, silentRounds: 0, isProven: false, cluster: null });
     }
     if (this.#phase === 'running') this.#deps.transport.keep(peer, addresses);
   }
@@ -149,12 +149,12 @@ export class ClusterDiscovery {
   async #run(): Promise<void> {
     while (this.#phase === 'running') {
       for (let step = 0; step < steps; step++) await this.#pause(stepMillis);
-      await this.#look(await this.#resolvedSeeds());
+      await this.#askAll(await this.#resolvedSeeds());
     }
   }
 
   /** Asks all servers, also those that are found meanwhile, and acts on their answers. */
-  async #look(seeds: readonly string[]): Promise<void> {
+  async #askAll(seeds: readonly string[]): Promise<void> {
     const asked = new Set<PeerId>();
     const unusedBefore = [...this.#unused];
     this.#unused.clear();
@@ -187,9 +187,11 @@ export class ClusterDiscovery {
 
   /** Whether a server that has not answered is still waited for. Called once a look. */
   #waitsForSilent(): boolean {
-    const silent = [...this.#servers.values()].filter((one) => one.silentLooks > 0 && !isGone(one));
+    const silent = [...this.#servers.values()].filter(
+      (one) => one.silentRounds > 0 && !isGone(one),
+    );
     if (silent.some(({ isProven }) => isProven)) return true;
-    return silent.length > 0 && ++this.#unprovenLooks <= unprovenLooksMax;
+    return silent.length > 0 && ++this.#unprovenRounds <= unprovenRoundsMax;
   }
 
   /** Notes the answer of a server. @returns the server, if it has no cluster either. */
@@ -204,10 +206,10 @@ export class ClusterDiscovery {
     // A server of the same name is about to change what its cluster answers.
     const isPending = answer === 'joining' && handshake?.name === peers.self.name;
     if (answer === null || handshake === undefined || isPending) {
-      server.silentLooks += 1;
+      server.silentRounds += 1;
       return null;
     }
-    server.silentLooks = 0;
+    server.silentRounds = 0;
     const { name, clusterId } = handshake;
     if (isStartupState(answer)) return { name, peerId: peer, state: answer };
     if (clusterId === null) return null;
@@ -296,8 +298,8 @@ export class ClusterDiscovery {
   }
 }
 
-function isGone({ silentLooks }: FoundServer): boolean {
-  return silentLooks >= silentLooksMax;
+function isGone({ silentRounds }: FoundServer): boolean {
+  return silentRounds >= silentRoundsMax;
 }
 
 function keyOf(clusters: readonly FoundCluster[]): string {

@@ -120,11 +120,11 @@ class AskedSource {
   #answered(answer: readonly string[], changed: () => void): void {
     // Sorted, so that all servers take the same ones, and another order is no change.
     const addresses = [...new Set(answer)].sort().slice(0, addressesMax);
-    const isNews = this.problem !== null || addresses.join() !== this.addresses.join();
+    const hasChanged = this.problem !== null || addresses.join() !== this.addresses.join();
     this.addresses = addresses;
     this.problem = null;
     this.#isFailing = false;
-    if (!isNews) return;
+    if (!hasChanged) return;
     this.#deps.log.info({ source: this.#source.name, addresses }, 'found addresses of peers');
     changed();
   }

@@ -115,7 +115,7 @@ export interface UpdatesDeps {
   readonly own: OwnRecord;
   readonly liveness: Liveness;
   readonly health: LocalHealth;
-  readonly post: GossipSender;
+  readonly sender: GossipSender;
   /** This server's record has a higher sequence: all members must receive it. */
   readonly refute: () => void;
   /** Probes this peer next. */
@@ -149,20 +149,20 @@ export class Updates {
   suspectMember(subject: PeerId): void {
     const { liveness, self } = this.#deps;
     const sequence = liveness.sequenceOf(subject);
-    this.#believe({ kind: 'suspect', subject, sequence, reporter: self });
+    this.#accept({ kind: 'suspect', subject, sequence, reporter: self });
   }
 
   /** Handles a peer's update. @param lackedThere collects members whose newer record it lacks. */
   received(update: MembershipUpdate, from: PeerId, lackedThere: Set<PeerId>): void {
     const { subject, sequence } = update;
-    const { self, own, post } = this.#deps;
-    const verdict = subject === self ? ofSelf(sequence, own.sequence) : this.#believe(update);
+    const { self, own, sender } = this.#deps;
+    const verdict = subject === self ? ofSelf(sequence, own.sequence) : this.#accept(update);
     if (verdict === 'refuted') lackedThere.add(subject);
-    else if (verdict === 'ahead') post.send(from, { type: 'want', peerIds: [subject] });
-    else if (subject === self) this.#defend(update);
+    else if (verdict === 'ahead') sender.send(from, { type: 'want', peerIds: [subject] });
+    else if (subject === self) this.#refute(update);
   }
 
-  #defend({ sequence, reporter }: MembershipUpdate): void {
+  #refute({ sequence, reporter }: MembershipUpdate): void {
     const { log, health, own, refute, nameOf } = this.#deps;
     log.info(
       { by: nameOf(reporter) },
@@ -173,10 +173,10 @@ export class Updates {
     refute();
   }
 
-  #believe(update: MembershipUpdate): UpdateVerdict {
+  #accept(update: MembershipUpdate): UpdateVerdict {
     const { clock, liveness, self, probeNext } = this.#deps;
     const verdict = liveness.received(update, clock.monotonicMillis());
-    if (verdict !== 'news') return verdict;
+    if (verdict !== 'accepted') return verdict;
     this.#announce(update);
     // This server probes it too: that confirms the suspicion, or lets the suspect refute it.
     if (update.kind === 'suspect' && update.reporter !== self) probeNext(update.subject);
@@ -202,8 +202,8 @@ export class Updates {
 
   /** Spreads and logs an update that is new to this server. */
   #announce(update: MembershipUpdate): void {
-    const { log, post, nameOf } = this.#deps;
-    post.passOn(update);
+    const { log, sender, nameOf } = this.#deps;
+    sender.passOn(update);
     const fields = { server: nameOf(update.subject), by: nameOf(update.reporter) };
     if (update.kind === 'dead') log.info(fields, 'a member was declared dead');
     else log.debug(fields, 'a member is suspected to be dead');
@@ -212,7 +212,7 @@ export class Updates {
 
 /** Only an update against this server's latest record needs an answer. */
 function ofSelf(sequence: number, own: number): UpdateVerdict {
-  if (sequence === own) return 'news';
+  if (sequence === own) return 'accepted';
   return sequence < own ? 'refuted' : 'ahead';
 }
 
@@ -220,7 +220,7 @@ function ofSelf(sequence: number, own: number): UpdateVerdict {
 const deathsPerFrame = 16;
 
 /** What is compared, and the means to do so. */
-export interface AntiEntropyDeps extends Pick<UpdatesDeps, 'self' | 'own' | 'liveness' | 'post'> {
+export interface AntiEntropyDeps extends Pick<UpdatesDeps, 'self' | 'own' | 'liveness' | 'sender'> {
   readonly table: RecordTable;
   /** Handles an update as if `from` had sent it. */
   readonly update: (update: MembershipUpdate, from: PeerId) => void;
@@ -243,18 +243,18 @@ export class AntiEntropy {
 
   /** Begins a comparison. */
   begin(peer: PeerId): void {
-    this.#deps.post.send(peer, { type: 'summary', hash: this.#hash() });
+    this.#deps.sender.send(peer, { type: 'summary', hash: this.#hash() });
   }
 
   /** Answers a peer's hash with our digest, if ours is different. */
   summary(peer: PeerId, hash: number): void {
     if (hash === this.#hash()) return;
-    this.#deps.post.send(peer, { type: 'digest', rows: this.#rows() });
+    this.#deps.sender.send(peer, { type: 'digest', rows: this.#rows() });
   }
 
   /** Compares a peer's digest with ours, and exchanges the differences. */
   digest(peer: PeerId, rows: readonly DigestRow[]): void {
-    const { post, liveness, update } = this.#deps;
+    const { sender, liveness, update } = this.#deps;
     const theirs = new Map(rows.map((row) => [row.peerId, row]));
     const lackedHere: PeerId[] = [];
     const lackedThere: PeerId[] = [];
@@ -270,25 +270,25 @@ export class AntiEntropy {
         if (death !== null) deaths.push(death);
       }
     }
-    if (lackedHere.length > 0) post.send(peer, { type: 'want', peerIds: lackedHere });
+    if (lackedHere.length > 0) sender.send(peer, { type: 'want', peerIds: lackedHere });
     this.sendRecords(peer, lackedThere);
-    while (deaths.length > 0) post.report(peer, [], deaths.splice(0, deathsPerFrame));
+    while (deaths.length > 0) sender.report(peer, [], deaths.splice(0, deathsPerFrame));
   }
 
   /** Sends the records of these servers that are held here, with any updates against them. */
   sendRecords(peer: PeerId, wanted: Iterable<PeerId>): void {
-    const { self, own, table, post } = this.#deps;
+    const { self, own, table, sender } = this.#deps;
     const records: SignedRecord[] = [];
     for (const peerId of wanted) {
       const record = peerId === self ? own.signed : table.get(peerId);
       if (record !== undefined) records.push(record);
     }
-    while (records.length > 0) post.report(peer, records.splice(0, recordsMax));
+    while (records.length > 0) sender.report(peer, records.splice(0, recordsMax));
   }
 
   #rows(): readonly DigestRow[] {
-    const { self, own, table, liveness, post } = this.#deps;
-    const rows = post.members.map((peerId) => {
+    const { self, own, table, liveness, sender } = this.#deps;
+    const rows = sender.members.map((peerId) => {
       const dead = liveness.stateOf(peerId) === 'dead';
       return { peerId, sequence: table.sequenceOf(peerId), dead };
     });

@@ -69,8 +69,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
   readonly #liveness: Liveness;
   readonly #health = new LocalHealth();
   readonly #prober: Prober;
-  readonly #post: GossipSender;
-  readonly #compare: AntiEntropy;
+  readonly #sender: GossipSender;
+  readonly #antiEntropy: AntiEntropy;
   readonly #updates: Updates;
   readonly #verifier: RecordVerifier;
   /** Every server counts them, so that a new leader knows them too. */
@@ -96,16 +96,16 @@ export class Gossip implements GossipOfMembers, RecordSource {
     const { loopDelayMillis, peers } = deps;
     const isOfCluster = (peer: PeerId): boolean => peers.isOfCluster(peer);
     const [liveness, health] = [this.#liveness, this.#health];
-    this.#post = new GossipSender({ clock, rng, transport, liveness, isOfCluster });
+    this.#sender = new GossipSender({ clock, rng, transport, liveness, isOfCluster });
     const shared = {
       self: transport.self,
       own: this.#own,
-      post: this.#post,
+      sender: this.#sender,
       clock,
       liveness,
       health,
     };
-    this.#compare = new AntiEntropy({
+    this.#antiEntropy = new AntiEntropy({
       ...shared,
       table: this.#table,
       update: (update, from) => this.#updates.received(update, from, new Set()),
@@ -134,7 +134,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
   start(): void {
     this.#running = true;
     const addresses = addressesForRemote(this.#deps.transport.addresses());
-    this.#own.say({ addresses, ...this.#diskUse() });
+    this.#own.update({ addresses, ...this.#diskUse() });
     this.#publish();
     this.#prober.start();
     this.#compareLater();
@@ -143,11 +143,11 @@ export class Gossip implements GossipOfMembers, RecordSource {
   /** Reports that this server leaves, and stops. */
   stop(): void {
     if (!this.#running) return;
-    this.#own.say({ leaving: true });
+    this.#own.update({ leaving: true });
     this.#publish();
-    for (const peer of this.#post.members) this.#post.report(peer, [this.#own.signed]);
+    for (const peer of this.#sender.members) this.#sender.report(peer, [this.#own.signed]);
     this.#running = false;
-    this.#post.stop();
+    this.#sender.stop();
     this.#prober.stop();
     this.#compareTimer?.cancel();
     this.#updates.stop();
@@ -157,7 +157,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
   becameMember(self: { clusterId: string; memberId: MemberId; incarnation: string }): void {
     this.#table.joined(self.clusterId);
     const { clusterId, memberId, incarnation } = self;
-    this.say({ clusterId, memberId, incarnation });
+    this.updateRecord({ clusterId, memberId, incarnation });
   }
 
   /** Takes in the active configuration, whose members are watched. */
@@ -167,7 +167,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     const others = configuration.members
       .map(({ peerId }) => peerId)
       .filter((peerId) => peerId !== self);
-    this.#post.members = others;
+    this.#sender.members = others;
     this.#crashes.keep((peer) => others.includes(peer));
     this.clock.configured(configuration);
     this.#table.configured(configuration.members);
@@ -183,17 +183,17 @@ export class Gossip implements GossipOfMembers, RecordSource {
 
   /** Reports the state of the disk. */
   disk(fitness: DiskFitness): void {
-    this.say({ disk: fitness });
+    this.updateRecord({ disk: fitness });
   }
 
   /** Reports the hash of this server's state at an entry. */
   stateHash(reported: StateHash): void {
-    this.say({ stateHash: reported });
+    this.updateRecord({ stateHash: reported });
   }
 
   /** Changes this server's own record. */
-  say(facts: Partial<OwnFacts>): void {
-    if (this.#own.say(facts)) this.#publish();
+  updateRecord(facts: Partial<OwnFacts>): void {
+    if (this.#own.update(facts)) this.#publish();
   }
 
   // ---- questions ----
@@ -234,8 +234,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
 
   linkUp(peer: PeerId): void {
     if (!this.#running) return;
-    this.#post.report(peer, [this.#own.signed]);
-    if (this.#deps.peers.isOfCluster(peer)) this.#compare.begin(peer);
+    this.#sender.report(peer, [this.#own.signed]);
+    if (this.#deps.peers.isOfCluster(peer)) this.#antiEntropy.begin(peer);
   }
 
   linkDown(peer: PeerId): void {
@@ -262,7 +262,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
       if (this.#deps.peers.isOfCluster(peer)) {
         const lackedThere = new Set<PeerId>();
         for (const update of updates) this.#updates.received(update, peer, lackedThere);
-        this.#compare.sendRecords(peer, lackedThere);
+        this.#antiEntropy.sendRecords(peer, lackedThere);
         this.#body(peer, body);
       } else if (body.type === 'ping') this.#prober.pinged(peer, body.nonce);
       else if (body.type === 'ack') this.#prober.acked(peer, body);
@@ -273,10 +273,10 @@ export class Gossip implements GossipOfMembers, RecordSource {
     switch (body.type) {
       case 'ping':
         this.#prober.pinged(peer, body.nonce);
-        return this.#numbered(peer, body.sequence, peer);
+        return this.#compareSequence(peer, body.sequence, peer);
       case 'ack': {
         const subject = this.#prober.acked(peer, body);
-        if (subject !== null) this.#numbered(subject, body.sequence, peer);
+        if (subject !== null) this.#compareSequence(subject, body.sequence, peer);
         return;
       }
       case 'ask':
@@ -284,11 +284,11 @@ export class Gossip implements GossipOfMembers, RecordSource {
       case 'nack':
         return this.#prober.nacked(peer, body.nonce);
       case 'summary':
-        return this.#compare.summary(peer, body.hash);
+        return this.#antiEntropy.summary(peer, body.hash);
       case 'digest':
-        return this.#compare.digest(peer, body.rows);
+        return this.#antiEntropy.digest(peer, body.rows);
       case 'want':
-        return this.#compare.sendRecords(peer, body.peerIds);
+        return this.#antiEntropy.sendRecords(peer, body.peerIds);
       case 'report':
         return;
     }
@@ -311,33 +311,33 @@ export class Gossip implements GossipOfMembers, RecordSource {
         { sequence: record.sequence },
         'the other servers had a newer record of this server',
       );
-      this.#own.goOnFrom(record.sequence, this.#deps.rng);
+      this.#own.jumpAbove(record.sequence, this.#deps.rng);
       return this.#refute();
     }
     peers.recorded(record.peerId, record.addresses);
     // It has started again, and had not said that it stops.
     const hasCrashed = before?.leaving === false && before.startedAt !== record.startedAt;
-    if (hasCrashed && this.#post.members.includes(record.peerId)) {
+    if (hasCrashed && this.#sender.members.includes(record.peerId)) {
       this.#crashes.add(record.peerId, clock.monotonicMillis());
     }
     if (record.clusterId === null) return;
     const refuted = this.#liveness.recorded(record.peerId, record, clock.monotonicMillis());
     if (!refuted) return;
     log.debug({ server: record.name }, 'a suspected member is alive');
-    this.#post.passOnRefutation(signed);
+    this.#sender.passOnRefutation(signed);
   }
 
   #refute(): void {
     this.#publish();
-    this.#post.passOnRefutation(this.#own.signed);
+    this.#sender.passOnRefutation(this.#own.signed);
   }
 
   /** `subject` reported this sequence of its own record; the message came from `peer`. */
-  #numbered(subject: PeerId, sequence: number, peer: PeerId): void {
+  #compareSequence(subject: PeerId, sequence: number, peer: PeerId): void {
     const held = this.#table.sequenceOf(subject);
-    if (sequence > held) this.#post.send(peer, { type: 'want', peerIds: [subject] });
+    if (sequence > held) this.#sender.send(peer, { type: 'want', peerIds: [subject] });
     // After a restart, it does not know its own highest sequence.
-    else if (sequence < held && peer === subject) this.#compare.sendRecords(peer, [subject]);
+    else if (sequence < held && peer === subject) this.#antiEntropy.sendRecords(peer, [subject]);
   }
 
   // ---- what changes by itself ----
@@ -349,8 +349,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
     const delay = compareMillis * 0.8 + rng.below(Math.ceil(compareMillis * 0.4));
     this.#compareTimer = clock.after(delay, () => {
       this.#refresh();
-      const [peer] = shuffled(this.#post.linkedMembers(), rng);
-      if (peer !== undefined) this.#compare.begin(peer);
+      const [peer] = shuffled(this.#sender.linkedMembers(), rng);
+      if (peer !== undefined) this.#antiEntropy.begin(peer);
       this.#compareLater();
     });
   }
@@ -361,7 +361,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     const late = loopDelayMillis();
     // In powers of two, so that small variations are no change.
     const rounded = late < loopDelayReportedMillis ? 0 : 2 ** Math.round(Math.log2(late));
-    this.say({
+    this.updateRecord({
       addresses: addressesForRemote(transport.addresses()),
       loopDelayMillis: rounded,
       localHealth: this.#health.isGood ? 0 : this.#health.score,
@@ -382,7 +382,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
   #relays(target: PeerId): readonly PeerId[] {
     if (this.#configuration === null) return [];
     const { links } = probeTopology(this.#configuration, target);
-    return this.#post
+    return this.#sender
       .linkedMembers()
       .filter((peer) => links.has(peer) && !this.#liveness.isGone(peer));
   }

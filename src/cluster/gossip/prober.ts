@@ -31,7 +31,7 @@ const fewPeers = 3;
 const { probeMillis } = gossipTiming;
 
 export interface ProberDeps
-  extends Pick<UpdatesDeps, 'clock' | 'own' | 'liveness' | 'health' | 'post'> {
+  extends Pick<UpdatesDeps, 'clock' | 'own' | 'liveness' | 'health' | 'sender'> {
   readonly rng: Rng;
   /** How late the event loop ran in the last seconds, milliseconds. */
   readonly loopDelayMillis: () => number;
@@ -88,7 +88,7 @@ export class Prober {
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
-    this.#void();
+    this.#dropProbes();
     for (const { timer } of this.#indirectProbes.values()) timer.cancel();
     this.#indirectProbes.clear();
   }
@@ -109,8 +109,13 @@ export class Prober {
   // ---- messages from others ----
 
   pinged(from: PeerId, nonce: number): void {
-    const { clock, post, own } = this.#deps;
-    post.send(from, { type: 'ack', nonce, sequence: own.sequence, wallMillis: clock.wallMillis() });
+    const { clock, sender, own } = this.#deps;
+    sender.send(from, {
+      type: 'ack',
+      nonce,
+      sequence: own.sequence,
+      wallMillis: clock.wallMillis(),
+    });
   }
 
   /** @returns the peer that the answer is about; null: no probe waits for it. */
@@ -121,7 +126,7 @@ export class Prober {
       if (indirectProbe.target !== from) return null;
       this.#indirectProbes.delete(nonce);
       indirectProbe.timer.cancel();
-      this.#deps.post.send(indirectProbe.from, { ...ack, nonce: indirectProbe.nonce });
+      this.#deps.sender.send(indirectProbe.from, { ...ack, nonce: indirectProbe.nonce });
       return from;
     }
     const probe = this.#probes.get(nonce);
@@ -138,19 +143,19 @@ export class Prober {
     const probe = this.#probes.get(nonce);
     if (probe === undefined || !probe.asked.has(from)) return;
     probe.replied.add(from);
-    if (probe.replied.size === probe.asked.size) this.#validate(probe);
+    if (probe.replied.size === probe.asked.size) this.#fail(probe);
   }
 
   /** Pings `target` for the peer `from`. */
   asked(from: PeerId, nonce: number, target: PeerId): void {
     if (this.#indirectProbes.size >= indirectProbesMax) return;
     const ownNonce = this.#nextNonce();
-    const { own, post, clock } = this.#deps;
+    const { own, sender, clock } = this.#deps;
     const reject = (): void => {
       this.#indirectProbes.delete(ownNonce);
-      post.send(from, { type: 'nack', nonce });
+      sender.send(from, { type: 'nack', nonce });
     };
-    if (!post.send(target, { type: 'ping', nonce: ownNonce, sequence: own.sequence }))
+    if (!sender.send(target, { type: 'ping', nonce: ownNonce, sequence: own.sequence }))
       return reject();
     // Shorter than the time that the other server waits, so that it counts (Lifeguard's 80 %).
     const waitMillis = probeMillis * 0.8 + this.#deps.roundTripMillis(target);
@@ -170,8 +175,8 @@ export class Prober {
     const { clock, health, loopDelayMillis, liveness } = this.#deps;
     const late = clock.monotonicMillis() - this.#dueMillis;
     if (late > probeMillis / 2) {
-      this.#void();
-      liveness.stoodStill(late);
+      this.#dropProbes();
+      liveness.excludePause(late);
     }
     // Halved at each tick: after one stall, a server is careful for a few seconds.
     this.#lateMillis = Math.max(late, this.#lateMillis / 2);
@@ -185,10 +190,10 @@ export class Prober {
     if (this.#stopped) return;
     const target = this.#urgent.shift() ?? this.#nextOfRound();
     if (target === undefined || !this.#watched.includes(target)) return;
-    const { clock, health, post, liveness, own } = this.#deps;
+    const { clock, health, sender, liveness, own } = this.#deps;
     const nonce = this.#nextNonce();
     const sentAt = clock.monotonicMillis();
-    const sent = post.send(target, { type: 'ping', nonce, sequence: own.sequence });
+    const sent = sender.send(target, { type: 'ping', nonce, sequence: own.sequence });
     // It is still pinged, but never suspected.
     if (liveness.isGone(target)) return;
     const noAnswers = { asked: new Set<PeerId>(), replied: new Set<PeerId>() };
@@ -200,22 +205,22 @@ export class Prober {
   }
 
   #askOthers(probe: Probe): void {
-    const { clock, health, rng, post, relays, roundTripMillis } = this.#deps;
+    const { clock, health, rng, sender, relays, roundTripMillis } = this.#deps;
     const { nonce, target } = probe;
     const candidates = shuffled(relays(target), rng);
     for (const relay of candidates) {
       if (probe.asked.size >= relaysMax) break;
-      if (post.send(relay, { type: 'ask', nonce, target })) probe.asked.add(relay);
+      if (sender.send(relay, { type: 'ask', nonce, target })) probe.asked.add(relay);
     }
-    if (probe.asked.size === 0) return this.#validate(probe);
+    if (probe.asked.size === 0) return this.#fail(probe);
     // A relay and the target are no farther apart than both are from here. The target may have no
     // link now, but it was no farther than the farthest peer.
     const farthestMillis = Math.max(...this.#watched.map(roundTripMillis));
     const wait = probeMillis * (health.score + 1) + 3 * farthestMillis;
-    probe.timer = afterEvents(clock, wait, () => this.#validate(probe));
+    probe.timer = afterEvents(clock, wait, () => this.#fail(probe));
   }
 
-  #validate(probe: Probe): void {
+  #fail(probe: Probe): void {
     this.#end(probe, false);
     this.#deps.failed(probe.target);
   }
@@ -232,7 +237,7 @@ export class Prober {
   }
 
   /** Drops all probes: while this server received nothing, silence proves nothing. */
-  #void(): void {
+  #dropProbes(): void {
     for (const { timer } of this.#probes.values()) timer?.cancel();
     this.#probes.clear();
   }

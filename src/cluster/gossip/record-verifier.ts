@@ -100,7 +100,7 @@ export class OwnRecord {
   }
 
   /** Changes the record. @returns false if nothing is new. */
-  say(facts: Partial<OwnFacts>): boolean {
+  update(facts: Partial<OwnFacts>): boolean {
     const next = { ...this.#facts, ...facts };
     if (JSON.stringify(next) === JSON.stringify(this.#facts)) return false;
     this.#facts = next;
@@ -119,7 +119,7 @@ export class OwnRecord {
    * been the last one of that run. Two runs must not give one number to different records, because
    * other servers take these for the same record.
    */
-  goOnFrom(sequence: number, rng: Rng): void {
+  jumpAbove(sequence: number, rng: Rng): void {
     this.raiseAbove(sequence + rng.below(runsApart));
   }
 

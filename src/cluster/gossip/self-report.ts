@@ -14,11 +14,11 @@ import type { Member } from '../wiring/member.js';
 import type { Gossip } from './gossip.js';
 
 /** The interval between looks, milliseconds. */
-const lookMillis = 1000;
+const sampleMillis = 1000;
 
 /** The round trip to a majority is estimated from this many looks: the leader must not move for a
  * passing delay. */
-const roundTripLooks = 30;
+const roundTripSamples = 30;
 
 /** A time is reported anew when it has changed by this share, and by this many milliseconds. */
 const changeMin = { share: 0.2, millis: 4 } as const;
@@ -26,7 +26,7 @@ const changeMin = { share: 0.2, millis: 4 } as const;
 export interface SelfReportDeps {
   readonly clock: Clock;
   readonly log: Log;
-  readonly gossip: Pick<Gossip, 'disk' | 'say'> & {
+  readonly gossip: Pick<Gossip, 'disk' | 'updateRecord'> & {
     readonly clock: Pick<Gossip['clock'], 'look'>;
   };
   /** How late the event loop runs, milliseconds. */
@@ -63,8 +63,8 @@ export class SelfReport {
   }
 
   start(): void {
-    this.#timer = this.#deps.clock.after(lookMillis, () => {
-      this.#look();
+    this.#timer = this.#deps.clock.after(sampleMillis, () => {
+      this.#sample();
       this.start();
     });
   }
@@ -73,15 +73,15 @@ export class SelfReport {
     this.#timer?.cancel();
   }
 
-  #look(): void {
+  #sample(): void {
     this.#deps.gossip.clock.look();
     const member = this.#deps.member();
     if (member === null) return;
-    this.#lookAtDisk(member);
+    this.#sampleDisk(member);
     const { gossip, backups, settings } = this.#deps;
     const { majorityMillis, unlinkedVoters } = member.roundTrips.links();
-    this.#lookAtRoundTrip(majorityMillis, member.membership.isLeading);
-    gossip.say({
+    this.#sampleRoundTrip(majorityMillis, member.membership.isLeading);
+    gossip.updateRecord({
       standbys: member.standbys(),
       unhealthy: member.membership.unhealthy(),
       writeMillis: this.#writeMillis,
@@ -92,7 +92,7 @@ export class SelfReport {
     });
   }
 
-  #lookAtRoundTrip(millis: number | null, leads: boolean): void {
+  #sampleRoundTrip(millis: number | null, leads: boolean): void {
     if (millis === null) {
       this.#roundTrips = [];
       this.#majorityMillis = undefined;
@@ -101,27 +101,27 @@ export class SelfReport {
     // A busy leader sends and receives late. That is no distance: the next one would be busy too. A
     // follower subtracts nothing, so that it never looks nearer than it is (docs/adr/0010).
     const busyMillis = leads ? this.#deps.loopDelayMillis() : 0;
-    const look = { measured: millis, distance: Math.max(0, millis - busyMillis) };
-    const looks = [...this.#roundTrips, look].slice(-roundTripLooks);
-    this.#roundTrips = looks;
-    if (looks.length < roundTripLooks) return;
-    const distances = looks.map(({ distance }) => distance).sort((a, b) => a - b);
-    const median = distances[roundTripLooks / 2] as number;
+    const sample = { measured: millis, distance: Math.max(0, millis - busyMillis) };
+    const samples = [...this.#roundTrips, sample].slice(-roundTripSamples);
+    this.#roundTrips = samples;
+    if (samples.length < roundTripSamples) return;
+    const distances = samples.map(({ distance }) => distance).sort((a, b) => a - b);
+    const median = distances[roundTripSamples / 2] as number;
     // The loop's delay misses rare long pauses. But no distance is longer than a round trip was.
-    const ofLeader = Math.min(median, ...looks.map(({ measured }) => measured));
+    const ofLeader = Math.min(median, ...samples.map(({ measured }) => measured));
     // Load only adds to a round trip, so the lower quartile is closer to the distance.
-    const ofFollower = distances[Math.floor(roundTripLooks / 4)] as number;
+    const ofFollower = distances[Math.floor(roundTripSamples / 4)] as number;
     this.#majorityMillis = steady(this.#majorityMillis ?? 0, leads ? ofLeader : ofFollower);
   }
 
-  #lookAtDisk(member: Reported): void {
+  #sampleDisk(member: Reported): void {
     const { log, gossip } = this.#deps;
     const times = member.writeTimes();
     const isFull = member.alarm.line !== null;
     // The alarm reports a full disk. Writes wait for space meanwhile, so their times do not count.
     if (isFull) this.#logged = 'well';
     if (isFull) return this.#disk.reset(times);
-    const { fitness: pace, writeMillis } = this.#disk.look(times);
+    const { fitness: pace, writeMillis } = this.#disk.sample(times);
     this.#writeMillis = writeMillis < usualMillis ? 0 : steady(this.#writeMillis, writeMillis);
     const fitness = member.snapshots.scrub.isUnfitToLead ? 'failed' : pace;
     // At each look: a member that a snapshot has replaced never takes back what it reported.
@@ -144,7 +144,7 @@ function steady(reported: number, measured: number): number {
 const usualMillis = 20;
 
 /** How many looks are averaged. */
-const looksMax = 10;
+const samplesMax = 10;
 
 /** A disk is slow if a write takes this long on average, milliseconds: a third of the shortest
  * default election time-out. Good disks take less than 10. */
@@ -173,13 +173,13 @@ export interface DiskVerdict {
 export class SlowDiskDetector {
   #fitness: DiskFitness = 'well';
   /** The looks that are averaged, the oldest first. */
-  #looks: WriteTimes[] = [];
+  #samples: WriteTimes[] = [];
 
   /** Call it once a second. */
-  look(times: WriteTimes): DiskVerdict {
-    const first = this.#looks[0] ?? times;
-    this.#looks.push(times);
-    if (this.#looks.length > looksMax) this.#looks.shift();
+  sample(times: WriteTimes): DiskVerdict {
+    const first = this.#samples[0] ?? times;
+    this.#samples.push(times);
+    if (this.#samples.length > samplesMax) this.#samples.shift();
     const writingMillis = times.millis - first.millis;
     const writeMillis = writingMillis / Math.max(1, times.count - first.count);
     if (writeMillis < wellMillis) this.#fitness = 'well';
@@ -189,6 +189,6 @@ export class SlowDiskDetector {
 
   /** Forgets the earlier writes. @param times as they are now. */
   reset(times: WriteTimes): void {
-    this.#looks = [times];
+    this.#samples = [times];
   }
 }

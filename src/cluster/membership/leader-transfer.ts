@@ -14,7 +14,7 @@ import type { PartDeps } from '../../replica/part-deps.js';
 const transferMillisMax = 5000;
 
 /** The wait after the first failure, and the longest one, milliseconds. */
-const restMillis = { first: 500, most: 30_000 } as const;
+const backoffMillis = { first: 500, most: 30_000 } as const;
 
 /** Receives the result of a request, once. */
 export type Answer<T> = (outcome: Outcome<T>) => void;
@@ -29,7 +29,7 @@ export class LeaderTransfer {
   readonly #deps: PartDeps<'clock' | 'refs' | 'driver'>;
   #open: Open | null = null;
   #failures = 0;
-  #restsUntil = Number.NEGATIVE_INFINITY;
+  #backoffUntil = Number.NEGATIVE_INFINITY;
 
   constructor(deps: PartDeps<'clock' | 'refs' | 'driver'>) {
     this.#deps = deps;
@@ -45,8 +45,8 @@ export class LeaderTransfer {
   }
 
   /** Whether the last failure is too recent for another try. */
-  get isResting(): boolean {
-    return this.#deps.clock.monotonicMillis() < this.#restsUntil;
+  get isBackingOff(): boolean {
+    return this.#deps.clock.monotonicMillis() < this.#backoffUntil;
   }
 
   /** Answers once another server leads. */
@@ -61,7 +61,7 @@ export class LeaderTransfer {
   /** This server was elected. */
   restart(): void {
     this.#failures = 0;
-    this.#restsUntil = Number.NEGATIVE_INFINITY;
+    this.#backoffUntil = Number.NEGATIVE_INFINITY;
   }
 
   /** Another server leads. */
@@ -84,9 +84,9 @@ export class LeaderTransfer {
   /** Ends the transfer, if there is one. */
   fail(error: ErrorInfo): void {
     if (this.#open === null) return;
-    const millis = Math.min(restMillis.first * 2 ** this.#failures, restMillis.most);
+    const millis = Math.min(backoffMillis.first * 2 ** this.#failures, backoffMillis.most);
     this.#failures += 1;
-    this.#restsUntil = this.#deps.clock.monotonicMillis() + millis;
+    this.#backoffUntil = this.#deps.clock.monotonicMillis() + millis;
     this.#end({ ok: false, error });
   }
 

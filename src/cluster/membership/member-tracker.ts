@@ -53,7 +53,7 @@ export interface MemberTrackerDeps {
   readonly snapshotBytes?: (id: MemberId) => number;
 }
 
-interface Seen {
+interface Observation {
   match: Index;
   alive: boolean;
   healthyForMillis: number;
@@ -67,7 +67,7 @@ interface Seen {
   isFailing: boolean;
 }
 
-const unseen: Readonly<Seen> = {
+const unseen: Readonly<Observation> = {
   match: 0,
   alive: false,
   healthyForMillis: 0,
@@ -85,10 +85,10 @@ type Progress = { readonly match: Index; readonly recentlyActive: boolean };
 export class MemberTracker {
   readonly #self: MemberId;
   readonly #deps: MemberTrackerDeps;
-  readonly #seen = new Map<MemberId, Seen>();
+  readonly #seen = new Map<MemberId, Observation>();
   /** These outlast a term: a server that fails whenever it leads must wait longer each time. */
   readonly #failures = new RecentEvents<MemberId>();
-  #lookedAt: number | null = null;
+  #observedAt: number | null = null;
   #unwellForMillis = 0;
 
   constructor(self: MemberId, deps: MemberTrackerDeps) {
@@ -104,16 +104,16 @@ export class MemberTracker {
   /** This server begins a new term as leader. @param former the leader before it. */
   restart(former: MemberId, nowMillis: number): void {
     this.#seen.clear();
-    this.#lookedAt = null;
+    this.#observedAt = null;
     this.#unwellForMillis = 0;
     this.#failures.add(former, nowMillis);
   }
 
   /** Takes in the core's view. */
-  look(status: CoreStatus, nowMillis: number): void {
+  observe(status: CoreStatus, nowMillis: number): void {
     const { gossip, policy } = this.#deps;
-    const step = Math.min(stepMillisMax, nowMillis - (this.#lookedAt ?? nowMillis));
-    this.#lookedAt = nowMillis;
+    const step = Math.min(stepMillisMax, nowMillis - (this.#observedAt ?? nowMillis));
+    this.#observedAt = nowMillis;
     const unwell = this.#unwellForMillis + (gossip.localHealthGood() ? -step : step);
     this.#unwellForMillis = Math.min(Math.max(0, unwell), 2 * policy().deadAfterMillis);
     for (const { id, peerId } of status.configuration.members) {
@@ -153,7 +153,7 @@ export class MemberTracker {
   }
 
   /** Takes in the planner's verdicts: counts new failures. A member that lags is not healthy. */
-  judged(input: PlannerInput, nowMillis: number): void {
+  countFailures(input: PlannerInput, nowMillis: number): void {
     for (const [id, seen] of this.#seen) {
       const isFailing = isDead(input, id) || problemOf(input, id) !== null;
       if (isFailing && !seen.isFailing) this.#failures.add(id, nowMillis);

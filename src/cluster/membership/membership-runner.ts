@@ -77,7 +77,7 @@ export class MembershipRunner {
   /** The last leader that was not this server. */
   #otherLeader: MemberId = noMember;
   readonly #tracker: MemberTracker;
-  readonly #news: HealthReporter;
+  readonly #healthReporter: HealthReporter;
   /** The requests that wait for their turn. Joins are served in order. Another request that has to
    * wait goes to the back. Every request is answered once: when it is done or rejected, at its
    * deadline, or when this server stops leading. */
@@ -95,7 +95,7 @@ export class MembershipRunner {
     this.#deps = deps;
     this.#tracker = new MemberTracker(self, deps);
     this.#transfer = new LeaderTransfer(deps);
-    this.#news = new HealthReporter(deps.log);
+    this.#healthReporter = new HealthReporter(deps.log);
   }
 
   /** Adds a server as a learner. Answers its member id once that is committed. */
@@ -117,12 +117,12 @@ export class MembershipRunner {
    * @param force accepts fewer voters than the minimum.
    */
   remove(member: MemberId, force: boolean, answer: Answer<string>): void {
-    this.#takeOut({ member, why: 'removed by the operator', force }, answer);
+    this.#requestRemoval({ member, why: 'removed by the operator', force }, answer);
   }
 
   /** Like `remove`, but at the member's own request, and never by force. */
   leave(member: MemberId, answer: Answer<string>): void {
-    this.#takeOut({ member, why: 'leaves at its own request', force: false }, answer);
+    this.#requestRemoval({ member, why: 'leaves at its own request', force: false }, answer);
   }
 
   /** Drains a member; answers when it may stop. `NOT_LEADER` means: repeat it at the new leader. */
@@ -311,10 +311,10 @@ export class MembershipRunner {
     this.#expire(now);
     if (!this.#leading) return;
     const status = this.#deps.core.status();
-    this.#tracker.look(status, now);
+    this.#tracker.observe(status, now);
     const input = this.#input(status);
-    this.#tracker.judged(input, now);
-    this.#news.report(input);
+    this.#tracker.countFailures(input, now);
+    this.#healthReporter.report(input);
     if (this.#transfer.isOpen) return;
     const urgent = handOver(input);
     if (urgent?.kind === 'transfer') this.#handOver(status, urgent);
@@ -333,7 +333,7 @@ export class MembershipRunner {
     this.#plannedAt = Number.NEGATIVE_INFINITY;
   }
 
-  #takeOut(request: LeaveRequest, answer: Answer<string>): void {
+  #requestRemoval(request: LeaveRequest, answer: Answer<string>): void {
     const { member } = request;
     this.#enqueue({ kind: 'removal', member, answer, step: (input) => planLeave(input, request) });
   }
@@ -370,7 +370,7 @@ export class MembershipRunner {
       leadingForMillis: this.#leading ? now - this.#leadingSince : 0,
       localHealthGood: gossip.localHealthGood(),
       unwellForMillis: this.#tracker.unwellForMillis,
-      mayTransfer: !this.#transfer.isResting,
+      mayTransfer: !this.#transfer.isBackingOff,
       lastIndex: status.lastIndex,
       members: this.#tracker.views(status, now),
       policy: policy(),

@@ -17,7 +17,7 @@ import type { RecordSource } from '../../transport/messages/member-record.js';
 import { type VersionOutlook, versionOutlook, whyNotNewer } from './planner/versions.js';
 
 /** How often the leader checks whether all members support a newer version, milliseconds. */
-const lookMillis = 200;
+const checkMillis = 200;
 
 /** When a client may retry a command that waits for an upgrade, milliseconds. */
 const retryAfterMillis = 500;
@@ -33,7 +33,7 @@ export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'ex
 export class VersionGate {
   readonly #versions: MachineVersions;
   readonly #deps: VersionGateDeps;
-  #lookAt = Number.NEGATIVE_INFINITY;
+  #checkAt = Number.NEGATIVE_INFINITY;
   /** The version that this server has proposed to activate; 0: none. */
   #raising = 0;
 
@@ -83,10 +83,10 @@ export class VersionGate {
     const { clock, core, machine, isChanging } = this.#deps;
     if (machine.version >= this.#versions.newest || this.#raising > 0) return;
     const now = clock.monotonicMillis();
-    if (now < this.#lookAt) return;
+    if (now < this.#checkAt) return;
     const { role, committedInTerm } = core.status();
     if (role !== 'leader' || !committedInTerm || isChanging()) return;
-    this.#lookAt = now + lookMillis;
+    this.#checkAt = now + checkMillis;
     const { raiseTo } = this.#outlook();
     if (raiseTo !== null) this.#raise(Math.min(raiseTo, this.#versions.newest));
   }

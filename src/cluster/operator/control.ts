@@ -38,7 +38,7 @@ const memberMillisMax = 2000;
 
 /** How long a request waits for a leader, and how often it checks for one, milliseconds. */
 const leaderMillisMax = 3000;
-const leaderLookMillis = 50;
+const leaderPollMillis = 50;
 
 export interface ControlDeps {
   /** See `UnusedCluster.isAboutToGiveUp`. */
@@ -112,8 +112,8 @@ export class Control {
 
   /** Takes a frame. @throws WireError for bytes that are no message. */
   frame(peer: PeerId, frame: Uint8Array): void {
-    const said = decodeControl(frame);
-    const message = this.#deps.peers.isOnThisHost(peer) ? said : controlForRemote(said);
+    const decoded = decodeControl(frame);
+    const message = this.#deps.peers.isOnThisHost(peer) ? decoded : controlForRemote(decoded);
     switch (message.type) {
       case 'join':
       case 'leaderRequest':
@@ -172,7 +172,7 @@ export class Control {
         const later: typeof answer = (last) => answer(afterHandOver(request.type, last));
         const now = clock.monotonicMillis();
         if (now >= endAt) return later(outcome);
-        clock.after(leaderLookMillis, () => attempt(now + leaderMillisMax, later));
+        clock.after(leaderPollMillis, () => attempt(now + leaderMillisMax, later));
       });
     attempt(clock.monotonicMillis() + leaderMillisMax, answer);
   }
@@ -193,7 +193,7 @@ export class Control {
     if (this.#deps.clock.monotonicMillis() >= giveUpAt) {
       return answer({ ok: false, error: member.links.noLeader() });
     }
-    this.#deps.clock.after(leaderLookMillis, () => this.#administerBy(request, giveUpAt, answer));
+    this.#deps.clock.after(leaderPollMillis, () => this.#administerBy(request, giveUpAt, answer));
   }
 
   /** Sends a request to the leader; false when it could not be sent. */
@@ -208,7 +208,7 @@ export class Control {
       if (result.type === 'rejected') return answer({ ok: false, error: result.error });
       const value =
         result.type === 'response' ? operatorCodec.decodeResponse(method, result.response) : null;
-      answer(value === null ? { ok: false, error: strange } : { ok: true, value });
+      answer(value === null ? { ok: false, error: unexpectedAnswer } : { ok: true, value });
     });
   }
 
@@ -345,8 +345,8 @@ export class Control {
     // all servers of that cluster.
     const isJoiningServer = configurationIndex < identity.joinIndex;
     const ofCluster = this.#deps.peers.peerHandshake(peer)?.clusterId === identity.clusterId;
-    const isBelieved = known || younger || (isJoiningServer && ofCluster);
-    if (isBelieved && index >= identity.joinIndex) this.#deps.removed(index, mayRejoin);
+    const isTrusted = known || younger || (isJoiningServer && ofCluster);
+    if (isTrusted && index >= identity.joinIndex) this.#deps.removed(index, mayRejoin);
   }
 }
 
@@ -379,7 +379,10 @@ const tooSlow: ErrorInfo = {
     'made: see "quorate members"',
 };
 
-const strange: ErrorInfo = { code: 'BAD_REQUEST', message: 'the leader sent an unexpected answer' };
+const unexpectedAnswer: ErrorInfo = {
+  code: 'BAD_REQUEST',
+  message: 'the leader sent an unexpected answer',
+};
 
 const disconnected: ErrorInfo = {
   code: 'DISCONNECTED',

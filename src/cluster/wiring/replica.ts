@@ -141,7 +141,7 @@ export class Replica {
   readonly #unused: UnusedCluster;
   readonly #leaders: LeaderTracker;
   readonly #report: SelfReport;
-  readonly #news: ChangeNotifier;
+  readonly #changes: ChangeNotifier;
   readonly #votes: VoteReport;
   /** Remains when this server is a member, to answer bootstrap members that are late. */
   #bootstrapRunner: BootstrapRunner | null = null;
@@ -185,7 +185,7 @@ export class Replica {
     const member = (): Member | null => this.#member;
     this.#report = new SelfReport({ ...deps, gossip, loopDelayMillis, member });
     const serving = (): Outcome<Member> => this.#serving();
-    this.#news = new ChangeNotifier({ clock, serving });
+    this.#changes = new ChangeNotifier({ clock, serving });
     this.#votes = new VoteReport({ clock, log, status: () => this.#status() });
     this.api = this.#makeApi();
   }
@@ -206,7 +206,7 @@ export class Replica {
       peers: this.#peers,
       gossip: this.#gossip,
       leaders: this.#leaders,
-      changes: this.#news,
+      changes: this.#changes,
       operator: new Operator({ control: this.#control, member, status }),
       control: this.#control,
     });
@@ -318,7 +318,7 @@ export class Replica {
         if (this.#member === null) return this.#formation?.state ?? 'waiting';
         return this.#search.lost.relationTo(peer, seeds);
       },
-      removed: (index, isFree) => this.#removed(index, isFree),
+      removed: (index, canRejoin) => this.#removed(index, canRejoin),
     });
   }
 
@@ -344,7 +344,7 @@ export class Replica {
       listener: this.#listener(() => member),
     });
     this.#member = member;
-    this.#news.renewed(member.machine);
+    this.#changes.renewed(member.machine);
     if (isNew) {
       const { incarnation } = this.#peers.self;
       this.#peers.becameMember(membership.clusterId, membership.memberId, this.#unused.mayGiveUp);
@@ -416,12 +416,12 @@ export class Replica {
         this.#leaders.changed(leader === noMember ? null : name, term);
         log.debug({ role, term, leader: name, hasLeader: leader !== noMember }, 'role changed');
       },
-      commandApplied: (reply, entry) => this.#news.commandApplied(reply, entry),
+      commandApplied: (reply, entry) => this.#changes.commandApplied(reply, entry),
       applied: (index) => this.#applied(index),
       configurationApplied: (index, configuration) => {
         this.#configured(member(), index, configuration);
       },
-      hasListeners: () => this.#news.hasListeners,
+      hasListeners: () => this.#changes.hasListeners,
       campaigned: () => this.#leaders.campaigned(),
       ticked: (leader) => {
         this.#leaders.ticked(() => member().links.whyNoLeader());
@@ -440,7 +440,7 @@ export class Replica {
 
   #applied(index: Index): void {
     this.#catchUp?.applied(index);
-    this.#news.applied();
+    this.#changes.applied();
   }
 
   #configured(
@@ -465,10 +465,10 @@ export class Replica {
     this.#removed(index, mayRejoin(configuration.reason));
   }
 
-  #removed(index: Index, isFree: boolean): void {
+  #removed(index: Index, canRejoin: boolean): void {
     if (this.#removedAt !== null) return;
     this.#removedAt = index;
-    this.#deps.removed(index, isFree);
+    this.#deps.removed(index, canRejoin);
   }
 
   // ---- for the API ----

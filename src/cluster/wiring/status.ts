@@ -12,7 +12,6 @@ import { type Configuration, type MemberId, type MemberInfo, noMember } from '..
 import { whyNoLeader } from '../../replica/leader-tracker.js';
 import type { Peers } from '../../replica/links/peers.js';
 import type { MemberRecord, RecordSource } from '../../transport/messages/member-record.js';
-
 import type { HealthSource } from '../membership/member-tracker.js';
 import { toleranceOf } from '../membership/planner/tolerance.js';
 import type { Member } from './member.js';
@@ -44,14 +43,14 @@ export interface StatusSources {
 /** The status as this server sees it. */
 export function clusterStatus(sources: StatusSources): ClusterStatus {
   const { member, error } = sources;
-  const status = member === null ? statusOfNobody(sources) : statusOfMember(member, sources);
+  const status = member === null ? statusWithoutCluster(sources) : statusOfMember(member, sources);
   if (error === null) return status;
   const waitingFor = 'a leader of its cluster, to join again';
   return { ...status, leader: null, self: { ...status.self, waitingFor, alarm: error } };
 }
 
 function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
-  const { self, ...common } = statusOfNobody(sources);
+  const { self, ...common } = statusWithoutCluster(sources);
   const core = own.core.status();
   const { configuration } = core;
   const leader = configuration.members.find(({ id }) => id === core.leader);
@@ -101,7 +100,7 @@ function scrubOf({ snapshots }: Member): ClusterStatus['self']['scrub'] {
 }
 
 /** The status of a server that is in no cluster yet. */
-function statusOfNobody(sources: StatusSources): ClusterStatus {
+function statusWithoutCluster(sources: StatusSources): ClusterStatus {
   const { clusterName, version, name } = sources.peers.self;
   return {
     cluster: clusterName,
@@ -143,14 +142,14 @@ function memberStatus(
 ): MemberStatus {
   const { peers, gossip, selfPeerId } = sources;
   const { id, name, peerId } = member;
-  const said = gossip.record(peerId);
+  const record = gossip.record(peerId);
   const progress = core.progress.get(id);
   const isSelf = peerId === selfPeerId;
   return {
     name,
     memberId: id,
     peerId,
-    role: roleOf(id, core.configuration, said?.role === 'replica', standbys),
+    role: roleOf(id, core.configuration, record?.role === 'replica', standbys),
     health: isSelf ? 'alive' : healthOf(sources, peerId, progress?.recentlyActive),
     problem: unhealthy.find((one) => one.id === id)?.problem ?? null,
     drained: member.drained === true,
@@ -158,10 +157,10 @@ function memberStatus(
     // A leader has 0 for members that it has not heard from yet: the value is unknown.
     matchIndex: isSelf && core.role === 'leader' ? core.lastIndex : progress?.match || null,
     silentMillis: isSelf ? 0 : wholeMillis(peers.silentForMillis(peerId)),
-    zone: said?.zone ?? null,
-    host: said?.host ?? null,
-    disk: said?.disk ?? null,
-    version: isSelf ? peers.self.version : (said?.version ?? null),
+    zone: record?.zone ?? null,
+    host: record?.host ?? null,
+    disk: record?.disk ?? null,
+    version: isSelf ? peers.self.version : (record?.version ?? null),
     clockOffsetMillis: sources.clock.offsetMillis(peerId),
     snapshot: isSelf ? own.snapshots.receiver.status : own.snapshots.orders.statusOf(id),
   };
@@ -307,14 +306,14 @@ export function differingSettings(
   const reports = members.flatMap(({ name, peerId, health }) => {
     const summary = gossip.record(peerId)?.settings;
     if (summary === undefined || health === 'dead' || health === 'left') return [];
-    return { name, words: summary.match(/\S+/g) ?? ([] as string[]) };
+    return { name, pairs: summary.match(/\S+/g) ?? ([] as string[]) };
   });
-  const settingOf = (word: string): string => word.split('=')[0] as string;
-  const all = new Set(reports.flatMap(({ words }) => words.map(settingOf)));
+  const settingOf = (pair: string): string => pair.split('=')[0] as string;
+  const all = new Set(reports.flatMap(({ pairs }) => pairs.map(settingOf)));
   const differences = [...all].sort().flatMap((setting) => {
     const servers = new Map<string | undefined, readonly string[]>();
-    for (const { name, words } of reports) {
-      const value = words.find((word) => settingOf(word) === setting);
+    for (const { name, pairs } of reports) {
+      const value = pairs.find((pair) => settingOf(pair) === setting);
       servers.set(value, [...(servers.get(value) ?? []), name]);
     }
     if (servers.size < 2) return [];

@@ -161,7 +161,7 @@ export class ConsoleFront implements Front {
       const { revision, appliedIndex } = replica;
       const times = { time: clock.wallMillis(), monotonicMillis: clock.monotonicMillis() };
       this.#load.add({ ...times, revision, appliedIndex, dataBytes: dataBytesOf(replica) });
-      timeline.look(replica.status());
+      timeline.observe(replica.status());
       this.#sampleLater(replica, sampleMillis);
     });
   }

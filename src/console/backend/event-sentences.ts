@@ -197,14 +197,14 @@ export function describeEvent(message: string, fields: LogFields): readonly [str
   const isReworded = Object.hasOwn(rewordings, message);
   const template = (isReworded ? rewordings[message] : details[message]) ?? '';
   const templates = template.split(/(?<=\.) /).filter((one) => one !== '');
-  const word = (name: string): string => wordsOf(name, fields[name]);
+  const textOf = (name: string): string => formatField(name, fields[name]);
   const fill = (one: string): string =>
-    one.replace(/\{(\w+)\}/g, (_, name: string) => word(name) || 'another server');
+    one.replace(/\{(\w+)\}/g, (_, name: string) => textOf(name) || 'another server');
   const heading = isReworded ? fill(templates.shift() ?? '').slice(0, -1) : capital(message);
-  const complete = templates.filter((one) => fieldsIn(one).every((name) => word(name) !== ''));
+  const complete = templates.filter((one) => fieldsIn(one).every((name) => textOf(name) !== ''));
   const prose = proseFields
-    .filter((name) => !template.includes(`{${name}}`) && word(name) !== '')
-    .map((name) => capital(word(name)).replace(/\.?$/, '.'));
+    .filter((name) => !template.includes(`{${name}}`) && textOf(name) !== '')
+    .map((name) => capital(textOf(name)).replace(/\.?$/, '.'));
   return [heading, [...complete.map(fill), ...prose].join(' ')];
 }
 
@@ -214,7 +214,7 @@ export function fieldsIn(template: string): readonly string[] {
 }
 
 /** A field in words; empty: the event lacks it. The end of its name is its unit. */
-function wordsOf(name: string, value: unknown): string {
+function formatField(name: string, value: unknown): string {
   if (value === null || value === undefined) return '';
   if (name === 'action') return actions[String(value)] ?? '';
   if (typeof value === 'number' && /millis$/i.test(name)) {

@@ -26,16 +26,16 @@ const queuedBytesMax = 1024 * 1024;
 
 /** The time between two looks at the responses, milliseconds. It grows with the work of the last
  * look, so that the console takes about one part in `restFactor` of the server's time. */
-const restMillisMin = 500;
-const restMillisMax = 2500;
-const restFactor = 200;
+const pauseMillisMin = 500;
+const pauseMillisMax = 2500;
+const pauseFactor = 200;
 
 /** The search for locks is long, so it rests this many times as long, up to a limit. */
-const locksRestFactor = 100;
-const locksRestMillisMax = 10_000;
+const locksPauseFactor = 100;
+const locksPauseMillisMax = 10_000;
 
 /** These ask all servers, so they rest this long, milliseconds. */
-const restMillis: Readonly<Record<string, number>> = {
+const pauseMillis: Readonly<Record<string, number>> = {
   top: 2000,
   getTimeline: 2000,
   getLoad: 4000,
@@ -70,7 +70,7 @@ export interface Reader {
 type Result = Writable<Update['result']>;
 
 /** The state of one query of a reader. */
-interface Following {
+interface LiveQuery {
   readonly reader: Reader;
   readonly at: number;
   readonly query: NonNullable<Query['query']>;
@@ -78,12 +78,12 @@ interface Following {
   /** The hash of the last update. */
   sent: string;
   /** It is not renewed before this time, monotonic milliseconds. Infinite while it is busy. */
-  restsUntil: number;
+  pausedUntil: number;
 }
 
 export class EventStreams {
   readonly #deps: EventStreamsDeps;
-  readonly #readers = new Map<Reader, readonly Following[]>();
+  readonly #readers = new Map<Reader, readonly LiveQuery[]>();
   #timer: Timer | null = null;
   #workMillis = 0;
 
@@ -100,16 +100,16 @@ export class EventStreams {
     }
     const all = queries.map(({ query }, at) => {
       if (!query) throw badRequest('a query is empty');
-      return { reader, at, query, stamp: null, sent: '', restsUntil: 0 };
+      return { reader, at, query, stamp: null, sent: '', pausedUntil: 0 };
     });
     this.#readers.set(reader, all);
     reader.call.onCancelled(() => this.#readers.delete(reader));
-    void this.#look([reader]).then(() => this.#lookLater());
+    void this.#poll([reader]).then(() => this.#pollLater());
   }
 
   /** Shows the result of an action without delay. */
   refresh(): void {
-    void this.#look([...this.#readers.keys()]);
+    void this.#poll([...this.#readers.keys()]);
   }
 
   /** Ends all streams. */
@@ -120,25 +120,28 @@ export class EventStreams {
     this.#timer = null;
   }
 
-  #lookLater(): void {
+  #pollLater(): void {
     if (this.#readers.size === 0 || this.#timer !== null) return;
-    const millis = Math.min(Math.max(restMillisMin, this.#workMillis * restFactor), restMillisMax);
+    const millis = Math.min(
+      Math.max(pauseMillisMin, this.#workMillis * pauseFactor),
+      pauseMillisMax,
+    );
     this.#workMillis = 0;
     this.#timer = this.#deps.clock.after(millis, () => {
-      void this.#look([...this.#readers.keys()]).then(() => {
+      void this.#poll([...this.#readers.keys()]).then(() => {
         this.#timer = null;
-        this.#lookLater();
+        this.#pollLater();
       });
     });
   }
 
-  async #look(readers: readonly Reader[]): Promise<void> {
+  async #poll(readers: readonly Reader[]): Promise<void> {
     const slices = new Slices(this.#deps.clock);
     for (const reader of readers) {
       // By this the page knows that the server runs.
       if (this.#isReady(reader)) reader.call.send({});
-      for (const following of this.#readers.get(reader) ?? []) {
-        this.#renew(following);
+      for (const live of this.#readers.get(reader) ?? []) {
+        this.#renew(live);
         if (slices.did(Number.POSITIVE_INFINITY)) await slices.pause();
       }
     }
@@ -154,20 +157,20 @@ export class EventStreams {
   }
 
   /** Calls the method of a query, with the rule of that method and the login of the reader. */
-  #renew(following: Following): void {
+  #renew(live: LiveQuery): void {
     const { clock, log } = this.#deps;
-    const { reader, query } = following;
+    const { reader, query } = live;
     const [begunAt, name] = [clock.monotonicMillis(), query.$case];
     const stamp = timed.has(name) ? null : this.#deps.stamp();
-    const isSame = stamp !== null && stamp === following.stamp;
-    if (isSame || begunAt < following.restsUntil || !this.#isReady(reader)) return;
-    following.restsUntil = Number.POSITIVE_INFINITY;
+    const isSame = stamp !== null && stamp === live.stamp;
+    if (isSame || begunAt < live.pausedUntil || !this.#isReady(reader)) return;
+    live.pausedUntil = Number.POSITIVE_INFINITY;
     const finish = (result: Result, itsStamp: string | null): void => {
       const now = clock.monotonicMillis();
-      const rest =
-        name === 'getLocks' ? (now - begunAt) * locksRestFactor : (restMillis[name] ?? 0);
-      following.restsUntil = now + Math.min(rest, locksRestMillisMax);
-      if (!call.isClosed && this.#send(following, result)) following.stamp = itsStamp;
+      const pause =
+        name === 'getLocks' ? (now - begunAt) * locksPauseFactor : (pauseMillis[name] ?? 0);
+      live.pausedUntil = now + Math.min(pause, locksPauseMillisMax);
+      if (!call.isClosed && this.#send(live, result)) live.stamp = itsStamp;
       call.isClosed = true;
     };
     // A method with one response uses no more of its call.
@@ -190,14 +193,14 @@ export class EventStreams {
   }
 
   /** @returns whether the reader has this result now */
-  #send(following: Following, result: Result): boolean {
+  #send(live: LiveQuery, result: Result): boolean {
     const { clock } = this.#deps;
     // The access may have ended during the wait.
-    if (!this.#isReady(following.reader)) return false;
-    const [begunAt, update] = [clock.monotonicMillis(), { at: following.at, result }];
+    if (!this.#isReady(live.reader)) return false;
+    const [begunAt, update] = [clock.monotonicMillis(), { at: live.at, result }];
     const hash = createHash('sha256').update(encode(Update, update)).digest('base64');
-    if (hash !== following.sent) following.reader.call.send(update);
-    following.sent = hash;
+    if (hash !== live.sent) live.reader.call.send(update);
+    live.sent = hash;
     this.#workMillis += clock.monotonicMillis() - begunAt;
     return true;
   }

@@ -100,7 +100,7 @@ export class Timeline {
   }
 
   /** Notes what other members report about themselves. Only their own logs have that. */
-  look({ members, self }: ClusterStatus): void {
+  observe({ members, self }: ClusterStatus): void {
     for (const { memberId, name, disk, health } of members) {
       const before = this.#members.get(memberId);
       if (memberId === self.memberId || before === undefined) continue;

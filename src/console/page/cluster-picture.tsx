@@ -68,14 +68,14 @@ function pointOf(at: number, count: number, share = 1): Point {
 export function ClusterPicture({ view: { status, peers } }: { readonly view: Overview }): VNode {
   const groups = groupsOf(status.members);
   const radius = Math.max(3, Math.min(22, 260 / Math.max(1, groups.length)));
-  const placeOf = (which: (member: MemberStatus) => boolean): number =>
+  const indexOf = (which: (member: MemberStatus) => boolean): number =>
     groups.findLastIndex((group) => group.some(which));
   const point = (at: number): Point => pointOf(at, groups.length);
-  const leading = placeOf(({ memberId }) => memberId === status.leader?.memberId);
+  const leading = indexOf(({ memberId }) => memberId === status.leader?.memberId);
   const suspicions = peers.flatMap(({ memberId, suspectedBy }) => {
-    const to = placeOf((member) => member.memberId === memberId);
+    const to = indexOf((member) => member.memberId === memberId);
     return suspectedBy
-      .map((by) => placeOf(({ name }) => name === by))
+      .map((by) => indexOf(({ name }) => name === by))
       .filter((at) => at >= 0 && at !== to)
       .map((at) => pathOf(point(at), point(to), radius + 7, 26));
   });
@@ -160,7 +160,7 @@ function shortened(name: string, letters: number): string {
 }
 
 /** The name of a symbol, and its state, such as `50 replicas` and `2 dead`. */
-function wordsOf(group: Group): readonly [string, string] {
+function labelsOf(group: Group): readonly [string, string] {
   const state = healthOf(group[0]).children;
   if (group.length === 1) return [group[0].name, state];
   const alike = group.filter((member) => healthOf(member).children === state);
@@ -168,7 +168,7 @@ function wordsOf(group: Group): readonly [string, string] {
 }
 
 function descriptionOf(group: Group, status: ClusterStatus): string {
-  const [[name, state], [member]] = [wordsOf(group), group];
+  const [[name, state], [member]] = [labelsOf(group), group];
   const zone = member.zone === null ? '' : `, zone ${member.zone}`;
   return `${name}: ${roleOf(member, status)}, ${state}${zone}`;
 }
@@ -182,7 +182,7 @@ interface ServerProps {
 }
 
 function Server({ group, status, at, radius, isNamed }: ServerProps) {
-  const [[member], [name, state]] = [group, wordsOf(group)];
+  const [[member], [name, state]] = [group, labelsOf(group)];
   const role = roleOf(member, status);
   const health = healthOf(member);
   const sign = (isWorking(member) && signs[role]) || signs[health.children] || signs['suspect'];

@@ -182,7 +182,7 @@ function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
   );
 }
 
-function placeOf({ zone }: MemberStatus, isSelf: boolean): string {
+function locationText({ zone }: MemberStatus, isSelf: boolean): string {
   return [isSelf && 'this server', zone && `zone ${zone}`].filter(Boolean).join(' · ');
 }
 
@@ -203,7 +203,7 @@ function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overvie
     <tr>
       <th scope="row">
         {member.name}
-        <small>{placeOf(member, peer === undefined)}</small>
+        <small>{locationText(member, peer === undefined)}</small>
       </th>
       <td>{roleOf(member, view.status)}</td>
       <td class="wrap">

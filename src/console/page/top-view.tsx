@@ -23,7 +23,7 @@ import { counted, duration, number, shown, size } from './text.js';
 type Top = ResponseOf<'top'>;
 type Client = Top['clients'][number];
 
-const orders: Readonly<Record<string, string>> = {
+const sortOrders: Readonly<Record<string, string>> = {
   requests: 'Requests',
   bytes: 'Bytes',
   watches: 'Watches',
@@ -32,7 +32,7 @@ const orders: Readonly<Record<string, string>> = {
 /** The view. */
 export function TopView(): VNode {
   const { show = '' } = useRoute().params;
-  const sortBy = Object.hasOwn(orders, show) ? show : 'requests';
+  const sortBy = Object.hasOwn(sortOrders, show) ? show : 'requests';
   return (
     <>
       <Headline title="Top">
@@ -40,7 +40,12 @@ export function TopView(): VNode {
       </Headline>
       <ReadOnlyNote />
       <div class="toolbar">
-        <Choice label="Order" options={orders} value={sortBy} choose={(to) => go({ show: to })} />
+        <Choice
+          label="Order"
+          options={sortOrders}
+          value={sortBy}
+          choose={(to) => go({ show: to })}
+        />
       </div>
       <Answer to={useLive('top', { sortBy })}>
         {(top) => (

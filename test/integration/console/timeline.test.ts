@@ -155,7 +155,7 @@ test('the timeline is limited, counts a flood, and notes the disks of others', (
   }
   for (const disk of ['well', 'slow', 'slow']) {
     const members = [{ memberId: 2, name: 'b', disk, health: 'alive' }];
-    timeline.look({ members, self: { memberId: 1 } } as unknown as ClusterStatus);
+    timeline.observe({ members, self: { memberId: 1 } } as unknown as ClusterStatus);
   }
   assert.equal(
     timeline.events.map(({ text, detail, count }) => `${text}|${detail}|${count}`),

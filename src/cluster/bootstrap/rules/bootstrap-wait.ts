@@ -43,8 +43,10 @@ function missingSigners(
   const unsigned = bootstrapMembers.filter(({ peerId }) => !signed.has(peerId));
   const missing = unsigned.map(({ peerId, name }) => {
     if (seen.has(peerId)) return `${name} (${reasons.get(peerId) ?? 'asked'})`;
-    const hasHeir = [...seen.values()].some((one) => one.name === name && one.peerId !== peerId);
-    return `${name} (not reached${hasHeir ? '; another server has its name' : ''})`;
+    const hasNamesake = [...seen.values()].some(
+      (one) => one.name === name && one.peerId !== peerId,
+    );
+    return `${name} (not reached${hasNamesake ? '; another server has its name' : ''})`;
   });
   const names = bootstrapMembers.map(({ name }) => name).join(', ');
   if (missing.length === 0) return `the cluster of ${names} to be written to disk`;

@@ -26,7 +26,7 @@ export type LivenessState = 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';
  * there is a newer record, which the sender lacks. `ahead`: it refers to a record that this server
  * lacks. `unknownPeer`: its subject is no member.
  */
-export type UpdateVerdict = 'news' | 'known' | 'refuted' | 'ahead' | 'unknownPeer';
+export type UpdateVerdict = 'accepted' | 'known' | 'refuted' | 'ahead' | 'unknownPeer';
 
 /** The time from suspicion to death. */
 export interface SuspicionOptions {
@@ -43,7 +43,7 @@ const confirmationsWanted = 2;
  * confirmations: log(received + 1) / log(possible + 1), Lifeguard's curve. */
 const shareOf: readonly (readonly number[])[] = [[1], [0, 1], [0, 0.63, 1]];
 
-interface ServerRun {
+interface MemberLiveness {
   state: LivenessState;
   /** Sequence of the newest record; 0: none. */
   sequence: number;
@@ -58,7 +58,7 @@ interface ServerRun {
 export class Liveness {
   readonly #self: string;
   readonly #options: SuspicionOptions;
-  readonly #statuses = new Map<string, ServerRun>();
+  readonly #statuses = new Map<string, MemberLiveness>();
 
   constructor(self: string, options: SuspicionOptions) {
     this.#self = self;
@@ -102,19 +102,19 @@ export class Liveness {
     if (update.kind === 'dead') {
       this.#enter(status, 'dead', now);
       if (status.accusers.length === 0) status.accusers = [update.reporter];
-      return 'news';
+      return 'accepted';
     }
     if (status.state !== 'suspect') {
       this.#enter(status, 'suspect', now);
       status.reporters = [update.reporter];
       status.accusers = status.reporters;
-      return 'news';
+      return 'accepted';
     }
     // Further reporters change nothing, so their updates are not passed on.
     if (status.reporters.length > confirmationsWanted) return 'known';
     if (status.reporters.includes(update.reporter)) return 'known';
     status.reporters.push(update.reporter);
-    return 'news';
+    return 'accepted';
   }
 
   /** Declares suspects dead whose time has expired. @param localHealth this server's score.
@@ -131,7 +131,7 @@ export class Liveness {
   }
 
   /** Excludes a pause of this server from all suspicions: no refutation could arrive in it. */
-  stoodStill(millis: number): void {
+  excludePause(millis: number): void {
     for (const status of this.#statuses.values())
       if (status.state === 'suspect') status.since += millis;
   }
@@ -176,7 +176,7 @@ export class Liveness {
   }
 
   /** Lifeguard's rule: the time falls with the logarithm of the confirmations. */
-  #timeout({ reporters }: ServerRun, localHealth: number): number {
+  #timeout({ reporters }: MemberLiveness, localHealth: number): number {
     const { suspicionMillisMin, suspicionMillisMax } = this.#options;
     // Members that could confirm: all live ones and this server, minus the first reporter.
     let possible = 0;
@@ -190,7 +190,7 @@ export class Liveness {
     return millis * (localHealth + 1);
   }
 
-  #enter(status: ServerRun, state: LivenessState, now: number): void {
+  #enter(status: MemberLiveness, state: LivenessState, now: number): void {
     status.state = state;
     status.since = now;
     status.reporters = [];

@@ -1,5 +1,5 @@
 /**
- * Two tables compared: what each lacks it gets, whoever began. The post is a puppet that writes
+ * Two tables compared: what each lacks it gets, whoever began. The sender is a puppet that writes
  * down what is sent.
  */
 
@@ -46,7 +46,7 @@ function server() {
   ]) as [string, { sequence: number; leaving: boolean }][];
   liveness.configured(new Map(sequences), 0);
   liveness.received({ kind: 'dead', subject: 'p3', sequence: 5, reporter: 'p2' }, 0);
-  const post = {
+  const sender = {
     members,
     send: (_: string, body: GossipBody) => void sent.push(JSON.stringify(body)),
     report: (_: string, records: { record: MemberRecord }[], updates: MembershipUpdate[] = []) => {
@@ -59,7 +59,7 @@ function server() {
     own: new OwnRecord(facts, 7, simSigner('self')),
     table,
     liveness,
-    post,
+    sender,
     update: (update) => void heard.push(update),
   });
   return { compare, sent, heard };

@@ -29,14 +29,14 @@ function statuses(count = 4): Liveness {
 
 // [what, what was heard before, the update, verdict, state after]
 const rows: readonly [string, readonly MembershipUpdate[], MembershipUpdate, string, string][] = [
-  ['a first reporter', [], update(), 'news', 'suspect'],
+  ['a first reporter', [], update(), 'accepted', 'suspect'],
   ['the same reporter again', [update()], update(), 'known', 'suspect'],
-  ['a second reporter', [update()], update({ reporter: 'p3' }), 'news', 'suspect'],
+  ['a second reporter', [update()], update({ reporter: 'p3' }), 'accepted', 'suspect'],
   ['against an older record', [], update({ sequence: 9 }), 'refuted', 'alive'],
   ['against a newer record', [], update({ sequence: 11 }), 'ahead', 'alive'],
   ['of nobody known', [], update({ subject: 'p9' }), 'unknownPeer', 'alive'],
-  ['a death', [], update({ kind: 'dead' }), 'news', 'dead'],
-  ['a death after suspicion', [update()], update({ kind: 'dead' }), 'news', 'dead'],
+  ['a death', [], update({ kind: 'dead' }), 'accepted', 'dead'],
+  ['a death after suspicion', [update()], update({ kind: 'dead' }), 'accepted', 'dead'],
   ['suspicion after death', [update({ kind: 'dead' })], update(), 'known', 'dead'],
   ['a death of an older record', [], update({ kind: 'dead', sequence: 9 }), 'refuted', 'alive'],
 ];
@@ -97,7 +97,7 @@ test('a suspicion lasts the shorter the more suspect, the longer the worse this 
 test('time in which this server was paused is not counted', () => {
   const made = statuses(1);
   made.received(update(), 0);
-  made.stoodStill(5000);
+  made.excludePause(5000);
   assert.equal(made.expire(5999, 0), []);
   assert.is(made.expire(6000, 0).length, 1);
 });
@@ -118,7 +118,7 @@ test('nobody suspects a member that has said nothing as one yet', () => {
   assert.is(made.stateOf('p1'), 'unknown');
   assert.not.ok(made.recorded('p1', { sequence: 10, leaving: false }, 1));
   assert.is(made.stateOf('p1'), 'alive');
-  assert.is(made.received(update(), 2), 'news');
+  assert.is(made.received(update(), 2), 'accepted');
 });
 
 test('who leaves the configuration is forgotten; who stays keeps his state', () => {

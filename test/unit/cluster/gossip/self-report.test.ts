@@ -57,7 +57,7 @@ class Stage {
           if (fitness !== this.disk) this.reported.push(fitness);
           this.disk = fitness;
         },
-        say: (facts) => {
+        updateRecord: (facts) => {
           this.stoodBy.push(facts.standbys?.ids ?? []);
           this.said.push(facts);
         },

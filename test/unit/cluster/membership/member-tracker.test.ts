@@ -39,7 +39,7 @@ class Watch {
 
   look(now: CoreStatus, millis: number): void {
     this.#now = now;
-    this.tracker.look(now, millis);
+    this.tracker.observe(now, millis);
   }
 
   view(): MemberView {

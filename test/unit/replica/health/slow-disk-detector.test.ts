@@ -16,11 +16,11 @@ type Second = readonly [writes: number, millis: number];
 function fitnessAfter(seconds: readonly Second[]): readonly string[] {
   const watch = new SlowDiskDetector();
   let [count, millis] = [100, 100];
-  watch.look({ count, millis });
+  watch.sample({ count, millis });
   return seconds.map(([writes, took]) => {
     count += writes;
     millis += took;
-    return watch.look({ count, millis }).fitness;
+    return watch.sample({ count, millis }).fitness;
   });
 }
 
@@ -63,11 +63,11 @@ test('at the limit the word does not change to and fro', () => {
 
 test('what was measured before a reset does not count', () => {
   const watch = new SlowDiskDetector();
-  watch.look({ count: 10, millis: 10 });
+  watch.sample({ count: 10, millis: 10 });
   // A write has waited for space for a minute.
   watch.reset({ count: 11, millis: 60_010 });
-  assert.is(watch.look({ count: 12, millis: 60_012 }).fitness, 'well');
-  assert.is(watch.look({ count: 12, millis: 61_500 }).fitness, 'slow');
+  assert.is(watch.sample({ count: 12, millis: 60_012 }).fitness, 'well');
+  assert.is(watch.sample({ count: 12, millis: 61_500 }).fitness, 'slow');
 });
 
 // [what, the turns of the event loop during each write in milliseconds, what is said]
@@ -85,14 +85,14 @@ for (const [what, turns, expected] of turnRows) {
     const clock = new HandClock();
     const timer = new WriteTimer(clock);
     const detector = new SlowDiskDetector();
-    detector.look(timer.times);
+    detector.sample(timer.times);
     for (let write = 0; write < 30; write++) {
       timer.begun();
       for (const millis of turns) clock.pass(millis);
       timer.ended();
       clock.pass(50);
     }
-    assert.is(detector.look(timer.times).fitness, expected);
+    assert.is(detector.sample(timer.times).fitness, expected);
     assert.is(clock.waiting, 0);
   });
 }
