@@ -1,9 +1,10 @@
 /**
- * Runs a bootstrap (cluster/bootstrap/rules/bootstrap.ts). It passes on links, handshakes, messages
- * and finished writes, and carries out the outputs. It decides nothing.
+ * Runs the bootstrap state machine (rules/bootstrap.ts), by which several empty servers create a
+ * cluster together. The runner feeds the state machine with links, handshakes, messages and
+ * finished writes, and carries out its outputs. The runner decides nothing.
  *
- * Invariant: the bootstrap receives the result of a write only when the data is on disk, and of one
- * write at a time.
+ * Invariant: the state machine receives the result of a write only when the data is on disk, and of
+ * one write at a time.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -25,8 +26,8 @@ import type { Hash } from './rules/bootstrap-record.js';
  */
 const marginMillis = 400;
 
-/** The time until a message is repeated, milliseconds. Links lose nothing while they are up, but a
- * server that rejected may accept later. */
+/** The time until a bootstrap message is repeated, milliseconds. Links lose nothing while they are
+ * up, but a server that has rejected a bootstrap record may accept the record later. */
 const repeatMillis = 500;
 
 /** How often the bootstrap receives a tick, milliseconds. */
@@ -35,21 +36,25 @@ const tickMillis = 50;
 /** The data directory as a bootstrap writes it. `done` is called when the data is on disk. */
 export interface BootstrapStore extends Pick<DataDirectory, 'keepIdentity'> {
   saveBootstrap(bootstrap: SignedBootstrap, done: (error: DiskError | null) => void): void;
-  /** Writes a new incarnation. What the old one has signed is void then. */
+  /** Writes a new incarnation (the random id of the data directory). Bootstrap records that the old
+   * incarnation has signed are void from then on. */
   saveIncarnation(incarnation: string, done: (error: DiskError | null) => void): void;
 }
 
 /** How this server may create a cluster together with others. */
 export interface BootstrapPlan {
-  /** EXPECT; `srv`: as many as there are seeds; null: it starts no new bootstrap, but continues one
-   * that it has signed. */
+  /**
+   * The setting EXPECT: how many servers create the cluster. `srv`: as many as there are seed
+   * addresses. Null: this server starts no new bootstrap, but continues a bootstrap whose record it
+   * has signed.
+   */
   readonly expect: number | 'srv' | null;
-  /** The signed record in the data directory. */
+  /** The signed bootstrap record in the data directory; null: there is none. */
   readonly signed: SignedBootstrap | null;
   readonly signer: Signer;
   readonly hash: Hash;
   readonly store: BootstrapStore;
-  /** Sixteen random bytes, hex. */
+  /** Returns sixteen random bytes in hex, for nonces and new incarnations. */
   readonly randomHex: () => string;
 }
 
@@ -57,15 +62,16 @@ export interface BootstrapPlan {
 export type BootstrappedCluster = Extract<BootstrapOutput, { type: 'found' }>;
 
 export interface BootstrapRunnerDeps extends Omit<JoinDeps, 'requests' | 'prober'> {
-  /** This server was started with PEERS. */
+  /** Whether this server was started with addresses of peers (the setting PEERS). */
   readonly hasPeers: boolean;
-  /** Another bootstrap member reported where a third one can be dialled. */
+  /** Called when another bootstrap member reports the addresses of a third server to dial. */
   readonly discovered: (addresses: readonly string[]) => void;
-  /** All have signed, and the certificate is on disk. */
+  /** Called when all bootstrap members have signed, and the fully signed record is on disk. */
   readonly bootstrapped: (cluster: BootstrappedCluster) => void;
 }
 
-/** Creates a cluster together with other servers, or did so earlier. */
+/** Creates a cluster together with other servers. Afterwards the runner stays, to answer bootstrap
+ * members that are late. */
 export class BootstrapRunner {
   readonly #plan: BootstrapPlan;
   readonly #deps: BootstrapRunnerDeps;
@@ -74,7 +80,7 @@ export class BootstrapRunner {
   #stopped = false;
   /** Whether the identity of this server is in the data directory. */
   #isKept = false;
-  /** Identifies the record that was written last; null: none. */
+  /** The nonce of the bootstrap record that was written last; null: none was written. */
   #writtenNonce: string | null = null;
 
   /** @param clusterId the cluster that the server is in already, or null. */
@@ -96,7 +102,7 @@ export class BootstrapRunner {
     this.#bootstrap = new Bootstrap(options, { signer: plan.signer, hash: plan.hash });
   }
 
-  /** Begins, once the network is open. */
+  /** Starts the bootstrap. The transport must have started before. */
   start(): void {
     const { record } = this.#plan.signed ?? { record: null };
     if (!this.#bootstrap.mayJoin && !this.#bootstrap.isClosed && record !== null) {
@@ -135,10 +141,11 @@ export class BootstrapRunner {
 
   // ---- events ----
 
-  /** A link is up, or its other end repeated the handshake. */
+  /** Handles a peer's handshake, when its link comes up or the peer repeats the handshake. */
   seen(peerId: PeerId, handshake: Handshake): void {
     const { incarnation, name, version, addresses } = handshake;
-    // No empty cluster may be created beside a restored one that is about to start.
+    // A restored server that has not started its cluster yet counts as being in that cluster.
+    // Otherwise an empty cluster could be created beside the restored cluster.
     const clusterId = handshake.clusterId ?? handshake.restored?.clusterId ?? null;
     if (this.isActive && clusterId === null) {
       this.#deps.peers.keepForNow([{ peerId, addresses }]);
@@ -146,7 +153,8 @@ export class BootstrapRunner {
     this.#step({ type: 'seen', server: { peerId, incarnation, name, version, clusterId } });
   }
 
-  /** This many seeds are known now. One alone never creates a cluster. */
+  /** With EXPECT=srv, takes the number of known seed addresses as the number of bootstrap members.
+   * A single seed never creates a cluster. */
   seedsCounted(count: number): void {
     if (this.#plan.expect !== 'srv') return;
     this.#step({ type: 'counted', expect: count > 1 ? count : null });
@@ -168,7 +176,8 @@ export class BootstrapRunner {
     }
   }
 
-  /** This server became a member of a cluster in another way, and that is on disk. */
+  /** Ends the bootstrap, because this server has become a member of a cluster in another way. The
+   * membership must be on disk. */
   joined(clusterId: string): void {
     this.#step({ type: 'joined', clusterId });
   }
@@ -222,7 +231,7 @@ export class BootstrapRunner {
   #report(to: readonly PeerId[], sighting: Sighting): void {
     const { expect, sawCluster, isSigned, sees } = sighting;
     // Once this server reports that it sees all bootstrap members, a record may name it. Others
-    // would sign that and wait for this server, so it must keep its identity in a restart.
+    // would sign that record and wait for this server, so its identity must survive a restart.
     if (!this.#isKept && sees.length + 1 >= expect) {
       return this.#keepIdentity(() => this.#report(to, sighting));
     }
@@ -244,7 +253,7 @@ export class BootstrapRunner {
   #write(bootstrap: SignedBootstrap): void {
     const { log, fatal } = this.#deps;
     const bootstrapMembers = bootstrap.record.bootstrapMembers.map(({ name }) => name);
-    // The record is written again once it has all signatures.
+    // The record is written a second time when it has all signatures, but is logged only once.
     const isNew = bootstrap.record.nonce !== this.#writtenNonce;
     this.#writtenNonce = bootstrap.record.nonce;
     this.#plan.store.saveBootstrap(bootstrap, (error) => {
@@ -254,7 +263,8 @@ export class BootstrapRunner {
     });
   }
 
-  /** The record is invalid: this server starts again with a new incarnation, and nothing signed. */
+  /** Starts the bootstrap over with a new incarnation that has signed nothing, because the signed
+   * record can never be completed. */
   #renew(reason: string): void {
     const { peers, log, fatal } = this.#deps;
     const incarnation = this.#plan.randomHex();

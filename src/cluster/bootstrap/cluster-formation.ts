@@ -10,7 +10,7 @@
  *
  * A restored server first decides whether it starts its own cluster (RestoredStartRunner).
  *
- * The first way that succeeds writes the membership to disk. Then this part ends.
+ * The first way that succeeds writes the membership to disk, and ends the formation.
  *
  * Invariants: the membership is on disk, log first and identity last, before anything else uses it.
  * A server does not ask to join while its signature may be on its way. A server with PEERS only
@@ -35,40 +35,50 @@ import type { FoundCluster } from './rules/first-start.js';
  * milliseconds. They may be starting too. */
 const askPeersMillis = 3000;
 
-/** A membership, with the log that was created for it. */
+/** The ids under which this server has entered a cluster, and its newly created log. */
 export interface NewMembership {
   readonly membership: Membership;
   readonly opened: OpenedLog;
-  /** The leader's last index when it admitted this server; null for a bootstrap member. */
+  /** The leader's last log index when it admitted this server; null: this server is a founder of
+   * the cluster, and has nothing to catch up on. */
   readonly lastIndex: number | null;
 }
 
-/** How a server was started. */
+/** The start options that decide how an empty server gets into a cluster. */
 export interface ClusterFormationOptions {
-  /** PEERS. */
+  /** The addresses at which to look for a cluster (the setting PEERS). */
   readonly seeds: Seeds;
-  /** Whether it may create a cluster alone, unless it finds one to join. @default false */
+  /** Whether the server may create a cluster alone if it finds none to join. @default false */
   readonly createsAlone?: boolean;
-  /** Whether it creates a cluster alone if none of its PEERS is in one. @default false */
+  /**
+   * Whether the server creates a cluster alone if none of its peers (PEERS) is in a cluster.
+   * @default false
+   */
   readonly createsWithoutPeers?: boolean;
-  /** Where its last run has found other clusters. mDNS may not reach them. @default nowhere */
+  /**
+   * Addresses at which the server found other clusters before it last started over. They are
+   * dialled, because mDNS may not reach them.
+   * @default none
+   */
   readonly foundBefore?: readonly string[];
   /** Whether another server is to create the cluster from backups. @default false */
   readonly awaitsRestore?: boolean;
-  /** Whether the transport searches the local network. @default false */
+  /** Whether the transport searches the local network by mDNS. @default false */
   readonly usesMdns?: boolean;
-  /** For the first start after a restore. @default its directory is empty */
+  /** Set for the first start after a restore from a backup. @default the data directory is empty */
   readonly restored?: RestoredPlan | undefined;
 }
 
 export interface ClusterFormationDeps extends JoinDeps {
-  /** Null: this server never creates a cluster with others. */
+  /** Creates a cluster together with other servers; null: this server never does so. */
   readonly bootstrapRunner: BootstrapRunner | null;
   readonly directory: DataDirectory;
   readonly became: (membership: NewMembership) => void;
-  /** There is no cluster to join, and this server may create one. The search has stopped. */
+  /** Called when there is no cluster to join, and this server may create a cluster alone. The
+   * search has stopped by then. */
   readonly create: () => void;
-  /** The server must start over with this name for its cluster. The search has stopped. */
+  /** Called when the server must start over with this cluster name, which its peers use. The search
+   * has stopped by then. */
   readonly takeClusterName: (name: string) => void;
 }
 
@@ -83,15 +93,17 @@ export class ClusterFormation {
   #clusterJoin: ClusterJoin | null = null;
   #isStopped = false;
   #isClosed = false;
-  /** Resolves when the first log and the membership are written, or that has failed. */
+  /** Resolves when the first log and the membership are written, or the write has failed. Null:
+   * this server has not begun to enter a cluster. */
   #entering: Promise<void> | null = null;
   /** Peers found at the addresses in PEERS, and peers that found this server by their own PEERS. */
   readonly #named = new Set<PeerId>();
-  /** Whether a peer that counts (`#counts`) is in a cluster. */
+  /** Whether a peer that matters for the bootstrap (`#isCountedPeer`) was seen in a cluster. */
   #hasMetCluster = false;
   readonly #waitingMessage: WaitingMessage;
   readonly #startedAtMillis: number;
-  /** The ids of the clusters that it has found, and has not joined. */
+  /** The ids of the clusters that this server found, but did not join, before it created its
+   * own. */
   declined: readonly string[] = [];
   readonly #restored: RestoredStartRunner | undefined;
 
@@ -121,7 +133,7 @@ export class ClusterFormation {
     const { log, prober } = this.#deps;
     if (createsAlone) {
       log.info({}, 'looking for a cluster to join');
-      // The discovery asks every server that has a link.
+      // A dial is enough, because the discovery queries every server that has a link.
       for (const address of foundBefore) void prober.probe(address, askPeersMillis);
       return this.#clusterDiscovery.start();
     }
@@ -136,7 +148,7 @@ export class ClusterFormation {
     }
   }
 
-  /** The discovery has chosen a cluster. */
+  /** Asks to join the cluster that the discovery has chosen. */
   #joinFound(found: FoundCluster, addresses: readonly string[]): void {
     const { log } = this.#deps;
     const cluster = describeCluster(found);
@@ -149,7 +161,8 @@ export class ClusterFormation {
     else this.#clusterJoin.discovered(addresses);
   }
 
-  /** The discovery found no cluster to join. */
+  /** Has a new cluster created, because the discovery found none to join. Warns about `others`, the
+   * clusters of the same name that this server does not join. */
   #create(others: readonly FoundCluster[]): void {
     const { log, peers, create } = this.#deps;
     if (others.length === 0) {
@@ -168,7 +181,10 @@ export class ClusterFormation {
     create();
   }
 
-  /** @param clusterId the only cluster to join; null: any. */
+  /**
+   * Starts asking the servers at `seeds` for admission.
+   * @param clusterId the only cluster to join; null: any.
+   */
   #join(seeds: Seeds, clusterId: string | null): void {
     const { directory, fatal } = this.#deps;
     this.#clusterJoin = new ClusterJoin(seeds, {
@@ -190,7 +206,7 @@ export class ClusterFormation {
       },
       joined: (joined) => this.#joined(joined),
       foundNone: (isComplete) => {
-        // That the cluster is unreachable now is no reason to create another one.
+        // A chosen cluster that is unreachable now is no reason to create a second cluster.
         if (clusterId === null && this.#bootstrapRunner?.mayJoin !== false) {
           this.#foundNone(isComplete);
         }
@@ -199,8 +215,10 @@ export class ClusterFormation {
     this.#clusterJoin.start();
   }
 
-  /** No address leads to a cluster of this server's name.
-   * @param isComplete whether all sources of seeds work */
+  /**
+   * Decides what to do when no address leads to a cluster with this server's cluster name.
+   * @param isComplete whether all sources of seed addresses, such as DNS, work
+   */
   #foundNone(isComplete: boolean): void {
     const { seeds, usesMdns, createsWithoutPeers } = this.#options;
     const { clock, log, peers, create, takeClusterName } = this.#deps;
@@ -218,7 +236,8 @@ export class ClusterFormation {
       this.stop();
       create();
     } else if (usesMdns && seeds.addresses.length > 0) {
-      // A query without addresses would be answered as if this server had no PEERS.
+      // The discovery needs seed addresses: members would answer a query without any as if this
+      // server had no PEERS.
       this.#clusterDiscovery.start();
     }
   }
@@ -232,30 +251,34 @@ export class ClusterFormation {
     this.#clusterJoin = null;
   }
 
-  /** Enters no cluster from now on. @returns what to await if it is entering one */
+  /**
+   * Prevents this server from entering a cluster from now on.
+   * @returns a promise for the writes of an entry that has already begun; null: none has begun
+   */
   close(): Promise<void> | null {
     this.#isClosed = true;
     return this.#entering;
   }
 
-  /** What this server tells another one that looks for a cluster. */
+  /** The state that this server reports to another server that looks for a cluster. */
   get state(): StartupState {
-    // No empty cluster may be created beside a restored one that is about to start.
+    // A restored server reports `creating`, so that no empty cluster is created beside the cluster
+    // that it is about to start.
     if (this.#isStopped || this.#restored !== undefined) return 'creating';
     if (!this.#options.createsAlone) return 'waiting';
     if (this.#clusterJoin !== null) return 'joining';
     return this.#clusterDiscovery.question === null ? 'searching' : 'waiting';
   }
 
-  /** Whether it has met no cluster, and only waits for bootstrap members that are not started yet.
-   * False without EXPECT: then the cluster should exist already. */
+  /** Whether this server has met no cluster, and only waits for bootstrap members that are not
+   * started yet. False without EXPECT, because the cluster should then exist already. */
   get isEarly(): boolean {
     if (this.#restored !== undefined) return this.#restored.isEarly;
     const isBootstrap = this.#clusterJoin !== null && this.#bootstrapRunner?.isActive === true;
     return isBootstrap && !this.#hasMetCluster && !this.#clusterJoin?.metUnknownPeers;
   }
 
-  /** One line, or null once there is nothing to wait for. */
+  /** Describes in one line what this server waits for; null: there is nothing left to wait for. */
   waitingFor(): string | null {
     if (this.#restored !== undefined) return this.#restored.waitingFor;
     if (this.#isStopped) return null;
@@ -279,23 +302,23 @@ export class ClusterFormation {
       return `${waitingFor}; if no peer is in a cluster ${after}, it creates one (--leader)`;
     }
     if (!this.#clusterJoin.metOnlyWaitingPeers) return waitingFor;
-    // Servers that name only each other as peers wait forever.
+    // Servers that name only each other as peers wait forever, so the operator needs a hint.
     return (
       `${waitingFor}; if no cluster exists yet, start one server without --peers, or all of ` +
       'them with --expect COUNT (make: PEERS, EXPECT)'
     );
   }
 
-  /** What the operator must decide, one line; null: nothing. */
+  /** One line that asks the operator to choose a cluster for this server; null: no need to. */
   get #question(): string | null {
     return this.#clusterJoin?.question ?? this.#clusterDiscovery.question;
   }
 
-  /** The parts of what it waits for, one line each. */
+  /** The separate reasons for which this server waits, one line each. */
   #parts(clusterJoin: ClusterJoin): readonly string[] {
     const bootstrapRunner = this.#bootstrapRunner;
     if (bootstrapRunner?.isActive === true) {
-      // Addresses that do not answer matter only while it may join.
+      // Addresses that do not answer matter only while this server may still join a cluster.
       return [
         bootstrapRunner.waitingFor(),
         ...(bootstrapRunner.mayJoin ? clusterJoin.findings('waiting') : []),
@@ -318,36 +341,40 @@ export class ClusterFormation {
   linkUp(peer: PeerId): void {
     const handshake = this.#deps.peers.peerHandshake(peer);
     this.seen(peer, handshake);
-    // The other side may have found this server first: by mDNS, or because it misses it.
+    // The peer may have found this server first: by mDNS, or as a member that searches for a lost
+    // server at this address.
     if (handshake?.clusterId != null) this.discovered(peer, handshake.addresses);
     else if (handshake !== undefined) this.#clusterDiscovery.found(peer, handshake.addresses);
   }
 
-  /** A server is on the network. With PEERS, it is not asked to admit this one. */
+  /** Notes a server that was found on the network. If PEERS is set, the found server is not asked
+   * to admit this server. */
   discovered(peer: PeerId, addresses: readonly string[]): void {
     this.#restored?.discovered(addresses);
     this.#clusterDiscovery.found(peer, addresses);
     if (!this.#options.seeds.areGiven) this.#clusterJoin?.discovered(addresses);
   }
 
-  /** Another bootstrap member reported where a third one can be dialled. */
+  /** Adds addresses to dial, at which another bootstrap member has seen a third server. */
   learnedOf(addresses: readonly string[]): void {
     this.#clusterJoin?.discovered(addresses);
   }
 
-  /** A message between bootstrap members. */
+  /** Passes a peer's bootstrap message to the bootstrap runner, if the peer may take part. */
   message(peer: PeerId, message: BootstrapMessage): void {
     if (message.type === 'sighting' && message.hasPeers) this.#addNamedPeer(peer);
     if (this.#isCountedPeer(peer)) this.#bootstrapRunner?.message(peer, message);
   }
 
-  /** Whether a peer counts. With PEERS, only those and signers of the same record do. */
+  /** Whether a peer may take part in this server's bootstrap. Without PEERS every peer may. With
+   * PEERS, only the named peers and the servers in this server's signed record may. */
   #isCountedPeer(peer: PeerId): boolean {
     if (!this.#options.seeds.areGiven) return true;
     return this.#named.has(peer) || this.#bootstrapRunner?.hasSignedWith(peer) === true;
   }
 
-  /** A peer counts from now on. The bootstrap learns of its cluster before this server asks it. */
+  /** Lets a peer take part in the bootstrap from now on. The bootstrap gets the peer's handshake at
+   * once, so that it knows of the peer's cluster before this server asks to join. */
   #addNamedPeer(peer: PeerId): void {
     if (this.#named.has(peer)) return;
     this.#named.add(peer);
@@ -357,7 +384,8 @@ export class ClusterFormation {
 
   // ---- ways in ----
 
-  /** A cluster admitted this server. The membership is written before the server takes part. */
+  /** Enters the cluster that has admitted this server. The membership is written to disk before the
+   * server takes part. */
   #joined(joined: Joined): void {
     const { clusterId, memberId, base, lastIndex, peers } = joined;
     const { log, peers: known } = this.#deps;
@@ -371,7 +399,7 @@ export class ClusterFormation {
     });
   }
 
-  /** All bootstrap members have signed. */
+  /** Enters the new cluster whose bootstrap record all bootstrap members have signed. */
   bootstrapped({ clusterId, memberId, base }: BootstrappedCluster): void {
     const { log, peers } = this.#deps;
     const membership = { clusterName: peers.self.clusterName, clusterId, memberId, joinIndex: 0 };
@@ -407,7 +435,8 @@ export class ClusterFormation {
     });
   }
 
-  /** Logs what it waits for, if that is news. Every round calls this. */
+  /** Logs what this server waits for, if `WaitingMessage` finds the line due. Called in every round
+   * of the search. */
   #logWaitReason(): void {
     const waitingFor = this.waitingFor();
     if (waitingFor === null) return;
@@ -415,33 +444,36 @@ export class ClusterFormation {
     const join = this.#question === null ? this.#clusterJoin : null;
     const parts = join === null ? [waitingFor] : this.#parts(join);
     if (!this.#waitingMessage.isDue(waitingFor, parts, clock.monotonicMillis())) return;
-    // Without a cluster to join, these two wait for the usual reasons.
+    // Waiting is normal during a bootstrap, and with --leader, so it is no reason for a warning.
     const isExpected = this.#bootstrapRunner?.isActive || this.#options.createsWithoutPeers;
     log[isExpected ? 'info' : 'warn']({ waitingFor }, 'not in a cluster yet; still looking');
   }
 }
 
-/** The minimum time before a line with news, milliseconds, from the start or the last line. A
- * normal start takes less, so it logs none. So does a dial, so the first line has all answers. */
+/**
+ * The minimum time before logging a new reason to wait, milliseconds, from the start or the last
+ * line. A normal start takes less, so it logs no such line. A dial takes less too, so the first
+ * line has the answers of all addresses.
+ */
 const newPartMillis = 4000;
 
-/** The minimum time between two lines without news, milliseconds. */
+/** The minimum time before logging a line whose reasons were all logged before, milliseconds. */
 const repeatMillis = 10_000;
 
-/** How many logged parts are remembered: more than the addresses that operators give. */
+/** How many logged reasons to wait are remembered: more than the addresses that operators give. */
 const partsMax = 256;
 
 /**
  * Decides when a server logs again what it waits for. A line has parts, such as the answer of each
  * address. A new part may change what an operator would do, so it is logged soon. A line of
- * known parts is logged at most every ten seconds, because alternating answers are no news.
+ * known parts is logged at most every ten seconds, because alternating answers tell nothing new.
  *
  * Invariant: each line differs from the one before.
  */
 export class WaitingMessage {
   #last = '';
   #lastAtMillis: number;
-  /** The parts that were logged, oldest first. */
+  /** The parts of lines that were already logged, oldest first. */
   readonly #loggedParts = new Set<string>();
 
   /** @param startMillis when the server began to wait */
@@ -449,7 +481,7 @@ export class WaitingMessage {
     this.#lastAtMillis = startMillis;
   }
 
-  /** Whether to log the line now. If so, it counts as logged. */
+  /** Whether to log this line now. If the result is true, the line counts as logged. */
   isDue(line: string, parts: readonly string[], nowMillis: number): boolean {
     if (line === this.#last) return false;
     const hasNewPart = parts.some((part) => !this.#loggedParts.has(part));

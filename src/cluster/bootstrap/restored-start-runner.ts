@@ -1,9 +1,10 @@
 /**
- * Runs the first start after a restore (cluster/bootstrap/rules/restored-start.ts). It dials PEERS,
- * the servers that mDNS finds and those that other restored servers know, and carries out each
- * step. Until it ends, this server is in no cluster, and serves no data.
+ * Runs the first start after a restore from a backup (rules/restored-start.ts). The runner dials
+ * PEERS, the servers that mDNS finds and the servers that other restored servers know, and carries
+ * out each step. Until the runner ends, this server is in no cluster, and serves no data.
  *
- * Invariant: a group is on disk before a handshake reports it, and no step is taken meanwhile.
+ * Invariant: this server's group (the names of the restored servers that it has heard of) is on
+ * disk before a handshake reports the group, and no step is taken during the write.
  */
 
 import type { RestoredReport } from '../../transport/messages/handshake.js';
@@ -14,14 +15,14 @@ import type { JoinDeps } from '../join/join-deps.js';
 import { isStartupState } from './rules/first-start.js';
 import { hasSameBackup, type ReachedServer, restoredStep } from './rules/restored-start.js';
 
-/** The time between two steps, milliseconds. A start takes about four. */
+/** The time between two decisions of a restored server, milliseconds. A start takes about four. */
 const stepMillis = 200;
 
 /** How long a member may take to answer, milliseconds. */
 const answerMillisMax = 3000;
 
-/** How long a server without PEERS looks for others before it reports a group, milliseconds. mDNS
- * needs about a second. */
+/** How long a restored server without PEERS looks for other servers before its first decision,
+ * milliseconds. mDNS needs about a second. */
 const searchMillis = 1500;
 
 /** Most addresses that are dialled besides the seeds. */
@@ -29,17 +30,22 @@ const addressesMax = 256;
 
 /** What the first start after a restore needs of the server. */
 export interface RestoredPlan {
-  /** EXPECT; null: not set. */
+  /** The setting EXPECT: how many servers must be found before the cluster starts; null: not
+   * set. */
   readonly expect: number | null;
-  /** Writes the group to the data directory, durably. If that fails, the process ends. */
+  /** Writes the names of the known restored servers to the data directory, durably. If the write
+   * fails, the process ends. */
   readonly saveGroup: (group: readonly string[], saved: () => void) => void;
-  /** This server starts the cluster in its directory. */
+  /** Called when this server is to start the restored cluster in its data directory. */
   readonly start: () => void;
-  /** It joins this cluster instead. @param addresses of the servers that it has reached */
+  /**
+   * Called when this server is to join another server's cluster instead of starting its own.
+   * @param addresses those of the servers that this server has reached
+   */
   readonly join: (clusterId: string, addresses: readonly string[]) => void;
 }
 
-/** The first start of one restored server. */
+/** Decides with the other restored servers whether this server starts the cluster or joins it. */
 export class RestoredStartRunner implements Search {
   readonly #plan: RestoredPlan;
   readonly #seeds: Seeds;
@@ -48,9 +54,9 @@ export class RestoredStartRunner implements Search {
   readonly #discovered = new Set<string>();
   /** Peers that have had a link to this server. */
   readonly #seen = new Set<PeerId>();
-  /** What members have answered: whether their cluster knows the name of this server. */
+  /** For each member that has answered: whether its cluster knows the name of this server. */
   readonly #knowsName = new Map<PeerId, boolean>();
-  /** When the next step is due, monotonic milliseconds. Infinite while one is carried out. */
+  /** When the next step is due, monotonic milliseconds. Infinite while a step is carried out. */
   #stepAtMillis = Number.POSITIVE_INFINITY;
   #waitingFor = 'other restored servers';
   #hasConflict = false;
@@ -61,7 +67,7 @@ export class RestoredStartRunner implements Search {
     this.#deps = deps;
   }
 
-  /** Begins, once the network is open. */
+  /** Starts looking for other restored servers. The transport must have started before. */
   start(): void {
     this.#seeds.refresh();
     this.#stepAfter(this.#seeds.areGiven ? stepMillis : searchMillis);
@@ -82,22 +88,23 @@ export class RestoredStartRunner implements Search {
     this.#step();
   }
 
-  /** One line. */
+  /** Describes in one line what this restored server waits for. */
   get waitingFor(): string {
     return this.#waitingFor;
   }
 
-  /** Whether it only waits for servers that are not started yet. */
+  /** Whether this server only waits for servers that are not started yet, and not for an
+   * operator. */
   get isEarly(): boolean {
     return !this.#hasConflict;
   }
 
-  /** A link to this peer is up. */
+  /** Notes that a link to this peer is up. */
   seen(peer: PeerId): void {
     if (this.#seen.size < addressesMax) this.#seen.add(peer);
   }
 
-  /** mDNS found a server. With PEERS, it does not count. */
+  /** Adds the addresses of a server that mDNS found. They are ignored if PEERS is set. */
   discovered(addresses: readonly string[]): void {
     if (!this.#seeds.areGiven) this.#addAddresses(addresses);
   }
@@ -139,7 +146,7 @@ export class RestoredStartRunner implements Search {
     }
   }
 
-  /** Why seeds have not answered, one line each. */
+  /** Why seed addresses have not answered, one line for each address. */
   #unanswered(): readonly string[] {
     return this.#seeds.addresses.flatMap((address) => {
       const result = this.#deps.prober.resultAt(address);
@@ -148,7 +155,7 @@ export class RestoredStartRunner implements Search {
     });
   }
 
-  /** The servers that have a link to this one, or have answered at an address. */
+  /** The servers that have a link to this server, or have answered at a dialled address. */
   #reached(): ReadonlyMap<PeerId, ReachedServer> {
     const { peers, transport, prober } = this.#deps;
     const reached = new Map<PeerId, ReachedServer>();
@@ -169,7 +176,8 @@ export class RestoredStartRunner implements Search {
     return reached;
   }
 
-  /** All restored servers must reach one another, even if PEERS name only some. */
+  /** Tells each restored server the addresses of the others. All restored servers must reach one
+   * another, even if PEERS names only some. */
   #introduce(reached: ReadonlyMap<PeerId, ReachedServer>): void {
     const { peers, send } = this.#deps;
     const known = [...reached]
@@ -182,7 +190,8 @@ export class RestoredStartRunner implements Search {
     this.#addAddresses(peers.unlinkedAddresses());
   }
 
-  /** Asks servers of a cluster that began with this backup whether it knows this server's name. */
+  /** Asks members of a cluster that began with the same backup whether their cluster knows this
+   * server's name. */
   #askMembers(reached: ReadonlyMap<PeerId, ReachedServer>): void {
     const { peers, requests } = this.#deps;
     const query = (ref: number) => ({ type: 'discoveryQuery', ref, seeds: [] }) as const;

@@ -1,10 +1,11 @@
 /**
- * Looks for other clusters while this server is alone in an unused one, and gives that up when
- * cluster/bootstrap/rules/giving-up.ts says so. With PEERS it looks only there. Otherwise it looks at
- * the clusters of its name that mDNS has shown, or that have dialled it.
+ * Looks for other clusters while this server is alone in an unused cluster, and gives its cluster
+ * up when rules/giving-up.ts says so. With PEERS the server looks only at those addresses.
+ * Otherwise it looks at the clusters of the same name that mDNS has shown, or that have dialled it.
  *
- * Invariant: the server learns that it may delete its log only after `giveUp` is applied. The log
- * decides whether that succeeds, so an outdated view of this part cannot lose a write.
+ * Invariant: the server learns that it may delete its log only after the command `giveUp` is
+ * applied. The log decides whether the command succeeds, so an outdated view here cannot lose a
+ * write.
  */
 
 import { describeCluster } from '../../proto/client/cluster-advice.js';
@@ -17,11 +18,14 @@ import type { JoinDeps } from '../join/join-deps.js';
 import type { Member } from '../wiring/member.js';
 import { givesUpFor } from './rules/giving-up.js';
 
-/** How the server was started. */
+/** The start options that decide whether a server may give up its unused cluster. */
 export interface UnusedClusterOptions {
-  /** Whether it may give up a cluster at all. @default false */
+  /** Whether the server may give up an unused cluster at all. @default false */
   readonly mayGiveUp?: boolean;
-  /** Without it and without PEERS, the server looks for no other cluster. @default false */
+  /**
+   * Whether mDNS is on. Without mDNS and without PEERS, the server looks for no other cluster.
+   * @default false
+   */
   readonly usesMdns?: boolean;
 }
 
@@ -29,8 +33,10 @@ export interface UnusedClusterDeps extends Omit<JoinDeps, 'send' | 'requests' | 
   readonly seeds: Seeds;
   readonly others: Pick<OtherClusters, 'addresses'>;
   readonly member: () => Member;
-  /** The cluster is given up: the server must start over with an empty data directory.
-   * @param addresses where it has found other clusters */
+  /**
+   * Called when the cluster is given up: the server must start over with an empty data directory.
+   * @param addresses where the server has found other clusters
+   */
   readonly gaveUp: (addresses: readonly string[]) => void;
 }
 
@@ -39,13 +45,15 @@ interface FoundServer extends ProbedServer {
   readonly clusterId: string;
 }
 
-/** The search of one member. It ends as soon as the cluster is used. */
+/** The search of the only member of an unused cluster for another cluster to join instead. The
+ * search ends as soon as the member's own cluster is used. */
 export class UnusedCluster implements Search {
   readonly #options: UnusedClusterOptions;
   readonly #deps: UnusedClusterDeps;
   /** Since when each other cluster has answered, monotonic milliseconds. */
   #foundAtMillis = new Map<string, number>();
-  /** Clusters that this server found before it created its own. It would do the same again. */
+  /** The ids of clusters that this server found before it created its own. Giving up for them is
+   * pointless, because the server would decline to join them again. */
   #declined: readonly string[] = [];
   #isProposing = false;
 
@@ -60,8 +68,11 @@ export class UnusedCluster implements Search {
     return mayGiveUp && (usesMdns || this.#deps.seeds.areGiven) && !this.#isUsed;
   }
 
-  /** Whether it will give up its cluster unless that is used first, or has not dialled its PEERS
-   * yet. It then admits nobody, or the two would remain as a second cluster. */
+  /**
+   * Whether this server will give up its cluster unless the cluster is used first, or has not
+   * dialled its PEERS yet. While true, the server admits no other server, because the two would
+   * remain as a second cluster.
+   */
   get isAboutToGiveUp(): boolean {
     if (!this.mayGiveUp) return false;
     const { seeds, prober } = this.#deps;
@@ -69,14 +80,18 @@ export class UnusedCluster implements Search {
     return this.#choose(this.#found(), () => Number.POSITIVE_INFINITY) !== undefined;
   }
 
-  /** The machine of a member that joined is unused too, until it has applied the log. */
+  /** Whether the cluster has been used. A member that joined counts as proof, because its state
+   * machine looks unused until it has applied the log. */
   get #isUsed(): boolean {
     const { identity, machine } = this.#deps.member();
     return identity.joinIndex > 0 || machine.stage === 'used';
   }
 
-  /** Begins, once this server is a member. It runs whatever the options say, because an earlier
-   * run may have given up the cluster. @param declined ids of clusters not to give up for */
+  /**
+   * Starts the search, once this server is a member. The search runs whatever the options say,
+   * because the cluster may have been given up before the last restart.
+   * @param declined ids of clusters not to give up for
+   */
   start(declined: readonly string[] = []): void {
     this.#declined = declined;
     this.#deps.prober.add(this);
@@ -87,7 +102,8 @@ export class UnusedCluster implements Search {
     if (!this.mayGiveUp) return [];
     if (seeds.areGiven) return seeds.addresses;
     return others.addresses((clusterId, servers) => {
-      // An empty server would create a cluster again: one with its name is probably a neighbour's.
+      // A cluster that has a server with this server's name is probably a neighbour's. After giving
+      // up, this server would not join it, and would only create a cluster again.
       const isNameTaken = servers.some(({ name }) => name === this.#deps.peers.self.name);
       return !isNameTaken && !this.#declined.includes(clusterId);
     });
@@ -108,7 +124,7 @@ export class UnusedCluster implements Search {
     }
   }
 
-  /** The servers of other clusters that answered their last dial, and that this one could join. */
+  /** The servers that answered their last dial from other clusters that this server could join. */
   #found(): readonly FoundServer[] {
     const { prober, peers } = this.#deps;
     return prober.serversAt(this.addresses(), 'rejected').flatMap((server) => {
@@ -119,7 +135,8 @@ export class UnusedCluster implements Search {
     });
   }
 
-  /** A server of the cluster for which to give up now. */
+  /** A server of the cluster for which this server gives up its own now; undefined: there is
+   * none. */
   #clusterToJoin(): FoundServer | undefined {
     const now = this.#deps.clock.monotonicMillis();
     const found = this.#found();
@@ -128,7 +145,10 @@ export class UnusedCluster implements Search {
     return this.#choose(found, (clusterId) => now - (before.get(clusterId) ?? now));
   }
 
-  /** @param millisOf for how long a cluster has answered */
+  /**
+   * The first found server whose cluster is a reason to give up.
+   * @param millisOf for how long a cluster has answered, milliseconds
+   */
   #choose(
     found: readonly FoundServer[],
     millisOf: (clusterId: string) => number,
@@ -148,7 +168,7 @@ export class UnusedCluster implements Search {
   #giveUp({ clusterId, address, handshake }: FoundServer): void {
     const { member, log } = this.#deps;
     this.#isProposing = true;
-    // After a failure, a later round decides again.
+    // A failure needs no retry here, because a later round of the search decides again.
     member().requests.executeHere(encodeCommand({ op: 'giveUp' }), (outcome) => {
       this.#isProposing = false;
       if (!outcome.ok || outcome.value.kind !== 'givenUp') return;

@@ -1,7 +1,8 @@
 /**
  * Logs whether this server votes, and how many failures its cluster tolerates. A new member serves
- * clients seconds before it votes. Until then it adds no safety, and an operator must not count on
- * it. A standby also logs why it has no vote, so that nobody waits for one.
+ * clients seconds before it votes. Until then the member adds no safety, and an operator must not
+ * count on it. A standby (a learner that has caught up) also logs why it has no vote, so that
+ * nobody waits for its promotion.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -11,7 +12,7 @@ import type { ClusterStatus } from '../../proto/client/client-messages.js';
 /** How often a learner checks whether it has become a standby, milliseconds. */
 const standbyCheckMillis = 1000;
 
-/** What the report reads of the status. */
+/** The fields of the cluster's status that `VoteReport` reads. */
 type Votes = Pick<ClusterStatus, 'members' | 'joint' | 'faultTolerance'> & {
   readonly self: Pick<ClusterStatus['self'], 'memberId'>;
 };
@@ -22,14 +23,16 @@ export interface VoteReportDeps {
   readonly status: () => Votes;
 }
 
-/** The report of one server. */
+/** Logs whether this server votes, whenever its vote or the number of voters changes. */
 export class VoteReport {
   readonly #deps: VoteReportDeps;
   #isDue = true;
   #hasCaughtUp = false;
-  /** The vote and the number of voters that were logged last. */
+  /** Whether this server voted, and the number of voters, at the last log line. Prevents
+   * repeats. */
   #logged = '';
-  /** The next check for a standby, monotonic milliseconds. Infinite if none is needed. */
+  /** When to check next whether this server is a standby (a learner that has caught up), monotonic
+   * milliseconds. Infinite: no check is needed. */
   #checkAt = Number.POSITIVE_INFINITY;
   #wasStandby = false;
 
@@ -37,13 +40,17 @@ export class VoteReport {
     this.#deps = deps;
   }
 
-  /** A configuration is committed. */
+  /** Notes that a configuration is committed, so that the next tick checks the vote again. */
   configured(): void {
     this.#isDue = true;
   }
 
-  /** Once a tick, while the server has a leader. @param isCurrent false until it has caught up: it
-   * may have lost its vote while it was down. @param votersWanted that of the policy */
+  /**
+   * Logs what is due. Called once per Raft tick, while the server knows a leader.
+   * @param isCurrent false until this server has caught up: it may have lost its vote while it was
+   * down
+   * @param votersWanted the number of voters that the membership policy asks for
+   */
   ticked(isCurrent: boolean, votersWanted: number): void {
     this.#hasCaughtUp ||= isCurrent;
     if (!this.#hasCaughtUp) return;
@@ -54,7 +61,8 @@ export class VoteReport {
   #logVote(): void {
     const { members, joint, faultTolerance, self } = this.#deps.status();
     const voters = members.filter(({ role }) => role === 'voter');
-    // Just after a start, the tolerance would be too low.
+    // Just after a start the health of other voters is unknown, so the logged fault tolerance would
+    // be too low.
     if (joint || voters.some(({ health }) => health === 'unknown')) return;
     this.#isDue = false;
     const votes = voters.some(({ memberId }) => memberId === self.memberId);
@@ -95,7 +103,8 @@ function whyStandby(voters: number, standbys: number, votersWanted: number): str
     const when = voters > 2 ? 'a voter fails' : 'the policy allows more';
     return `the policy limits the voters to ${votersWanted}; it gets a vote when ${when}`;
   }
-  // Only the leader knows why it promotes none of several standbys. Usually their zones are why.
+  // Only the leader knows why it promotes none of several standbys. Usually the reason is their
+  // zones.
   if (standbys > 1) return 'it can replace a voter that fails; "quorate members why" tells more';
   const or = voters > 2 ? ', or a voter fails' : '';
   return `the number of voters is kept odd; it gets a vote when another server joins${or}`;

@@ -1,10 +1,11 @@
 /**
  * The one loop that dials addresses to find out which servers are there. The transport keeps links
- * by key, so it cannot find a server whose key is unknown: one in PEERS, or one that has lost its
- * disk. Each search names the addresses that it cares about, and reads the last result for each.
+ * by key, so it cannot find a server whose key is unknown: a server named in PEERS, or a server
+ * that has lost its disk. Each search names the addresses that it cares about, and reads the last
+ * result for each.
  *
  * Invariants: the loop has at most one dial to an address in progress, however many searches name
- * it. Each search has its own limit of dials, so a long list cannot delay another search.
+ * the address. Each search has its own limit of dials, so a long list cannot delay another search.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -18,8 +19,8 @@ import {
   type Transport,
 } from '../../transport/transport.js';
 
-/** The time between two rounds of the loop, milliseconds. While no search has any work, as in a
- * healthy cluster, it is `redialMillis`. */
+/** The time between two rounds of the dial loop, milliseconds. While no search has any work, as in
+ * a healthy cluster, `redialMillis` is used instead. */
 const roundMillis = 100;
 
 /** The time between two dials of an address, milliseconds. A server that has lost its disk looks
@@ -32,16 +33,20 @@ const dialRate = { burst: 16, perSecond: 10 };
 /** How long a dial may take, and when an address is dialled again although its server has a link,
  * milliseconds. */
 const timings = {
-  /** A name in PEERS may lead to several servers in turn, so a link does not end the dials. */
+  /** For a server in no cluster. A host name in PEERS may lead to several servers in turn, so a
+   * link does not end the dials. */
   withoutCluster: { dialMillisMax: 3000, linkedRedialMillis: 2000 },
-  /** If a machine is off, TCP repeats its first packet after one second, and again after two more.
-   * The next dial begins before that, so that a packet is sent every second. */
+  /**
+   * For a member. If the dialled machine is off, TCP repeats its SYN after one second, and again
+   * after two more. The next dial begins before the second repeat, so that a SYN is sent every
+   * second.
+   */
   member: { dialMillisMax: 2000, linkedRedialMillis: Number.POSITIVE_INFINITY },
 } as const;
 
-/** A server that has proved its key and the secret. */
+/** A server that was dialled, and has proved its key and that it knows the cluster's secret. */
 export interface ProbedServer {
-  /** Where it was dialled, `host:port`. */
+  /** The address at which the server was dialled, `host:port`. */
   readonly address: string;
   readonly peer: PeerId;
   readonly handshake: Handshake;
@@ -52,15 +57,16 @@ export type ProbeResult =
   | ({ readonly kind: 'accepted' } & ProbedServer)
   /** One of the two servers rejected the handshake of the other. */
   | ({ readonly kind: 'rejected'; readonly reason: string } & ProbedServer)
-  /** `foreign`: another program, or a server with another secret. `ownKey`: this server itself, or
-   * one that runs on a copy of its data directory. */
+  /** `foreign`: another program answered, or a server with another secret. `ownKey`: this server
+   * itself answered, or a server that runs on a copy of its data directory. */
   | { readonly kind: 'unreachable' | 'foreign' | 'ownKey'; readonly reason: string };
 
 /** A part of the server that looks for other servers. */
 export interface Search {
-  /** The addresses to keep dialling, `host:port`. It is called in each round. */
+  /** Returns the addresses to keep dialling, `host:port`. Called in each round of the dial loop. */
   addresses(): readonly string[];
-  /** Called in each round, and after each dial of one of these addresses. */
+  /** Lets the search act on the results. Called in each round of the dial loop, and after each dial
+   * of one of the search's addresses. */
   poll?(): void;
 }
 
@@ -68,16 +74,17 @@ export interface AddressProberDeps {
   readonly transport: Pick<Transport, 'probe' | 'isLinked'>;
   readonly peers: Pick<Peers, 'self' | 'peerHandshake'>;
   readonly clock: Clock;
-  /** A server with this server's own key answers there. */
+  /** Called when a server with this server's own key answers at an address. */
   readonly ownKeyAt: (address: string) => void;
 }
 
-/** An address that a search names. */
+/** The state of an address that a search wants dialled. */
 interface Target {
-  /** When its last dial began, monotonic milliseconds. A new one is due at once. */
+  /** When the last dial of the address began, monotonic milliseconds. For a new address it is set
+   * so that the first dial is due at once. */
   sinceMillis: number;
   isDialling: boolean;
-  /** Undefined until its first dial has ended. */
+  /** What the last dial of the address found; undefined until the first dial has ended. */
   result?: ProbeResult;
 }
 
@@ -86,7 +93,7 @@ export class AddressProber {
   readonly #deps: AddressProberDeps;
   readonly #searches = new Map<Search, { budget: TokenBucket; addresses: readonly string[] }>();
   readonly #targets = new Map<string, Target>();
-  /** Null while there is no search. */
+  /** The timer of the next round of dials; null while there is no search. */
   #timer: Timer | null = null;
 
   constructor(deps: AddressProberDeps) {
@@ -113,12 +120,13 @@ export class AddressProber {
   resultAt(address: string): ProbeResult | undefined {
     const result = this.#targets.get(address)?.result;
     if (result?.kind !== 'accepted') return result;
-    // A linked server repeats its handshake when that changes.
+    // A linked server sends its handshake again when it changes, so the dial's handshake may be
+    // outdated.
     const handshake = this.#deps.peers.peerHandshake(result.peer) ?? result.handshake;
     return { ...result, handshake };
   }
 
-  /** The servers at these addresses whose last handshake ended in one of these ways. */
+  /** The servers at these addresses whose last handshake had one of the outcomes in `kinds`. */
   serversAt(addresses: readonly string[], ...kinds: ('accepted' | 'rejected')[]): ProbedServer[] {
     return addresses.flatMap((address) => {
       const result = this.resultAt(address);
@@ -126,7 +134,8 @@ export class AddressProber {
     });
   }
 
-  /** Dials an address once, beside the loop, and exchanges handshakes. It never rejects. */
+  /** Dials an address once, outside the dial loop, and exchanges handshakes. The promise never
+   * rejects: a failure is a `ProbeResult` too. */
   async probe(address: string, millisMax: number): Promise<ProbeResult> {
     const { transport, clock } = this.#deps;
     const giveUp = new AbortController();
@@ -159,7 +168,7 @@ export class AddressProber {
     }
   }
 
-  /** The addresses that may be dialled now. Those that have waited longest come first. */
+  /** The addresses that may be dialled now, with their state. The longest waiting comes first. */
   #due(addresses: readonly string[]): readonly (readonly [string, Target])[] {
     const now = this.#deps.clock.monotonicMillis();
     const targets = [...new Set(addresses)].map((address) => {
@@ -195,7 +204,7 @@ export class AddressProber {
   }
 }
 
-/** Sorts the errors of `Transport.probe`. */
+/** Classifies an error of `Transport.probe` as the result of a dial. */
 function resultOf(address: string, error: unknown): ProbeResult {
   const reason = error instanceof Error ? error.message : String(error);
   if (error instanceof HandshakeRejectedError)

@@ -1,11 +1,12 @@
 /**
- * Finds out which clusters are on the network of a server that has none. It listens for about a
- * second: mDNS finds servers, and members that lost a server dial its address (lost-members.ts).
- * Then it asks all of them, and cluster/bootstrap/rules/first-start.ts decides from their answers.
+ * Finds out which clusters are on the network of a server that is in none. In each round the server
+ * listens for about a second: mDNS finds servers, and members that lost a server dial its address
+ * (lost-members.ts). Then the server queries all servers that it has found, and
+ * bootstrap/rules/first-start.ts decides from their answers.
  *
- * Invariant: a cluster that has answered is never forgotten. So a server that may belong to it
- * neither creates a cluster nor joins another one while that cluster restarts. The exception is an
- * unused cluster: its server may have given it up, and then it never answers again.
+ * Invariant: a cluster that has answered is never forgotten. So a server that may belong to that
+ * cluster neither creates nor joins another while the cluster restarts. The exception is an unused
+ * cluster, which never answers again if its server has given it up.
  */
 
 import { formatAddress, hostOf, portOf } from '../../base/encoding/addresses.js';
@@ -23,24 +24,27 @@ import {
 import type { JoinDeps } from '../join/join-deps.js';
 import type { Seeds } from './seeds.js';
 
-/** How long it listens: the number of steps, and milliseconds per step. A pause of the process
- * counts as one step, not as the whole second. mDNS repeats its query in this time, because
- * datagrams are easily lost. */
+/**
+ * How long a round of the discovery listens for servers: `steps` times `stepMillis` milliseconds. A
+ * pause of the process counts as one step, not as the whole second. mDNS repeats its query in this
+ * time, because datagrams are easily lost.
+ */
 const steps = 12;
 const stepMillis = 100;
 
-/** How long a server may take to answer, milliseconds. A member may dial addresses first. */
+/** How long a server may take to answer a discovery query, milliseconds. A member may dial
+ * addresses before it answers. */
 const answerMillisMax = 3000;
 
-/** A server that has not answered in this many looks in a row is no longer waited for. It is gone,
- * or has another secret. */
+/** A server that has not answered in this many rounds of queries in a row is no longer waited for.
+ * Such a server is gone, or has another secret. */
 const silentRoundsMax = 3;
 
-/** The most looks that wait for servers which have not proved their key. Anyone can announce new
- * ones, without the secret. */
+/** The most rounds of queries that wait for servers which have not proved their key. Anyone can
+ * announce new servers by mDNS, without the secret. */
 const unprovenRoundsMax = 6;
 
-/** The most servers that are asked: limits a flood of false announcements. */
+/** The most servers that are queried. Limits the cost of a flood of false mDNS announcements. */
 const serversMax = 256;
 
 /** What an operator can do about a server that waits for a cluster which it has found. */
@@ -51,41 +55,53 @@ type Answer = DiscoveryReply['answer'];
 
 /** The settings that decide which clusters a server may join. */
 export interface ClusterDiscoveryOptions {
-  /** PEERS. If there are any, only a cluster that lists one of them is joined. */
+  /** The addresses in PEERS. If there are any, a cluster is joined only if one of them is the
+   * address of a member. */
   readonly seeds: Seeds;
-  /** Without mDNS, only a cluster that misses this server is joined. @default false */
+  /**
+   * Whether mDNS is on. If not, a cluster is joined only if it has lost a member that this server
+   * replaces.
+   * @default false
+   */
   readonly usesMdns?: boolean;
 }
 
 export interface ClusterDiscoveryDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
-  /** One of these two is called, once. @param addresses of the members that answered */
+  /**
+   * Called with the cluster to join. Either `join` or `create` is called, once.
+   * @param addresses those of the cluster's members that answered
+   */
   readonly join: (cluster: FoundCluster, addresses: readonly string[]) => void;
-  /** @param others clusters of the same name that this server does not join */
+  /**
+   * Called when there is no cluster to join.
+   * @param others clusters of the same name that this server does not join
+   */
   readonly create: (others: readonly FoundCluster[]) => void;
-  /** Called after each look at which it has to wait: `waitingFor` or `question` says why. */
+  /** Called after each round of queries that leaves this server waiting. `waitingFor` or `question`
+   * says why. */
   readonly changed: () => void;
 }
 
 interface FoundServer {
   readonly addresses: readonly string[];
   silentRounds: number;
-  /** Whether it has completed a handshake. */
+  /** Whether the server has completed a handshake, and so has proved its key. */
   isProven: boolean;
-  /** Its answer, if it is a member. */
+  /** The cluster for which the server has answered; null: it has not answered as a member. */
   cluster: FoundCluster | null;
 }
 
-/** The search of one server. */
+/** Finds the clusters on the network of an empty server, and decides which to join. */
 export class ClusterDiscovery {
   readonly #options: ClusterDiscoveryOptions;
   readonly #deps: ClusterDiscoveryDeps;
   readonly #servers = new Map<PeerId, FoundServer>();
   readonly #clusters = new Map<string, FoundCluster>();
-  /** Those of them that were unused at their last answer. */
+  /** The ids of the found clusters that were unused at their last answer, and may be given up. */
   readonly #unused = new Set<string>();
   /** The clusters among which the operator must choose. */
   #choices: readonly FoundCluster[] = [];
-  /** The servers that were about to start a cluster at the last look. */
+  /** The names of the servers that were about to start a cluster in the last round of queries. */
   #creators: readonly string[] = [];
   #unprovenRounds = 0;
   #phase: 'new' | 'running' | 'stopped' = 'new';
@@ -95,7 +111,8 @@ export class ClusterDiscovery {
     this.#deps = deps;
   }
 
-  /** Begins, unless it has begun before. Until then it only notes the servers that are found. */
+  /** Starts the queries, unless they were started before. Until this call, the discovery only notes
+   * the servers that are found. */
   start(): void {
     if (this.#phase !== 'new') return;
     this.#phase = 'running';
@@ -112,14 +129,14 @@ export class ClusterDiscovery {
     this.#choices = [];
   }
 
-  /** One line: what it waits for while there is no `question`. */
+  /** Describes in one line what the discovery waits for while `question` is null. */
   get waitingFor(): string {
     if (this.#creators.length === 0) return 'a cluster to join; if there is none, it creates one';
     const creators = this.#creators.join(', ');
     return `the cluster that ${creators} is about to start; ${createInsteadAdvice}`;
   }
 
-  /** What the operator must decide, one line; null: nothing. */
+  /** One line that asks the operator to choose a cluster for this server; null: no need to. */
   get question(): string | null {
     const [first] = this.#choices;
     if (first === undefined) return null;
@@ -134,7 +151,7 @@ export class ClusterDiscovery {
 
   // ---- events ----
 
-  /** mDNS found a server, or that server opened a link. */
+  /** Notes a server that mDNS has found, or that has opened a link to this server. */
   found(peer: PeerId, addresses: readonly string[]): void {
     if (!this.#servers.has(peer)) {
       if (this.#servers.size >= serversMax) this.#makeRoomFor(peer);
@@ -153,7 +170,8 @@ export class ClusterDiscovery {
     }
   }
 
-  /** Asks all servers, also those that are found meanwhile, and acts on their answers. */
+  /** Runs one round: queries all servers, including servers that are found meanwhile, and acts on
+   * their answers. */
   async #askAll(seeds: readonly string[]): Promise<void> {
     const asked = new Set<PeerId>();
     const unusedBefore = [...this.#unused];
@@ -170,22 +188,25 @@ export class ClusterDiscovery {
       });
       await Promise.all(answers);
     }
-    // Nothing is awaited from here on: a server that has asked this one is among the answers.
+    // Nothing may be awaited from here on. Otherwise a server could query this server without being
+    // among the answers, and both could create a cluster.
     if (this.#phase !== 'running') return;
     const { peers, transport } = this.#deps;
     const self = { name: peers.self.name, peerId: transport.self };
     const isOneGone = unusedBefore.some((clusterId) => !this.#clusters.has(clusterId));
-    // Others must learn that this server is searching again, before it may create a cluster.
+    // An unused cluster has vanished. Other servers must learn that this server is searching again,
+    // before this server may create a cluster.
     if (isOneGone) this.#choices = [];
     const isIncomplete = this.#waitsForSilent() || isOneGone;
     const earlierCreators = this.#creators;
     this.#creators = others.filter(({ state }) => state === 'creating').map(({ name }) => name);
-    // A restored server may wait for its peers for a long time.
+    // A restored server may wait for its peers for a long time, so the wait for it is reported.
     if (this.#creators.some((name) => earlierCreators.includes(name))) this.#deps.changed();
     this.#take(firstStep({ self, clusters: [...this.#clusters.values()], others, isIncomplete }));
   }
 
-  /** Whether a server that has not answered is still waited for. Called once a look. */
+  /** Whether a server that has not answered is still waited for. Call it only once per round of
+   * queries, because it counts the rounds. */
   #waitsForSilent(): boolean {
     const silent = [...this.#servers.values()].filter(
       (one) => one.silentRounds > 0 && !isGone(one),
@@ -194,7 +215,7 @@ export class ClusterDiscovery {
     return silent.length > 0 && ++this.#unprovenRounds <= unprovenRoundsMax;
   }
 
-  /** Notes the answer of a server. @returns the server, if it has no cluster either. */
+  /** Notes the answer of a server. @returns the server if it is in no cluster either, else null */
   #record(
     peer: PeerId,
     server: FoundServer,
@@ -203,7 +224,8 @@ export class ClusterDiscovery {
     const { peers } = this.#deps;
     const handshake = peers.peerHandshake(peer);
     server.isProven ||= handshake !== undefined;
-    // A server of the same name is about to change what its cluster answers.
+    // A joining server with this server's name is about to change what its cluster answers, so the
+    // decision waits as if that server were silent.
     const isPending = answer === 'joining' && handshake?.name === peers.self.name;
     if (answer === null || handshake === undefined || isPending) {
       server.silentRounds += 1;
@@ -236,13 +258,15 @@ export class ClusterDiscovery {
       this.stop();
       this.#deps.create([...this.#clusters.values()]);
     } else if (step.kind === 'ask') {
-      // Which member answered last is no reason to ask again.
+      // The choices are kept if only the answering member differs, or the question would be logged
+      // again.
       if (keyOf(step.clusters) !== keyOf(this.#choices)) this.#choices = step.clusters;
       this.#deps.changed();
     }
   }
 
-  /** A server with a link replaces one that may be forged. */
+  /** Frees a slot in the full table of found servers. Servers that are gone are dropped. A peer
+   * with a link also replaces a server whose announcement may be forged. */
   #makeRoomFor(peer: PeerId): void {
     const { transport } = this.#deps;
     this.#forget(isGone);
@@ -261,7 +285,8 @@ export class ClusterDiscovery {
     }
   }
 
-  /** Asks a server. Null: there is no link, or no answer came. */
+  /** Sends a discovery query to a server. Resolves with null if there is no link, or no answer
+   * came. */
   #ask(peer: PeerId, seeds: readonly string[]): Promise<Answer | null> {
     const query = (ref: number) => ({ type: 'discoveryQuery', ref, seeds }) as const;
     return new Promise((resolve) => {
@@ -272,8 +297,8 @@ export class ClusterDiscovery {
     });
   }
 
-  /** PEERS as they were given and as numbers. Addresses of this machine become loopback addresses,
-   * because other machines may have the same ones (172.17.0.1). */
+  /** The addresses in PEERS, both as given and resolved to IP addresses. Addresses of this machine
+   * become loopback addresses, because other machines may have the same addresses (172.17.0.1). */
   async #resolvedSeeds(): Promise<readonly string[]> {
     const { transport } = this.#deps;
     const seeds = this.#options.seeds.addresses;

@@ -1,13 +1,14 @@
 /**
- * Looks for members that this server has lost. It has the addresses dialled where they were
- * last seen, and talks to any server that answers. A server that lost its disk has a new key,
- * so the transport, which keeps links by key, never finds it. Such a server looks for its cluster
- * for only about a second before it creates another one (cluster-discovery.ts), so the members must
- * find it in that time. They also dial their PEERS: a name there may lead to its new address.
+ * Looks for members that this server has lost, by dialling the addresses where they were last seen
+ * and talking to any server that answers. A server that lost its disk has a new key, so the
+ * transport, which keeps links by key, never finds it. Such a server looks for its cluster for only
+ * about a second before it creates another (cluster-discovery.ts), so the members must find it in
+ * that time. Members also dial their PEERS: a host name there may lead to the server's new address.
  *
- * Members also tell a server without a cluster what their cluster has to do with it. To find out
- * whether they miss it, they do not compare addresses as text, because many machines have the same
- * ones (127.0.0.1, 172.17.0.1). Instead they dial the address, and the server has to answer there.
+ * Members also tell a server without a cluster how their cluster relates to that server. To find
+ * out whether it is a lost member, they do not compare addresses as text, because many machines
+ * have the same addresses (127.0.0.1, 172.17.0.1). Instead they dial the lost member's address, and
+ * the asking server has to answer there.
  */
 
 import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../base/encoding/addresses.js';
@@ -20,28 +21,29 @@ import type { Member } from '../wiring/member.js';
 import type { Search } from './address-prober.js';
 import type { Seeds } from './seeds.js';
 
-/** How long dials may take while a server waits for the answer, milliseconds. */
+/** How long dials may take while a server waits for the answer to its discovery query,
+ * milliseconds. */
 const answerMillisMax = 1000;
 
-/** After this time without a member, PEERS are dialled too, milliseconds. Most of them lead to live
- * members, which are busy with an election at first. */
+/** Once a member has been lost for this long, the addresses in PEERS are dialled too, milliseconds.
+ * Most of those lead to live members, which are busy with an election at first. */
 const seedsAfterMillis = 1000;
 
 /** The most evicted servers that are looked for. */
 const evictedMax = 8;
 
 export interface LostMembersDeps extends Pick<JoinDeps, 'prober' | 'transport' | 'peers'> {
-  /** This server as a member. */
+  /** Returns this server's Raft core and state machine. */
   readonly member: () => Seeking;
   readonly gossip: HealthSource;
-  /** PEERS. */
+  /** The addresses that this server was started with (the setting PEERS). */
   readonly seeds: Seeds;
 }
 
 /** The parts of a member that the search reads. */
 type Seeking = Pick<Member, 'core' | 'machine'>;
 
-/** A server that may be missed. */
+/** A member, or an evicted server, that the cluster may have lost. */
 type Lost = Pick<Tombstone, 'peerId' | 'name'>;
 
 export class LostMembers implements Search {
@@ -54,7 +56,7 @@ export class LostMembers implements Search {
   addresses(): readonly string[] {
     const { peers, seeds } = this.#deps;
     const member = this.#deps.member();
-    // Evicted servers are no members any more: it is enough if the leader looks for them.
+    // Evicted servers are no members any more, so it is enough if the leader looks for them.
     const isLeader = member.core.status().role === 'leader';
     const lost = [...peers.lost(), ...(isLeader ? evicted(member) : [])];
     const isLong = lost.some(({ peerId }) => peers.silentForMillis(peerId) >= seedsAfterMillis);
@@ -63,8 +65,9 @@ export class LostMembers implements Search {
   }
 
   /**
-   * What this server's cluster has to do with `requester`, a linked server without a cluster.
-   * @param seeds its PEERS. Loopback addresses stand for its machine.
+   * Answers a discovery query: how this server's cluster relates to `requester`, a linked server
+   * without a cluster.
+   * @param seeds the requester's PEERS. Loopback addresses stand for the requester's machine.
    */
   async relationTo(requester: PeerId, seeds: readonly string[]): Promise<ClusterRelation> {
     const { peers, prober } = this.#deps;
@@ -74,11 +77,12 @@ export class LostMembers implements Search {
     const { members } = member.core.status().configuration;
     if (seeds.length > 0)
       return this.#listsOne(members, requester, seeds) ? 'listsPeer' : 'unrelated';
-    // It was admitted, but did not receive the answer.
+    // The requester is a member already: it was admitted, but did not receive the answer.
     if (members.some(({ peerId }) => peerId === requester)) return 'missedHere';
     const isPresent = ({ peerId }: Lost): boolean => this.#isPresent(peerId);
     const lost = [...members, ...evicted(member)].filter((one) => one.name === name);
-    // The log of a new member does not name that member yet.
+    // This server's own name is checked separately, because the log of a new member does not name
+    // that member yet.
     if (lost.some(isPresent) || name === peers.self.name) return 'nameTaken';
     if (lost.length === 0) return 'nameFree';
     const otherwise = this.#isElsewhere(requester, lost) ? 'missedElsewhere' : 'nameTaken';
@@ -103,16 +107,17 @@ export class LostMembers implements Search {
     });
   }
 
-  /** Whether a lost server may have come back at another address. */
+  /** Whether the requester may be one of the lost servers, come back at another address. */
   #isElsewhere(requester: PeerId, lost: readonly Lost[]): boolean {
     const { transport, peers, gossip } = this.#deps;
-    // In a large cluster, not all members are linked with one another.
+    // A missing link alone proves nothing: in a large cluster, not all members are linked with one
+    // another.
     const isGone = ({ peerId }: Lost): boolean =>
       peers.isKept(peerId) || gossip.health(peerId).update !== 'alive';
     if (!lost.some(isGone)) return false;
-    // A server lost on this machine comes back on this machine, since that is running. So people
-    // who try Quorate on their laptops, and kill a server as the README says, do not delay the
-    // servers of their neighbours.
+    // A server that was lost on this machine is expected back on this machine, which is still
+    // running. Otherwise people who try Quorate on their laptops, and kill a server as the README
+    // says, would delay the servers of their neighbours.
     const own = new Set(transport.addresses().map(hostOf));
     const isHere = (address: string): boolean =>
       isLoopbackHost(hostOf(address)) || own.has(hostOf(address));

@@ -1,14 +1,14 @@
 /**
- * The servers that a member looks for besides its links: members at new addresses, members that
- * lost their disk (lost-members.ts), and other clusters of its name (gossip/other-clusters.ts). It
- * also logs why a link was rejected.
+ * The searches that a member runs besides its links: for members at new addresses, members that
+ * lost their disk (lost-members.ts), and other clusters of the same name
+ * (gossip/other-clusters.ts). This file also logs why a link was rejected.
  *
- * While there is no leader, it has the addresses dialled that the server was started with (PEERS),
- * and all that it remembers. Servers that answer send their handshake, which contains addresses.
- * So the members find one another even if all addresses have changed, and a new member finds
- * members that its log does not name yet.
+ * While there is no leader, the member dials the addresses that it was started with (PEERS), and
+ * all addresses that it remembers. Servers that answer send their handshake, which contains
+ * addresses. So the members find one another even if all addresses have changed, and a new member
+ * finds members that its log does not name yet.
  *
- * It makes no server a member. It only opens links, on which the rules of the log apply.
+ * A search makes no server a member. It only opens links, on which the rules of the log apply.
  */
 
 import { noMember } from '../../raft/types.js';
@@ -26,18 +26,21 @@ export interface PeerSearchDeps extends LostMembersDeps, Pick<JoinDeps, 'log' | 
   readonly others: OtherClusters;
 }
 
-/** The searches of one server. */
+/** Looks for the servers that a member has no link to. */
 export class PeerSearch implements Search {
   /** Searches for lost members, and answers servers that look for a cluster. */
   readonly lost: LostMembers;
   readonly #deps: PeerSearchDeps;
   #leaderlessSince: number | null = null;
-  /** Addresses to dial once, with or without a leader: first the seeds, later others where members
-   * may be. So an operator soon learns of a server in another cluster, or of one that runs on a
-   * copy of this server's directory. */
+  /**
+   * Addresses to dial once, with or without a leader: first the seeds, later other addresses where
+   * members may be. So an operator soon learns of a server in another cluster, or of a server that
+   * runs on a copy of this server's data directory.
+   */
   readonly #unasked: Set<string>;
   #isReported = false;
-  /** The last peer whose handshake was rejected for a name that one of the two is about to take. */
+  /** The last peer whose handshake was rejected only because one side is about to adopt the other's
+   * cluster name. Its rejection of this server is not logged. */
   #renaming: PeerId | null = null;
 
   constructor(deps: PeerSearchDeps) {
@@ -46,7 +49,7 @@ export class PeerSearch implements Search {
     this.lost = new LostMembers(deps);
   }
 
-  /** Begins, once this server is a member. */
+  /** Starts the searches. This server must be a member. */
   start(): void {
     this.#refreshSeeds();
     this.#deps.prober.add(this);
@@ -63,19 +66,22 @@ export class PeerSearch implements Search {
     return [...this.#unasked, ...this.#whileLeaderless()];
   }
 
-  /** Tests whether a member can be reached at the host from which it connects. */
+  /** Has the peer dialled at the host from which it connects, to test whether it can be reached
+   * there. */
   linkUp(peer: PeerId): void {
     for (const address of this.#deps.peers.untriedAddresses(peer)) this.#unasked.add(address);
   }
 
-  /** mDNS found a server. */
+  /** Handles a server that mDNS found: learns a member's addresses, or checks a stranger for
+   * another cluster. */
   discovered(peer: PeerId, addresses: readonly string[]): void {
     const { transport, peers, others } = this.#deps;
     if (peers.isKnown(peer)) peers.learnMember(peer, addresses);
     else if (!transport.isLinked(peer)) others.announced(peer, addresses);
   }
 
-  /** This server rejected the handshake of a peer. */
+  /** Logs that this server rejected the handshake of a peer, unless the rejection is expected or
+   * known. */
   rejected(peer: PeerId, handshake: Handshake, reason: string): void {
     const { peers, others, log } = this.#deps;
     if (takesNameOf(handshake, peers.self) || takesNameOf(peers.self, handshake)) {
@@ -86,11 +92,15 @@ export class PeerSearch implements Search {
     log.warn({ server: handshake.name, peer, reason }, 'handshake rejected');
   }
 
-  /** A peer rejected the handshake of this server. @param address where it was dialled, if so */
+  /**
+   * Handles a peer's rejection of this server's handshake.
+   * @param address where the peer was dialled; null: the peer dialled this server
+   */
   rejectedBy(peer: PeerId, address: string | null, reason: string): void {
     const { peers, others } = this.#deps;
     const handshake = peers.peerHandshake(peer);
-    // The two may have been linked until this server got into another cluster.
+    // The peer's handshake may still be known from a link that lasted until this server got into
+    // another cluster.
     if (handshake !== undefined) others.met(peer, handshake);
     if (!others.has(peer) && peer !== this.#renaming) peers.rejectedBy(peer, address, reason);
   }
@@ -125,8 +135,8 @@ export class PeerSearch implements Search {
 
 type Named = Pick<Handshake, 'clusterName' | 'takesClusterName'>;
 
-/** Whether a server has another name for its cluster only because it was given none. That is a
- * normal step of a join, and no reason for a warning. */
+/** Whether `server` has another cluster name than `other` only because it was given none, and will
+ * adopt that of its peers. This is a normal step of a join, and no reason for a warning. */
 function takesNameOf(server: Named, other: Named): boolean {
   return server.takesClusterName === true && server.clusterName !== other.clusterName;
 }

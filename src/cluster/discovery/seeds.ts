@@ -10,11 +10,12 @@ import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { oneLine } from '../../base/text/one-line.js';
 
-/** How long a source may take, milliseconds. The commands of clouds need several seconds. */
+/** How long a source of seed addresses may take to answer, milliseconds. The command-line tools of
+ * clouds need several seconds. */
 export const sourceMillisMax = 20_000;
 
-/** The first and the longest pause after an answer, milliseconds. It doubles each time, because a
- * search can last for days, and clouds limit the rate of requests. */
+/** The first and the longest pause between two queries of a seed source, milliseconds. The pause
+ * doubles each time, because a search can last for days, and clouds limit the rate of requests. */
 const pauseMillisMin = 1000;
 const pauseMillisMax = 10_000;
 
@@ -24,12 +25,12 @@ const addressesMax = 64;
 /** The longest description of a failure, bytes. */
 const problemBytesMax = 300;
 
-/** Something that knows where servers are. */
+/** A source of the addresses of servers, such as DNS or a command. */
 export interface SeedSource {
-  /** The name of its setting. */
+  /** The name of the setting that configures the source, for messages. */
   readonly name: string;
-  /** Resolves to addresses, `host:port`. Rejects with the reason if it has none, and as soon as
-   * `giveUp` is aborted. */
+  /** Resolves to addresses, `host:port`. Rejects with the reason if the source has no address, and
+   * as soon as `giveUp` is aborted. */
   ask(giveUp: AbortSignal): Promise<readonly string[]>;
 }
 
@@ -39,7 +40,8 @@ export interface SeedsDeps {
   readonly log: Log;
 }
 
-/** The seeds of one server. */
+/** The addresses at which a server looks for its cluster: fixed addresses, and those from
+ * sources. */
 export class Seeds {
   readonly #fixed: readonly string[];
   readonly #sources: readonly AskedSource[];
@@ -55,7 +57,7 @@ export class Seeds {
     return this.#fixed.length > 0 || this.#sources.length > 0;
   }
 
-  /** All that are known now, `host:port`. */
+  /** All seed addresses that are known now, `host:port`. */
   get addresses(): readonly string[] {
     return [...new Set([...this.#fixed, ...this.#sources.flatMap(({ addresses }) => addresses)])];
   }
@@ -65,24 +67,28 @@ export class Seeds {
     return this.#sources.flatMap(({ problem }) => problem ?? []);
   }
 
-  /** Asks the sources whose pause is over. @param changed called if one has other addresses */
+  /**
+   * Queries the sources whose pause is over.
+   * @param changed called when a source answers with new addresses, or for the first time after a
+   * failure
+   */
   refresh(changed: () => void = () => {}): void {
     for (const source of this.#sources) void source.refresh(changed);
   }
 
-  /** Ends the questions in progress, and asks no more. */
+  /** Aborts the queries in progress, and starts no more. */
   stop(): void {
     for (const source of this.#sources) source.stop();
   }
 }
 
-/** A source, and what it has answered. */
+/** A source of seed addresses, with its last answer and its backoff. */
 class AskedSource {
   addresses: readonly string[] = [];
   problem: string | null;
   readonly #source: SeedSource;
   readonly #deps: SeedsDeps;
-  /** Null while no question is in progress. */
+  /** Aborts the query in progress; null: no query is in progress. */
   #giveUp: AbortController | null = null;
   #notBeforeMillis = Number.NEGATIVE_INFINITY;
   #pauseMillis = pauseMillisMin;
@@ -118,7 +124,8 @@ class AskedSource {
   }
 
   #answered(answer: readonly string[], changed: () => void): void {
-    // Sorted, so that all servers take the same ones, and another order is no change.
+    // The addresses are sorted, so that all servers keep the same subset of a long list, and an
+    // answer in another order counts as no change.
     const addresses = [...new Set(answer)].sort().slice(0, addressesMax);
     const hasChanged = this.problem !== null || addresses.join() !== this.addresses.join();
     this.addresses = addresses;

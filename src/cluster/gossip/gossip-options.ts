@@ -9,35 +9,38 @@ import type { DiskNews } from '../../replica/health/disk-alarm.js';
 import type { RecordSource, StateHash } from '../../transport/messages/member-record.js';
 import type { HealthSource } from '../membership/member-tracker.js';
 
-/** With this timing, a cluster of five declares a member dead within three seconds. All waits grow
- * when this server's own health is bad. */
+/** The timing of gossip's failure detector. With these values, a cluster of five declares a member
+ * dead within three seconds. All waits grow when this server's own health is bad (Lifeguard). */
 export const gossipTiming = {
-  /** The interval between probes, milliseconds. A direct answer may take half of it, an indirect
-   * one all of it. Round-trip times are added. */
+  /** The interval between probes, milliseconds. A direct answer may take half of the interval, an
+   * indirect answer the whole interval. Round-trip times are added. */
   probeMillis: 200,
   /** How long a suspicion lasts if others confirm it, milliseconds. */
   suspicionMillisMin: 1600,
   /** How long a suspicion lasts if no other server confirms it, milliseconds. */
   suspicionMillisMax: 2800,
-  /** How often tables are compared with one other server, milliseconds. */
+  /** How often the table of member records is compared with that of one other server
+   * (anti-entropy), milliseconds. */
   compareMillis: 10_000,
 } as const;
 
 /** What a replica provides to its gossip. */
 export interface GossipPorts {
   readonly signer: Signer;
-  /** Separate, so that gossip does not influence the random numbers of consensus. */
+  /** Gossip's own random generator, so that gossip does not influence the random numbers of
+   * consensus. */
   readonly rng: Rng;
   /** How late the event loop ran in the last seconds, milliseconds. */
   readonly loopDelayMillis: () => number;
-  /** How full the disk is; null: unknown. @default unknown */
+  /** How full the disk is, in percent; null: unknown. @default unknown */
   readonly diskPercent?: () => number | null;
 }
 
-/** What consensus reads from gossip, and reports to it. */
+/** The part of gossip that a member's consensus code reads from, and reports to. */
 export interface GossipOfMembers extends Omit<HealthSource, 'record'>, DiskNews, RecordSource {
-  /** The active configuration. */
+  /** Tells gossip the active Raft configuration, whose members it is to watch. */
   configured(configuration: Configuration): void;
-  /** The hash of this server's state at an entry. */
+  /** Publishes the hash of this server's state at a log entry, so that members can compare
+   * states. */
   stateHash(reported: StateHash): void;
 }

@@ -1,9 +1,10 @@
 /**
  * Sends gossip to other servers. Each frame to a linked peer also carries a few updates and records
- * that still have to spread. News goes to three members at once.
+ * that still have to spread. A new update goes to three members at once.
  *
  * Invariant: a member that is suspected or declared dead receives that update in every frame from
- * this server. So it can refute it, however often it was sent before (Lifeguard's buddy system).
+ * this server. So the member can refute the update, however often the update was sent before
+ * (Lifeguard's buddy system).
  */
 
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
@@ -20,7 +21,7 @@ import type { LocalHealth } from './rules/local-health.js';
 import type { RecordTable } from './rules/table.js';
 import { timesMaxFor, UpdateQueue } from './rules/update-queue.js';
 
-/** How many members receive news at once. */
+/** How many members receive a new update at once (the fanout). */
 const spreadWidth = 3;
 
 export interface GossipSenderDeps {
@@ -33,7 +34,7 @@ export interface GossipSenderDeps {
 }
 
 export class GossipSender {
-  /** The other members. */
+  /** The peer ids of all members except this server. */
   members: readonly PeerId[] = [];
   readonly #deps: GossipSenderDeps;
   readonly #queue = new UpdateQueue();
@@ -54,7 +55,8 @@ export class GossipSender {
     return this.members.filter((peer) => transport.isLinked(peer) && isOfCluster(peer));
   }
 
-  /** Sends a message with waiting updates and records. Returns false if there is no link. */
+  /** Sends a message, with queued updates and records piggybacked. Returns false if there is no
+   * link. */
   send(peer: PeerId, body: GossipBody): boolean {
     if (this.#stopped || !this.#deps.transport.isLinked(peer)) return false;
     const { updates, records } = this.#queue.take(timesMaxFor(this.members.length + 1));
@@ -64,7 +66,8 @@ export class GossipSender {
     return this.#transmit(peer, { body, updates: all, records });
   }
 
-  /** Sends these records, each with any update against its server, and these updates. */
+  /** Sends `records` and `updates` to a peer. Any suspicion or death report about the server of a
+   * record is sent along. */
   report(
     peer: PeerId,
     records: readonly SignedRecord[],
@@ -76,13 +79,14 @@ export class GossipSender {
     this.#transmit(peer, { body: { type: 'report' }, updates: [...updates, ...against], records });
   }
 
-  /** Spreads an update that is new here. */
+  /** Spreads a suspicion or a death report that is new to this server. */
   passOn(update: MembershipUpdate): void {
     this.#queue.addUpdate(update);
     this.#spread();
   }
 
-  /** Spreads a record that refutes an update, and replaces that update. */
+  /** Spreads a member's newer record, which refutes a suspicion or a death report. The record
+   * replaces that update in the queue. */
   passOnRefutation(signed: SignedRecord): void {
     this.#queue.addRecord(signed);
     this.#spread();
@@ -91,7 +95,8 @@ export class GossipSender {
   #spread(): void {
     if (this.#spreading) return;
     this.#spreading = true;
-    // Everything from one turn goes into the same frames.
+    // Sending waits for the end of this turn of the event loop, so that all updates of the turn
+    // share the same frames.
     this.#deps.clock.afterTurn(() => {
       this.#spreading = false;
       const peers = shuffled(this.linkedMembers(), this.#deps.rng).slice(0, spreadWidth);
@@ -105,7 +110,7 @@ export class GossipSender {
   }
 }
 
-/** How often suspicions are checked for their end, while there are any, milliseconds. */
+/** How often suspicions are checked for their timeout, while there are any, milliseconds. */
 const expireMillis = 50;
 
 export interface UpdatesDeps {
@@ -116,20 +121,22 @@ export interface UpdatesDeps {
   readonly liveness: Liveness;
   readonly health: LocalHealth;
   readonly sender: GossipSender;
-  /** This server's record has a higher sequence: all members must receive it. */
+  /** Sends this server's record to all members, after its sequence number was raised to refute a
+   * suspicion. */
   readonly refute: () => void;
-  /** Probes this peer next. */
+  /** Has this peer probed next, ahead of the usual order. */
   readonly probeNext: (peer: PeerId) => void;
   /** A member's name, for messages. */
   readonly nameOf: (peer: PeerId) => string;
 }
 
 /**
- * Handles updates that suspect members or declare them dead. It takes them from others, creates and
- * spreads them. A suspect is dead when its time has ended. Updates against this server are refuted.
+ * Handles SWIM's membership updates, which suspect a member or declare it dead: receives, creates
+ * and spreads them. A suspect is declared dead when its suspicion times out. Updates against this
+ * server are refuted.
  *
  * Invariant: an update that is older than the record held here is answered with that record. A
- * newer one is answered with a request for its record. So no server stays behind.
+ * newer update is answered with a request for its record. So no server stays behind.
  */
 export class Updates {
   readonly #deps: UpdatesDeps;
@@ -152,7 +159,10 @@ export class Updates {
     this.#accept({ kind: 'suspect', subject, sequence, reporter: self });
   }
 
-  /** Handles a peer's update. @param lackedThere collects members whose newer record it lacks. */
+  /**
+   * Handles a suspicion or a death report from a peer.
+   * @param lackedThere collects the members whose newer record the peer lacks
+   */
   received(update: MembershipUpdate, from: PeerId, lackedThere: Set<PeerId>): void {
     const { subject, sequence } = update;
     const { self, own, sender } = this.#deps;
@@ -178,7 +188,8 @@ export class Updates {
     const verdict = liveness.received(update, clock.monotonicMillis());
     if (verdict !== 'accepted') return verdict;
     this.#announce(update);
-    // This server probes it too: that confirms the suspicion, or lets the suspect refute it.
+    // This server probes the suspect too, which confirms the suspicion, or lets the suspect refute
+    // it.
     if (update.kind === 'suspect' && update.reporter !== self) probeNext(update.subject);
     this.#expireSoon();
     return verdict;
@@ -187,7 +198,8 @@ export class Updates {
   #expireSoon(): void {
     const { clock, liveness } = this.#deps;
     if (this.#timer !== null || !liveness.hasSuspects || this.#stopped) return;
-    // After messages that have arrived meanwhile: one may be the refutation.
+    // The timer fires only after messages that have arrived meanwhile are read, because one of them
+    // may be the refutation.
     this.#timer = afterEvents(clock, expireMillis, () => this.#expire());
   }
 
@@ -210,16 +222,17 @@ export class Updates {
   }
 }
 
-/** Only an update against this server's latest record needs an answer. */
+/** Classifies an update against this server itself. Only an update against the latest sequence
+ * number, `own`, needs a refutation. */
 function ofSelf(sequence: number, own: number): UpdateVerdict {
   if (sequence === own) return 'accepted';
   return sequence < own ? 'refuted' : 'ahead';
 }
 
-/** The maximum number of deaths in one frame. */
+/** The maximum number of death reports in one frame. */
 const deathsPerFrame = 16;
 
-/** What is compared, and the means to do so. */
+/** The state that anti-entropy compares with a peer, and the means to send the differences. */
 export interface AntiEntropyDeps extends Pick<UpdatesDeps, 'self' | 'own' | 'liveness' | 'sender'> {
   readonly table: RecordTable;
   /** Handles an update as if `from` had sent it. */
@@ -227,9 +240,10 @@ export interface AntiEntropyDeps extends Pick<UpdatesDeps, 'self' | 'own' | 'liv
 }
 
 /**
- * Finds lost gossip. Every few seconds this server sends the hash of its table to one other. If
- * that has another hash, it answers with its digest, and both send what the other lacks. While
- * tables are equal, this costs one small frame, however many servers there are.
+ * Finds lost gossip. Every few seconds this server sends the hash of its table of member records to
+ * one other server. If the receiver has another hash, it answers with its digest, and both send
+ * what the other lacks. While tables are equal, this costs one small frame, however many servers
+ * there are.
  *
  * Invariant: after a comparison, both servers have the newer record of every member, and every
  * death that either of them knew.
@@ -241,7 +255,7 @@ export class AntiEntropy {
     this.#deps = deps;
   }
 
-  /** Begins a comparison. */
+  /** Begins a comparison of record tables, by sending this server's hash to a peer. */
   begin(peer: PeerId): void {
     this.#deps.sender.send(peer, { type: 'summary', hash: this.#hash() });
   }
@@ -295,7 +309,8 @@ export class AntiEntropy {
     return [{ peerId: self, sequence: own.sequence, dead: false }, ...rows].slice(0, digestRowsMax);
   }
 
-  /** Independent of the order of rows, because each server begins with itself. */
+  /** The hash of this server's digest. It must not depend on the order of the rows, because each
+   * server lists itself first. */
   #hash(): number {
     let sum = 0;
     for (const { peerId, sequence, dead } of this.#rows()) {
@@ -305,7 +320,7 @@ export class AntiEntropy {
   }
 }
 
-/** A copy in random order. */
+/** Returns a copy of the list in random order (Fisher-Yates). */
 export function shuffled<T>(list: readonly T[], rng: Rng): T[] {
   const copy = [...list];
   for (let i = copy.length - 1; i > 0; i--) {

@@ -1,8 +1,9 @@
 /**
  * Gossip finds where each server is, and whether it is alive. This file joins the table of records,
  * the states of members, the probes and the updates to spread. Records go out over the broadcast
- * topic. Updates travel with probes, and new ones go to three members at once. What got lost is
- * found by comparing tables with one other server every few seconds.
+ * topic. Updates (suspicions and death reports) travel with probes, and new updates go to three
+ * members at once. Lost gossip is found by comparing tables with one other server every few
+ * seconds.
  *
  * Invariants: a record is accepted only with its author's signature; updates count only from
  * servers of this cluster; gossip never votes, elects or admits. Frames are small, and their number
@@ -42,7 +43,7 @@ import { RecordTable } from './rules/table.js';
 /** A shorter delay of the event loop is not reported, milliseconds: every busy server has one. */
 const loopDelayReportedMillis = 64;
 
-/** What a server reports about itself, unchanged during a run. */
+/** The fields of a server's gossip record that do not change while the process runs. */
 type GossipSelf = Pick<
   MemberRecord,
   'clusterName' | 'incarnation' | 'name' | 'version' | 'machineVersion' | 'zone' | 'host' | 'role'
@@ -59,7 +60,7 @@ export interface GossipDeps extends GossipPorts {
   readonly others: OtherClusters;
 }
 
-/** The gossip of one server. */
+/** One server's gossip: spreads the members' signed records, and detects failures (SWIM). */
 export class Gossip implements GossipOfMembers, RecordSource {
   /** The members' clocks, as measured by probes. */
   readonly clock: ClusterClock;
@@ -73,7 +74,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
   readonly #antiEntropy: AntiEntropy;
   readonly #updates: Updates;
   readonly #verifier: RecordVerifier;
-  /** Every server counts them, so that a new leader knows them too. */
+  /** The recent crashes of each member. Every server counts crashes, so that a new leader knows
+   * them too. */
   readonly #crashes = new RecentEvents<PeerId>();
   #configuration: Configuration | null = null;
   #compareTimer: Timer | null = null;
@@ -130,7 +132,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
 
   // ---- start and stop ----
 
-  /** Starts. The transport must have started before. */
+  /** Starts gossip. The transport must have started before. */
   start(): void {
     this.#running = true;
     const addresses = addressesForRemote(this.#deps.transport.addresses());
@@ -140,7 +142,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#compareLater();
   }
 
-  /** Reports that this server leaves, and stops. */
+  /** Tells the other members that this server shuts down normally, and stops gossip. */
   stop(): void {
     if (!this.#running) return;
     this.#own.update({ leaving: true });
@@ -153,14 +155,15 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#updates.stop();
   }
 
-  /** This server is a member now. */
+  /** Puts the cluster id and the member id into this server's record, once it has become a
+   * member. */
   becameMember(self: { clusterId: string; memberId: MemberId; incarnation: string }): void {
     this.#table.joined(self.clusterId);
     const { clusterId, memberId, incarnation } = self;
     this.updateRecord({ clusterId, memberId, incarnation });
   }
 
-  /** Takes in the active configuration, whose members are watched. */
+  /** Takes the active Raft configuration, whose members gossip watches from now on. */
   configured(configuration: Configuration): void {
     const { self } = this.#deps.transport;
     this.#configuration = configuration;
@@ -173,7 +176,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#table.configured(configuration.members);
     const held = others.map((peerId): [string, { sequence: number; leaving: boolean }] => {
       const record = this.#table.get(peerId)?.record;
-      // A record from before it was a member does not count.
+      // A record that a server published before it was a member does not count as a sign of life.
       const sequence = record === undefined || record.clusterId === null ? 0 : record.sequence;
       return [peerId, { sequence, leaving: record?.leaving ?? false }];
     });
@@ -181,7 +184,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#prober.watch(probeTopology(configuration, self).watched);
   }
 
-  /** Reports the state of the disk. */
+  /** Publishes the state of this server's disk in its gossip record. */
   disk(fitness: DiskFitness): void {
     this.updateRecord({ disk: fitness });
   }
@@ -191,7 +194,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.updateRecord({ stateHash: reported });
   }
 
-  /** Changes this server's own record. */
+  /** Changes fields of this server's own record, and publishes the record if anything differs. */
   updateRecord(facts: Partial<OwnFacts>): void {
     if (this.#own.update(facts)) this.#publish();
   }
@@ -225,7 +228,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
     return this.#table.get(peer)?.record ?? null;
   }
 
-  /** Whether this server's judgement of others counts. */
+  /** Whether this server's local health (Lifeguard) is good enough to trust its judgement of
+   * others. */
   localHealthGood(): boolean {
     return this.#health.isGood;
   }
@@ -242,7 +246,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#prober.next(peer);
   }
 
-  /** Handles a publication. It can come from anyone, and contain anything. */
+  /** Handles a message of the broadcast topic. The bytes can come from anyone, and contain
+   * anything. */
   published(bytes: Uint8Array): void {
     if (!this.#running) return;
     try {
@@ -315,7 +320,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
       return this.#refute();
     }
     peers.recorded(record.peerId, record.addresses);
-    // It has started again, and had not said that it stops.
+    // A member has crashed if it has started again without having announced a normal shutdown.
     const hasCrashed = before?.leaving === false && before.startedAt !== record.startedAt;
     if (hasCrashed && this.#sender.members.includes(record.peerId)) {
       this.#crashes.add(record.peerId, clock.monotonicMillis());
@@ -332,11 +337,15 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#sender.passOnRefutation(this.#own.signed);
   }
 
-  /** `subject` reported this sequence of its own record; the message came from `peer`. */
+  /**
+   * Compares the sequence number that `subject` has reported for its own record with the record
+   * held here, and requests or sends the newer record.
+   * @param peer the sender: `subject` itself, or the relay of an indirect probe
+   */
   #compareSequence(subject: PeerId, sequence: number, peer: PeerId): void {
     const held = this.#table.sequenceOf(subject);
     if (sequence > held) this.#sender.send(peer, { type: 'want', peerIds: [subject] });
-    // After a restart, it does not know its own highest sequence.
+    // A restarted server may not know its own highest sequence number, so it is sent its record.
     else if (sequence < held && peer === subject) this.#antiEntropy.sendRecords(peer, [subject]);
   }
 
@@ -355,11 +364,12 @@ export class Gossip implements GossipOfMembers, RecordSource {
     });
   }
 
-  /** Only at this pace, and without small changes: each change is a record to every server. */
+  /** Updates the measured fields of this server's record. This happens only every few seconds, and
+   * ignores small changes, because each change sends a record to every server. */
   #refresh(): void {
     const { transport, loopDelayMillis } = this.#deps;
     const late = loopDelayMillis();
-    // In powers of two, so that small variations are no change.
+    // The delay is rounded to a power of two, so that small variations do not change the record.
     const rounded = late < loopDelayReportedMillis ? 0 : 2 ** Math.round(Math.log2(late));
     this.updateRecord({
       addresses: addressesForRemote(transport.addresses()),

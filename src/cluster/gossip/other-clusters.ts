@@ -1,11 +1,11 @@
 /**
- * Knows the other clusters with the name of this one, for operators. It learns of them by
- * handshakes, which are rejected, and by records. To get a handshake, it has servers dialled that
- * mDNS announces and that are no members. Clusters with the same name never merge, but an unused
- * one is given up (join/unused-cluster.ts).
+ * Knows the other clusters that have the name of this server's cluster, for operators. They show in
+ * rejected handshakes, and in gossip records. To get a handshake, servers that mDNS announces and
+ * that are no members are dialled. Clusters with the same name never merge, but an unused cluster
+ * is given up (bootstrap/unused-cluster.ts).
  *
  * Invariant: a cluster is listed only after one of its servers has proved its key, and only while
- * such a server is announced or answers. At most `clustersMax` are listed: those met first.
+ * such a server is announced or answers. At most `clustersMax` are listed: the clusters met first.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -19,20 +19,24 @@ import type { Handshake, PeerId } from '../../transport/transport.js';
 const clustersMax = 8;
 const serversMax = 64;
 
-/** A cluster without a sign of life is dialled at this interval, milliseconds. It is longer than
- * that of mDNS, whose announcements make the dial unnecessary. */
+/** A cluster without a sign of life is dialled at this interval, milliseconds. The interval is
+ * longer than that of mDNS, whose announcements make the dial unnecessary. */
 const redialMillis = 12_000;
 
-/** After two dials without an answer, a cluster is forgotten, milliseconds. */
+/** A cluster is forgotten after this time without a sign of life, milliseconds. The time allows for
+ * two dials. */
 const forgetMillis = 30_000;
 
-/** No warning is logged for this long if one of the two clusters may be given up, milliseconds. */
+/** How long the warning about a second cluster is delayed if one of the two clusters is unused and
+ * may still be given up, milliseconds. */
 const givingUpMillis = 10_000;
 
-/** How often an announced server is dialled. One with another secret logs each attempt. */
+/** How many times a server that mDNS announces is dialled. The number is small, because a server
+ * with another secret logs each attempt. */
 const dialsMax = 3;
 
-/** Limits of what a flood of false announcements costs: servers remembered, and dials. */
+/** `announcedMax` and `dialRate` limit what a flood of false mDNS announcements costs: the servers
+ * that are remembered, and the dials. */
 const announcedMax = 1024;
 const dialRate = { burst: 16, perSecond: 2 };
 
@@ -50,14 +54,15 @@ interface Met {
   last: MetServer;
   atMillis: number;
   dialledAtMillis: number;
-  /** When to log the warning; infinite once that is done. */
+  /** When to log the warning about this cluster, monotonic milliseconds; infinite once it is
+   * logged. */
   warnAtMillis: number;
 }
 
 export class OtherClusters {
   readonly #deps: OtherClustersDeps;
   readonly #met = new Map<string, Met>();
-  /** How often each announced server was dialled. */
+  /** How many times each server that mDNS announced has been dialled. */
   readonly #dials = new Map<PeerId, number>();
   readonly #due: string[] = [];
   readonly #budget = new KeyedTokenBucket(() => this.#deps.clock.monotonicMillis());
@@ -66,7 +71,10 @@ export class OtherClusters {
     this.#deps = deps;
   }
 
-  /** Notes a server that proved its key. @returns whether it is in another cluster of this name. */
+  /**
+   * Notes a server that has proved its key.
+   * @returns whether the server is in another cluster with the same name
+   */
   met(peer: PeerId, server: MetServer): boolean {
     const { clock, log, self } = this.#deps;
     const { clusterId, name, addresses } = server;
@@ -91,8 +99,11 @@ export class OtherClusters {
     return true;
   }
 
-  /** This server has accepted a handshake. Its sender may have left another cluster. It then has a
-   * new key, and perhaps a new name, so only its address shows that. */
+  /**
+   * Removes a server from the other clusters after this server has accepted its handshake. A server
+   * that has left another cluster has a new key, and perhaps a new name, so it is recognised by its
+   * address.
+   */
   accepted({ addresses: [address] }: MetServer): void {
     if (address === undefined) return;
     for (const [clusterId, met] of this.#met) {
@@ -114,7 +125,8 @@ export class OtherClusters {
     });
   }
 
-  /** mDNS announced a server that is no member and has no link. */
+  /** Handles the mDNS announcement of a server that is no member and has no link. An unknown server
+   * is queued for a dial, to learn its cluster. */
   announced(peer: PeerId, [address]: readonly string[]): void {
     const known = this.#server(peer);
     if (known !== undefined) return void this.met(peer, known);

@@ -1,7 +1,8 @@
 /**
- * Probes the members. Each period it pings one of the watched peers, in a shuffled order, so that
- * each has its turn once a round. If no answer comes in time, up to three others ping it as well.
- * If they do not reach it either, the prober reports it to its owner, which suspects it.
+ * The failure detector's probes (SWIM). In each protocol period the prober pings one of the watched
+ * peers, in a shuffled order, so that each peer is probed once a round. If no answer comes in time,
+ * up to three other members ping the peer as well. If they do not reach the peer either, the prober
+ * reports it through `failed`, and gossip suspects it.
  *
  * Invariant: no peer is reported because this server was slow. Answers that have arrived are read
  * before a time-out is checked. If the event loop was paused, all probes in progress are void.
@@ -15,17 +16,19 @@ import type { PeerId } from '../../transport/transport.js';
 import { gossipTiming } from './gossip-options.js';
 import { shuffled, type UpdatesDeps } from './gossip-sender.js';
 
-/** How many others ping for this server. */
+/** How many other members are asked to ping a peer that has not answered (SWIM's indirect
+ * probe). */
 const relaysMax = 3;
 
-/** The maximum number of pings in progress for others; further requests are not answered. */
+/** The maximum number of pings in progress on behalf of other members. Further requests for an
+ * indirect probe are not answered. */
 const indirectProbesMax = 64;
 
-/** The maximum number of peers that wait to be probed out of turn. */
+/** The maximum number of peers that wait to be probed ahead of the usual order. */
 const urgentMax = 16;
 
-/** With fewer peers, only every second period has a probe. Each is then still probed as often as in
- * a cluster of five. */
+/** With fewer watched peers than this, only every second period has a probe. Each peer is then
+ * still probed as often as in a cluster of five. */
 const fewPeers = 3;
 
 const { probeMillis } = gossipTiming;
@@ -37,11 +40,12 @@ export interface ProberDeps
   readonly loopDelayMillis: () => number;
   /** The round-trip time of a small message to a peer, milliseconds; 0: there is no link. */
   readonly roundTripMillis: (peer: PeerId) => number;
-  /** Peers that may reach the target and can be asked. */
+  /** The peers that can be asked to ping the target for this server (an indirect probe). */
   readonly relays: (target: PeerId) => readonly PeerId[];
-  /** Neither this server nor others reach it. */
+  /** Called when neither this server nor its relays have reached the target. */
   readonly failed: (target: PeerId) => void;
-  /** A peer answered directly, with the time of its wall clock and of the round trip. */
+  /** Called when a peer has answered a ping directly, with the peer's wall clock and the round-trip
+   * time. */
   readonly clockRead: (peer: PeerId, wallMillis: number, roundTripMillis: number) => void;
 }
 
@@ -66,7 +70,8 @@ export class Prober {
   readonly #probes = new Map<number, Probe>();
   readonly #indirectProbes = new Map<number, IndirectProbe>();
   #watched: readonly PeerId[] = [];
-  /** Undefined: a period without a probe. */
+  /** The peers that are still to be probed in this round, the next at the end. An undefined item is
+   * a period without a probe. */
   #round: (PeerId | undefined)[] = [];
   readonly #urgent: PeerId[] = [];
   #nonce: number;
@@ -81,7 +86,7 @@ export class Prober {
   }
 
   start(): void {
-    // Servers started together must not probe in step.
+    // The first delay is random, so that servers that were started together do not probe in step.
     this.#schedule(this.#deps.rng.below(probeMillis));
   }
 
@@ -99,7 +104,8 @@ export class Prober {
     this.#round = [];
   }
 
-  /** Probes a peer next, out of turn: another server suspects it, or its link broke. */
+  /** Probes a peer next, ahead of the usual order: another server suspects the peer, or its link
+   * broke. */
   next(peer: PeerId): void {
     if (!this.#watched.includes(peer) || this.#urgent.includes(peer)) return;
     if ([...this.#probes.values()].some(({ target }) => target === peer)) return;
@@ -118,7 +124,11 @@ export class Prober {
     });
   }
 
-  /** @returns the peer that the answer is about; null: no probe waits for it. */
+  /**
+   * Handles the ack of a ping: ends this server's probe, or relays the ack to the member that
+   * asked.
+   * @returns the peer that the ack is about; null: no probe waits for the ack
+   */
   acked(from: PeerId, ack: Ack): PeerId | null {
     const { nonce, wallMillis } = ack;
     const indirectProbe = this.#indirectProbes.get(nonce);
@@ -146,7 +156,8 @@ export class Prober {
     if (probe.replied.size === probe.asked.size) this.#fail(probe);
   }
 
-  /** Pings `target` for the peer `from`. */
+  /** Pings `target` on behalf of the peer `from` (SWIM's ping-req), and sends a nack if no ack
+   * comes. */
   asked(from: PeerId, nonce: number, target: PeerId): void {
     if (this.#indirectProbes.size >= indirectProbesMax) return;
     const ownNonce = this.#nextNonce();
@@ -157,7 +168,8 @@ export class Prober {
     };
     if (!sender.send(target, { type: 'ping', nonce: ownNonce, sequence: own.sequence }))
       return reject();
-    // Shorter than the time that the other server waits, so that it counts (Lifeguard's 80 %).
+    // The wait is shorter than that of the asking server, so that a nack reaches it in time
+    // (Lifeguard's 80 %).
     const waitMillis = probeMillis * 0.8 + this.#deps.roundTripMillis(target);
     const timer = afterEvents(clock, waitMillis, reject);
     this.#indirectProbes.set(ownNonce, { target, from, nonce, timer });
@@ -178,11 +190,13 @@ export class Prober {
       this.#dropProbes();
       liveness.excludePause(late);
     }
-    // Halved at each tick: after one stall, a server is careful for a few seconds.
+    // The remembered delay halves at each tick, so one stall lowers the local health for a few
+    // seconds.
     this.#lateMillis = Math.max(late, this.#lateMillis / 2);
     health.loopDelayed(Math.max(this.#lateMillis, loopDelayMillis()));
     this.#schedule(probeMillis * (health.score + 1));
-    // Messages that have arrived are read first: one may be an answer, or a refutation.
+    // The probe waits until messages that have arrived are read, because one of them may be an ack
+    // or a refutation.
     clock.afterTurn(() => this.#probe());
   }
 
@@ -194,7 +208,7 @@ export class Prober {
     const nonce = this.#nextNonce();
     const sentAt = clock.monotonicMillis();
     const sent = sender.send(target, { type: 'ping', nonce, sequence: own.sequence });
-    // It is still pinged, but never suspected.
+    // A member that is dead or has left is still pinged, but its silence starts no suspicion.
     if (liveness.isGone(target)) return;
     const noAnswers = { asked: new Set<PeerId>(), replied: new Set<PeerId>() };
     const probe: Probe = { nonce, target, sentAt, ...noAnswers, timer: null };
@@ -213,8 +227,8 @@ export class Prober {
       if (sender.send(relay, { type: 'ask', nonce, target })) probe.asked.add(relay);
     }
     if (probe.asked.size === 0) return this.#fail(probe);
-    // A relay and the target are no farther apart than both are from here. The target may have no
-    // link now, but it was no farther than the farthest peer.
+    // A relay and the target are no farther apart than the sum of their distances from this server.
+    // The target may have no link now, but it was no farther than the farthest peer.
     const farthestMillis = Math.max(...this.#watched.map(roundTripMillis));
     const wait = probeMillis * (health.score + 1) + 3 * farthestMillis;
     probe.timer = afterEvents(clock, wait, () => this.#fail(probe));
@@ -236,7 +250,8 @@ export class Prober {
     });
   }
 
-  /** Drops all probes: while this server received nothing, silence proves nothing. */
+  /** Drops all probes in progress. A missing ack proves nothing if this server could not
+   * receive. */
   #dropProbes(): void {
     for (const { timer } of this.#probes.values()) timer?.cancel();
     this.#probes.clear();

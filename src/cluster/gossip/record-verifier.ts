@@ -1,7 +1,7 @@
 /**
- * Checks the signatures of records before they enter the table. A check costs some hundred
- * microseconds, and anyone can publish. So they are limited for untrusted senders. Dropped records
- * come again when tables are compared.
+ * Checks the signatures of gossip records before they enter the table. A check costs some hundred
+ * microseconds, and anyone can publish records. So the rate of checks is limited for untrusted
+ * senders. Dropped records come again when tables are compared.
  *
  * Invariant: no record enters without its author's signature.
  */
@@ -15,7 +15,7 @@ import { encodeRecord, signedBytes } from '../../transport/messages/record-codec
 import type { OtherClusters } from './other-clusters.js';
 import type { RecordTable } from './rules/table.js';
 
-/** Checks a second for untrusted senders: about a fiftieth of a core. */
+/** The rate limit of signature checks for untrusted senders: about a fiftieth of a core. */
 const checkRate = { burst: 100, perSecond: 100 };
 
 export interface RecordVerifierDeps {
@@ -23,12 +23,15 @@ export interface RecordVerifierDeps {
   readonly signer: Signer;
   readonly table: RecordTable;
   readonly others: OtherClusters;
-  /** The sequence of this server's own record. */
+  /** The sequence number of this server's own gossip record. */
   readonly ownSequence: () => number;
 }
 
-/** The result of a record. `entered`: it is in the table. `ours`: another run of this server made
- * it, with a higher sequence than that of this run. `dropped`: everything else. */
+/**
+ * What became of a received record. `entered`: the record is in the table now. `ours`: another
+ * process with this server's key, such as this server before a restart, made the record, and its
+ * sequence number is higher than the current. `dropped`: everything else.
+ */
 export type Verdict = 'entered' | 'ours' | 'dropped';
 
 export class RecordVerifier {
@@ -40,7 +43,10 @@ export class RecordVerifier {
     this.#checks = new KeyedTokenBucket(() => deps.clock.monotonicMillis());
   }
 
-  /** @param isTrusted whether a server of this cluster sent it directly. */
+  /**
+   * Verifies a received record, and puts it into the table if it is newer.
+   * @param isTrusted whether a server of this cluster sent the record directly
+   */
   take(signed: SignedRecord, isTrusted: boolean): Verdict {
     const { record, payload, signature } = signed;
     const { table, signer, others, ownSequence } = this.#deps;
@@ -62,19 +68,24 @@ export class RecordVerifier {
   }
 }
 
-/** How far a run may jump above the sequence of another: 17 minutes of the clock. The numbers last
- * for a hundred thousand years. */
+/**
+ * The largest random jump above a sequence number that another process with this server's key has
+ * used. Sequence numbers begin at the wall clock's milliseconds, so the jump equals 17 minutes. The
+ * numbers last for a hundred thousand years.
+ */
 const runsApart = 2 ** 20;
 
 /** The fields of the record that this server sets. */
 export type OwnFacts = Omit<MemberRecord, 'sequence' | 'peerId'>;
 
 /**
- * This server's own record. It is numbered and signed again whenever it changes.
+ * This server's own record. The record gets a new sequence number and signature whenever it
+ * changes.
  *
- * Invariant: the sequence only grows. It begins at the wall clock's milliseconds, so that a restart
- * is newer than the previous run. If the clock was set back, or two servers have the same key, this
- * server learns of a higher sequence of its own and jumps above it, by a random distance.
+ * Invariant: the sequence number only grows. It begins at the wall clock's milliseconds, so that
+ * records after a restart are newer than earlier records. If the clock was set back, or two servers
+ * have the same key, this server learns of a higher sequence of its own and jumps above it, by a
+ * random distance.
  */
 export class OwnRecord {
   readonly #signer: Signer;
@@ -93,13 +104,16 @@ export class OwnRecord {
     return this.#sequence;
   }
 
-  /** The record as others receive it. */
+  /** This server's current record with its signature, as other servers receive it. */
   get signed(): SignedRecord {
     this.#signed ??= this.#sign();
     return this.#signed;
   }
 
-  /** Changes the record. @returns false if nothing is new. */
+  /**
+   * Changes fields of the record, and raises its sequence number.
+   * @returns false if no field differs, so nothing was changed
+   */
   update(facts: Partial<OwnFacts>): boolean {
     const next = { ...this.#facts, ...facts };
     if (JSON.stringify(next) === JSON.stringify(this.#facts)) return false;
@@ -108,16 +122,17 @@ export class OwnRecord {
     return true;
   }
 
-  /** Numbers the record above `sequence`, which refutes all updates against it. */
+  /** Raises the record's sequence number above `sequence`, which refutes all suspicions and death
+   * reports about older records. */
   raiseAbove(sequence: number): void {
     this.#sequence = Math.max(this.#sequence, sequence) + 1;
     this.#signed = null;
   }
 
   /**
-   * Continues above the sequence of another run, by a random distance. That sequence may not have
-   * been the last one of that run. Two runs must not give one number to different records, because
-   * other servers take these for the same record.
+   * Continues a random distance above a sequence number that another process with this server's key
+   * has used. That process may have used higher numbers too. Two processes must not give one number
+   * to different records, because other servers would take them for the same record.
    */
   jumpAbove(sequence: number, rng: Rng): void {
     this.raiseAbove(sequence + rng.below(runsApart));

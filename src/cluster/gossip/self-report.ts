@@ -1,7 +1,7 @@
 /**
- * Looks once a second at what a member has to report about itself, beyond gossip's own
- * measurements. Gossip sends it to the others if it is new. The pace limits the cost: each change
- * is a signed record to every server.
+ * Samples once a second what a member has to report about itself, beyond gossip's own measurements,
+ * and puts the values into its gossip record. The interval limits the cost: each change sends a
+ * signed record to every server.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -13,14 +13,15 @@ import type { MemberRecord } from '../../transport/messages/member-record.js';
 import type { Member } from '../wiring/member.js';
 import type { Gossip } from './gossip.js';
 
-/** The interval between looks, milliseconds. */
+/** The interval between two samples of this member's disk and round-trip times, milliseconds. */
 const sampleMillis = 1000;
 
-/** The round trip to a majority is estimated from this many looks: the leader must not move for a
- * passing delay. */
+/** The round trip to a majority is estimated from this many samples, so that a passing delay does
+ * not move the leadership. */
 const roundTripSamples = 30;
 
-/** A time is reported anew when it has changed by this share, and by this many milliseconds. */
+/** A measured time is published again only when it has changed by both this share and this many
+ * milliseconds. */
 const changeMin = { share: 0.2, millis: 4 } as const;
 
 export interface SelfReportDeps {
@@ -31,15 +32,21 @@ export interface SelfReportDeps {
   };
   /** How late the event loop runs, milliseconds. */
   readonly loopDelayMillis: () => number;
-  /** @default it takes no backups */
+  /**
+   * The time of the newest backup that this server knows, and why its backups fail, if they do.
+   * @default the server takes no backups
+   */
   readonly backups?: (() => Pick<MemberRecord, 'backupAt' | 'backupError'>) | undefined;
-  /** See `MemberRecord.settings`. @default not reported */
+  /**
+   * A summary of the settings that should be equal on all servers (`MemberRecord.settings`).
+   * @default not reported
+   */
   readonly settings?: string | undefined;
-  /** Null: this server is no member yet. */
+  /** Returns this server's member; null: the server is in no cluster yet. */
   readonly member: () => Reported | null;
 }
 
-/** What is read of a member. */
+/** The parts of a member that `SelfReport` reads. */
 type Reported = Pick<Member, 'writeTimes' | 'standbys'> & {
   readonly membership: Pick<Member['membership'], 'isLeading' | 'unhealthy'>;
   readonly roundTrips: Pick<Member['roundTrips'], 'links'>;
@@ -52,8 +59,8 @@ export class SelfReport {
   readonly #disk = new SlowDiskDetector();
   #logged: DiskFitness = 'well';
   #writeMillis = 0;
-  /** The round trips to a majority at the last looks, as measured and without the delay of this
-   * process. Milliseconds. */
+  /** The recent samples of the round trip to a majority, milliseconds: as `measured`, and as
+   * `distance`, which leaves out the delay of this process. */
   #roundTrips: readonly { readonly measured: number; readonly distance: number }[] = [];
   #majorityMillis: number | undefined;
   #timer: Timer | null = null;
@@ -98,8 +105,9 @@ export class SelfReport {
       this.#majorityMillis = undefined;
       return;
     }
-    // A busy leader sends and receives late. That is no distance: the next one would be busy too. A
-    // follower subtracts nothing, so that it never looks nearer than it is (docs/adr/0010).
+    // A busy leader sends and receives late. That delay is subtracted, because the next leader
+    // would be busy too. A follower subtracts nothing, so that it never looks nearer than it is
+    // (docs/adr/0010).
     const busyMillis = leads ? this.#deps.loopDelayMillis() : 0;
     const sample = { measured: millis, distance: Math.max(0, millis - busyMillis) };
     const samples = [...this.#roundTrips, sample].slice(-roundTripSamples);
@@ -107,7 +115,8 @@ export class SelfReport {
     if (samples.length < roundTripSamples) return;
     const distances = samples.map(({ distance }) => distance).sort((a, b) => a - b);
     const median = distances[roundTripSamples / 2] as number;
-    // The loop's delay misses rare long pauses. But no distance is longer than a round trip was.
+    // The event loop's measured delay misses rare long pauses. But the network distance cannot be
+    // longer than the shortest round trip.
     const ofLeader = Math.min(median, ...samples.map(({ measured }) => measured));
     // Load only adds to a round trip, so the lower quartile is closer to the distance.
     const ofFollower = distances[Math.floor(roundTripSamples / 4)] as number;
@@ -118,13 +127,15 @@ export class SelfReport {
     const { log, gossip } = this.#deps;
     const times = member.writeTimes();
     const isFull = member.alarm.line !== null;
-    // The alarm reports a full disk. Writes wait for space meanwhile, so their times do not count.
+    // The disk alarm reports a full disk. Writes wait for space meanwhile, so their times say
+    // nothing about the disk's speed.
     if (isFull) this.#logged = 'well';
     if (isFull) return this.#disk.reset(times);
     const { fitness: pace, writeMillis } = this.#disk.sample(times);
     this.#writeMillis = writeMillis < usualMillis ? 0 : steady(this.#writeMillis, writeMillis);
     const fitness = member.snapshots.scrub.isUnfitToLead ? 'failed' : pace;
-    // At each look: a member that a snapshot has replaced never takes back what it reported.
+    // The disk's state is published at each sample, not only when it changes here: a member that a
+    // snapshot has replaced never takes back what it reported.
     gossip.disk(fitness);
     if (fitness === this.#logged) return;
     this.#logged = fitness;
@@ -133,31 +144,33 @@ export class SelfReport {
   }
 }
 
-/** The time to report, which stays the same through small changes. */
+/** The time to publish: the `reported` time again, unless the `measured` time differs clearly. */
 function steady(reported: number, measured: number): number {
   const isNew =
     Math.abs(measured - reported) > Math.max(changeMin.millis, reported * changeMin.share);
   return isNew ? Math.round(measured) : reported;
 }
 
-/** Faster writes are reported as 0, milliseconds: they make no difference beside a slow disk. */
+/** Disk writes that are faster than this are reported as 0, milliseconds: they make no difference
+ * beside a slow disk. */
 const usualMillis = 20;
 
-/** How many looks are averaged. */
+/** Over how many samples, one a second, the time of a disk write is averaged. */
 const samplesMax = 10;
 
 /** A disk is slow if a write takes this long on average, milliseconds: a third of the shortest
  * default election time-out. Good disks take less than 10. */
 const slowMillis = 100;
 
-/** A slow disk is well again below this, milliseconds. The gap avoids alternating reports, because
- * each is a record to every server. */
+/** A slow disk counts as well again when a write takes less than this, milliseconds. The gap to
+ * `slowMillis` avoids alternating reports, each of which sends a record to every server. */
 const wellMillis = 50;
 
-/** How long the averaged writes must have taken together, milliseconds. */
+/** A disk counts as slow only if the averaged writes took at least this long in total,
+ * milliseconds. */
 const writingMillisMin = 1000;
 
-/** The result of a look. */
+/** The state of the disk, as judged from the recent writes to the log. */
 export interface DiskVerdict {
   readonly fitness: DiskFitness;
   /** How long a write takes on average, milliseconds. */
@@ -165,17 +178,18 @@ export interface DiskVerdict {
 }
 
 /**
- * Detects a slow disk by the times of the log's writes. It takes the average of the last seconds,
- * with the write in progress. The planner compares the result with those of the other members.
+ * Detects a slow disk by the times of the log's writes. The detector averages over the last
+ * seconds, including the write in progress. The membership planner compares the result with those
+ * of the other members.
  *
  * Invariant: a single slow write in a quiet time is no slow disk; a write that hangs is one.
  */
 export class SlowDiskDetector {
   #fitness: DiskFitness = 'well';
-  /** The looks that are averaged, the oldest first. */
+  /** The samples of the cumulative write times that are averaged, the oldest first. */
   #samples: WriteTimes[] = [];
 
-  /** Call it once a second. */
+  /** Adds a sample of the cumulative write times, and judges the disk. Call it once a second. */
   sample(times: WriteTimes): DiskVerdict {
     const first = this.#samples[0] ?? times;
     this.#samples.push(times);
@@ -187,7 +201,7 @@ export class SlowDiskDetector {
     return { fitness: this.#fitness, writeMillis };
   }
 
-  /** Forgets the earlier writes. @param times as they are now. */
+  /** Forgets the earlier writes. @param times the current cumulative write times */
   reset(times: WriteTimes): void {
     this.#samples = [times];
   }

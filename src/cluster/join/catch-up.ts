@@ -8,16 +8,16 @@ import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Index } from '../../raft/types.js';
 
-/** The minimum time between two lines, milliseconds. */
+/** The minimum time between two log lines about the progress, milliseconds. */
 const reportEveryMillis = 1000;
 
-/** The log messages on the way, and at the end. */
+/** The log messages during the catch-up and at its end, after a join and after a restart. */
 const texts = {
   joining: ['catching up', 'caught up with the cluster'],
   restarted: ['applying the log', 'log applied'],
 } as const;
 
-/** The progress of one server. */
+/** Logs a server's progress in applying the log up to a target index. */
 export class CatchUp {
   readonly #target: Index;
   readonly #texts: readonly [onTheWay: string, there: string];
@@ -26,7 +26,10 @@ export class CatchUp {
   #reportedAt: number;
   #done = false;
 
-  /** @param target the leader's last index at the join, or that of the own log at the start. */
+  /**
+   * @param target the log index to reach: the leader's last index at the join, or this server's own
+   * last index at its start
+   */
   constructor(who: keyof typeof texts, target: Index, deps: { clock: Clock; log: Log }) {
     this.#texts = texts[who];
     this.#target = target;
@@ -35,7 +38,7 @@ export class CatchUp {
     this.#reportedAt = deps.clock.monotonicMillis();
   }
 
-  /** Whether this entry is older than the start of this server, or than its join. */
+  /** Whether the log entry at this index was written before this server started or joined. */
   includes(index: Index): boolean {
     return index <= this.#target;
   }

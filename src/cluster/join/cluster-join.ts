@@ -1,7 +1,7 @@
 /**
- * Joins a server to an existing cluster. It has the addresses dialled that it was given (PEERS), or
- * that mDNS finds, and asks one server that is in a cluster to admit it, until that succeeds. If
- * servers of several clusters answer, it asks none of them. It never creates a cluster: finding no
+ * Joins a server to an existing cluster. The server dials the addresses that it was given (PEERS),
+ * or that mDNS finds, and asks one member at a time for admission, until a member admits it. If
+ * members of several clusters answer, none is asked. A join never creates a cluster: finding no
  * server is no reason to.
  */
 
@@ -17,15 +17,19 @@ import type { JoinDeps } from './join-deps.js';
 /** How long admission may take, milliseconds. An election may be in progress. */
 const admissionMillisMax = 25_000;
 
-/** The first and the longest pause after a failed request, milliseconds. It doubles each time. */
+/** The first and the longest pause after a failed join request, milliseconds. The pause doubles
+ * each time. */
 const pauseMillisMin = 200;
 const pauseMillisMax = 2000;
 
-/** How long it waits for the other addresses after the first member has answered, milliseconds.
- * They may show a second cluster. A silent address delays the join by no more than this. */
+/**
+ * How long a join waits for the other addresses after the first member has answered, milliseconds.
+ * Their answers may show a second cluster. A silent address delays the join by no more than this.
+ */
 const secondAnswerMillisMax = 500;
 
-/** Most discovered addresses. Any host can announce false ones, so the newest stay. */
+/** The most discovered addresses that are kept. Any host can announce false addresses, so the
+ * oldest are dropped. */
 const discoveredMax = 256;
 
 /** What the last dial of an address found. */
@@ -34,7 +38,7 @@ interface Finding {
   /** `foreign`: another program, or a server that rejects the handshake. `waiting`: a server that
    * has no cluster either. */
   readonly kind: 'unreachable' | 'foreign' | 'waiting' | 'restored' | 'member';
-  /** One line. */
+  /** The result of the dial for operators, one line. */
   readonly text: string;
 }
 
@@ -45,18 +49,22 @@ type FoundMember = ClusterContact & ProbedServer;
 export type Joined = Extract<ControlMessage, { type: 'joined' }>;
 
 export interface ClusterJoinDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
-  /** A server answered at one of the addresses. It is called again in each round. */
+  /** Called for each server that has answered at one of the addresses, again in each round of
+   * dials. */
   readonly met: (peer: PeerId) => void;
-  /** Whether to ask this server, which is in a cluster, to admit ours. */
+  /** Whether the member that sent this handshake may be asked to admit this server. */
   readonly mayAsk: (handshake: Handshake) => boolean;
-  /** Writes this server's identity to the data directory, then calls back. It stays the same. */
+  /** Writes this server's identity to the data directory, so that it survives a restart, then calls
+   * `kept`. */
   readonly keepIdentity: (kept: () => void) => void;
-  /** `waitingFor` may have changed. It is called in each round. */
+  /** Called in each round of dials, because the text of `waitingFor` may have changed. */
   readonly changed: () => void;
-  /** A cluster admitted this server. */
+  /** Called when a cluster has admitted this server. */
   readonly joined: (joined: Joined) => void;
-  /** All addresses were dialled, and none leads to a cluster. It is called in each such round.
-   * @param isComplete whether all sources of seeds work */
+  /**
+   * Called in each round in which all addresses have been dialled, and none leads to a cluster.
+   * @param isComplete whether all sources of seed addresses, such as DNS, work
+   */
   readonly foundNone: (isComplete: boolean) => void;
 }
 
@@ -65,11 +73,13 @@ export class ClusterJoin implements Search {
   readonly #deps: ClusterJoinDeps;
   readonly #seeds: Seeds;
   readonly #discovered = new Set<string>();
-  /** Why the member at an address did not admit this server; null: it has not answered yet. */
+  /** Why the member at each address did not admit this server; null: the member was asked, and has
+   * not answered yet. */
   readonly #rejections = new Map<string, string | null>();
-  /** The number of join requests. Members are asked in turn: one may not reach its leader. */
+  /** The number of failed join requests. It sets the backoff, and rotates through the members,
+   * because a member may be unable to reach its leader. */
   #requests = 0;
-  /** When the first member answered, monotonic milliseconds; null: none answers. */
+  /** When the first member answered a dial, monotonic milliseconds; null: no member answers. */
   #foundAtMillis: number | null = null;
   /** When the next request may be sent, monotonic milliseconds. Infinite during a request. */
   #askAtMillis = 0;
@@ -115,7 +125,7 @@ export class ClusterJoin implements Search {
     if (!this.#isStopped) changed();
   }
 
-  /** One line: what it waits for. */
+  /** Describes in one line what the join waits for. */
   waitingFor(): string {
     if (this.addresses().length === 0) {
       if (this.#seeds.areGiven) return 'the addresses of its peers';
@@ -126,7 +136,7 @@ export class ClusterJoin implements Search {
     return `a cluster to join (${findings.join('; ')})`;
   }
 
-  /** What the operator must decide, one line; null: nothing. */
+  /** One line that asks the operator to choose a cluster for this server; null: no need to. */
   get question(): string | null {
     const clusters = oneOfEachCluster(this.#candidates());
     if (clusters.length < 2) return null;
@@ -134,7 +144,10 @@ export class ClusterJoin implements Search {
     return `a decision: this server may belong to ${clusters.length} clusters. ${advice}`;
   }
 
-  /** The last answer of each address, one line each. @param except the kind to leave out */
+  /**
+   * The result of the last dial of each address, one line each.
+   * @param except the kind of result to leave out
+   */
   findings(except?: Finding['kind']): readonly string[] {
     return this.#findings()
       .filter(({ kind }) => kind !== except)
@@ -151,8 +164,8 @@ export class ClusterJoin implements Search {
     return this.#hasFound('foreign');
   }
 
-  /** The name of the cluster at the addresses in PEERS, if it is not this server's. Null if there
-   * is no such cluster, or if the clusters there have several names. */
+  /** The name of the cluster at the addresses in PEERS, if it differs from this server's cluster
+   * name. Null if there is no such cluster, or if the clusters there have several names. */
   get otherClusterName(): string | null {
     const servers = this.#deps.prober.serversAt(this.#seeds.addresses, 'accepted', 'rejected');
     const names = servers.flatMap(({ handshake: { clusterId, clusterName, protocol } }) => {
@@ -223,7 +236,8 @@ export class ClusterJoin implements Search {
     const self = { peerId: transport.self, incarnation, name };
     const request = (ref: number) => ({ type: 'join', ref, member: self, machineVersion }) as const;
     const end = (result: ControlResult): void => this.#answered(member, result);
-    // The cluster may admit it and the answer get lost. Then the same server must ask again.
+    // The identity is written first. The cluster may admit this server and the answer get lost, and
+    // then the server must ask again with the same identity, even after a restart.
     keepIdentity(() => {
       const isSent = !this.#isStopped && requests.ask(peer, request, admissionMillisMax, end);
       if (!isSent) end({ type: 'disconnected' });

@@ -9,7 +9,8 @@ import type { Transport } from '../../transport/transport.js';
 import type { AddressProber } from '../discovery/address-prober.js';
 import type { ControlRequests, SendControl } from '../operator/control-requests.js';
 
-/** Each part picks what it uses. */
+/** The dependencies that the searches for servers and clusters share. Each search picks the fields
+ * that it uses. */
 export interface JoinDeps {
   readonly transport: Transport;
   readonly peers: Peers;

@@ -1,8 +1,9 @@
 /**
- * The active policy: this server's settings, overridden by those that the operator put into the
- * log. New settings are checked before they are proposed, together with the existing ones; the
- * machine checks only their form. Settings in the log that this version does not understand are
- * ignored but kept, so that servers of several versions can work together.
+ * The active membership policy: this server's settings, overridden by the settings that the
+ * operator put into the log. New settings are checked before they are proposed, together with the
+ * existing settings; the state machine checks only their form. Settings in the log that this
+ * version does not understand are ignored but kept, so that servers of several versions can work
+ * together.
  */
 
 import type { MemberStatus, PolicyRow } from '../../proto/client/client-messages.js';
@@ -24,12 +25,12 @@ import {
 /** The value that removes a setting from the log. */
 const resetValue = 'default';
 
-/** Settings that may be proposed, or why not, one line. */
+/** The policy settings that may be proposed, or one line that says why they are invalid. */
 export type ValidatedPolicy =
   | { readonly ok: true; readonly settings: readonly PolicySetting[] }
   | { readonly ok: false; readonly error: string };
 
-/** The policy of one server, according to its machine. */
+/** The membership policy that a server follows, given the settings in its state machine. */
 export class ActivePolicy {
   readonly #base: MembershipPolicy;
   readonly #state: () => PolicyState;
@@ -46,7 +47,7 @@ export class ActivePolicy {
     this.#policy = base;
   }
 
-  /** The policy to act on. */
+  /** The policy to act on: this server's settings, overridden by the settings in the log. */
   get policy(): MembershipPolicy {
     const state = this.#state();
     if (state !== this.#read) {
@@ -56,7 +57,8 @@ export class ActivePolicy {
     return this.#policy;
   }
 
-  /** All active settings, then those in the log that are ignored. */
+  /** Lists all active policy settings for operators, followed by the settings in the log that this
+   * server ignores. */
   report(): OperatorResponse<'getPolicy'> {
     const state = this.#state();
     const set = new Set(formatPolicy(readPolicy(textsOf(state.words))));
@@ -92,7 +94,8 @@ export class ActivePolicy {
     const policy = mergePolicy(this.#base, readPolicy(textsOf([...before, ...kept])));
     const errors = [...checkPolicy(policy), ...unknownNames(parsed.entry, members)];
     if (errors.length > 0) return { ok: false, error: errors.join('; ') };
-    // The log gets each value in one form: the machine reads `history-mib` only as a number.
+    // The log gets each value in its canonical form, because the state machine reads `history-mib`
+    // only as a plain number.
     const written = formatPolicy(parsed.entry).map(settingOf);
     const reported = settings.map(({ name }) => ({
       name,
@@ -101,8 +104,11 @@ export class ActivePolicy {
     return { ok: true, settings: reported };
   }
 
-  /** The server that checked the settings may have other defaults than this one. If they do not fit
-   * ours, they are applied to the common defaults. If they fit neither, they are ignored. */
+  /**
+   * Applies the settings from the log to this server's defaults. The server that validated the
+   * settings may have other defaults, so if the result is invalid, the settings are applied to the
+   * built-in defaults. If that is invalid too, they are ignored.
+   */
   #merged(texts: readonly string[]): MembershipPolicy {
     const entry = readPolicy(texts);
     for (const base of [this.#base, defaultPolicy]) {

@@ -1,8 +1,8 @@
 /**
  * The transfer of the leadership that this server has begun, for an operator or for the planner.
  *
- * Invariant: a leader accepts no commands during a transfer. So after one that failed, the planner
- * has to wait before it tries again, longer each time.
+ * Invariant: a leader accepts no commands during a transfer. So after a failed transfer, the
+ * membership planner has to wait before it tries again, longer each time.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -10,10 +10,11 @@ import type { MemberId, Term } from '../../raft/types.js';
 import type { Outcome } from '../../replica/api.js';
 import type { PartDeps } from '../../replica/part-deps.js';
 
-/** How long a transfer may take, milliseconds: catching up and one election. */
+/** How long a leadership transfer may take, milliseconds: catching up and one election. */
 const transferMillisMax = 5000;
 
-/** The wait after the first failure, and the longest one, milliseconds. */
+/** The backoff after the first failed leadership transfer, and the longest backoff,
+ * milliseconds. */
 const backoffMillis = { first: 500, most: 30_000 } as const;
 
 /** Receives the result of a request, once. */
@@ -44,12 +45,13 @@ export class LeaderTransfer {
     return this.#failures;
   }
 
-  /** Whether the last failure is too recent for another try. */
+  /** Whether the last failed transfer is too recent for another try. */
   get isBackingOff(): boolean {
     return this.#deps.clock.monotonicMillis() < this.#backoffUntil;
   }
 
-  /** Answers once another server leads. */
+  /** Starts a transfer of the leadership to member `to`. `answer` is called once another server
+   * leads, or the transfer has failed. */
   begin(to: MemberId, answer: Answer<string>): void {
     if (this.#open !== null) return answer({ ok: false, error: underWay });
     const { clock, refs, driver } = this.#deps;
@@ -58,30 +60,33 @@ export class LeaderTransfer {
     driver.input({ type: 'transfer', ref, to });
   }
 
-  /** This server was elected. */
+  /** Forgets earlier failures and the backoff. Called when this server is elected. */
   restart(): void {
     this.#failures = 0;
     this.#backoffUntil = Number.NEGATIVE_INFINITY;
   }
 
-  /** Another server leads. */
+  /** Ends the transfer in progress, if any, with success. Called when another server leads. */
   succeeded(name: string, term: Term): void {
     this.#end({ ok: true, value: leadsNow(name, term) });
   }
 
-  /** The core has rejected a request. @returns whether it was the transfer. */
+  /**
+   * Handles a request that the Raft core has rejected.
+   * @returns whether the request was the transfer in progress, which then fails
+   */
   rejected(ref: number, error: ErrorInfo): boolean {
     if (this.#open?.ref !== ref) return false;
     this.fail(error);
     return true;
   }
 
-  /** Once a tick. */
+  /** Fails the transfer in progress if its deadline has passed. Called once per Raft tick. */
   ticked(nowMillis: number): void {
     if (this.#open !== null && this.#open.deadline <= nowMillis) this.fail(tooSlow);
   }
 
-  /** Ends the transfer, if there is one. */
+  /** Ends the transfer in progress, if any, with an error, and starts the backoff. */
   fail(error: ErrorInfo): void {
     if (this.#open === null) return;
     const millis = Math.min(backoffMillis.first * 2 ** this.#failures, backoffMillis.most);
@@ -97,7 +102,8 @@ export class LeaderTransfer {
   }
 }
 
-/** The answer after a successful transfer, the same from every server. */
+/** The message for operators after a successful leadership transfer. Every server uses this
+ * text. */
 export function leadsNow(name: string, term: Term): string {
   return `${name} is the leader now, in term ${term}`;
 }

@@ -1,10 +1,11 @@
 /**
  * Measures on the leader how long each member has been healthy, silent, behind, or without
- * progress. It decides nothing: the planner receives these values as views.
+ * progress. The tracker decides nothing: the membership planner receives the values as
+ * `MemberView`s.
  *
- * Invariant: a pause of the leader does not count as silence of the others. Each look adds at most
- * a short step, however long ago the last one was. So a leader that was paused for a minute does
- * not find all members dead.
+ * Invariant: a pause of the leader does not count as silence of the others. Each observation adds
+ * at most a short step, however long ago the last observation was. So a leader that was paused for
+ * a minute does not find all members dead.
  */
 
 import type { Log } from '../../base/log.js';
@@ -29,10 +30,12 @@ import {
 } from './planner/plan.js';
 import type { MembershipPolicy } from './planner/policy.js';
 
-/** The most time that one look adds, milliseconds: five times the interval between looks. */
+/** The most time that one observation adds to a member's durations, milliseconds: five times the
+ * interval between observations. */
 const stepMillisMax = 500;
 
-/** Health as gossip reports it: the second witness of a death. */
+/** The members' health as gossip reports it. A member counts as dead only if gossip agrees with the
+ * leader's own Raft contact. */
 export interface HealthSource {
   health(peerId: string): GossipStatus;
   /** Whether this server runs on time and reaches others. If not, it declares no member dead. */
@@ -48,8 +51,10 @@ export interface MemberTrackerDeps {
   readonly policy: () => MembershipPolicy;
   /** Whether this server has a link to a peer. */
   readonly isLinked: (peerId: string) => boolean;
-  /** A count that changes while a member receives a snapshot; 0: it needs none.
-   * @default always 0 */
+  /**
+   * A byte count that changes while a member receives a snapshot; 0: the member needs no snapshot.
+   * @default always 0
+   */
   readonly snapshotBytes?: (id: MemberId) => number;
 }
 
@@ -60,10 +65,11 @@ interface Observation {
   silentForMillis: number;
   stalledForMillis: number;
   snapshotBytes: number;
-  /** The commit index at the last look at which it had kept up. */
+  /** The commit index at the last observation at which the member had kept up. The member is behind
+   * until it has stored this entry. */
   awaited: Index;
   behindForMillis: number;
-  /** It is dead or unhealthy, and that has been counted. */
+  /** Whether the member is dead or unhealthy, and this failure has already been counted. */
   isFailing: boolean;
 }
 
@@ -86,7 +92,8 @@ export class MemberTracker {
   readonly #self: MemberId;
   readonly #deps: MemberTrackerDeps;
   readonly #seen = new Map<MemberId, Observation>();
-  /** These outlast a term: a server that fails whenever it leads must wait longer each time. */
+  /** When each member recently failed or stopped leading. The times outlast a Raft term, because a
+   * server that fails whenever it leads must wait longer each time. */
   readonly #failures = new RecentEvents<MemberId>();
   #observedAt: number | null = null;
   #unwellForMillis = 0;
@@ -96,12 +103,15 @@ export class MemberTracker {
     this.#deps = deps;
   }
 
-  /** See `PlannerInput`. */
+  /** How much longer this leader's local health has lately been bad than good, milliseconds. */
   get unwellForMillis(): number {
     return this.#unwellForMillis;
   }
 
-  /** This server begins a new term as leader. @param former the leader before it. */
+  /**
+   * Resets the measurements when this server begins a new term as leader.
+   * @param former the previous leader, whose loss of the leadership counts as a failure
+   */
   restart(former: MemberId, nowMillis: number): void {
     this.#seen.clear();
     this.#observedAt = null;
@@ -109,7 +119,7 @@ export class MemberTracker {
     this.#failures.add(former, nowMillis);
   }
 
-  /** Takes in the core's view. */
+  /** Updates each member's durations from the Raft core's replication progress. */
   observe(status: CoreStatus, nowMillis: number): void {
     const { gossip, policy } = this.#deps;
     const step = Math.min(stepMillisMax, nowMillis - (this.#observedAt ?? nowMillis));
@@ -138,21 +148,23 @@ export class MemberTracker {
     seen.healthyForMillis = recentlyActive && seen.alive ? seen.healthyForMillis + step : 0;
     seen.alive = recentlyActive;
     seen.silentForMillis = recentlyActive ? 0 : seen.silentForMillis + step;
-    // Silence counts by itself: a member that has just returned is neither behind nor stuck.
+    // Silence is measured separately, so a member that has just returned is neither behind nor
+    // stuck.
     const isBehind = recentlyActive && (isFull || match < seen.awaited);
     seen.behindForMillis = isBehind ? seen.behindForMillis + step : 0;
     if (!isBehind) seen.awaited = commit;
     const hasCaughtUp = match >= id && lastIndex - match <= this.#deps.policy().lagEntriesMax;
     const snapshotBytes = this.#deps.snapshotBytes?.(id) ?? 0;
     const hasMoved = match !== seen.match || snapshotBytes !== seen.snapshotBytes;
-    // A member with a full disk continues by itself once it has space.
+    // A member with a full disk is not stalled, because it continues by itself once it has space.
     const isStalled = recentlyActive && !hasCaughtUp && !hasMoved && !isFull;
     seen.stalledForMillis = isStalled ? seen.stalledForMillis + step : 0;
     seen.snapshotBytes = snapshotBytes;
     seen.match = match;
   }
 
-  /** Takes in the planner's verdicts: counts new failures. A member that lags is not healthy. */
+  /** Counts a failure for each member that the planner's rules newly find dead or unhealthy. Also
+   * restarts the healthy time of members that lag. */
   countFailures(input: PlannerInput, nowMillis: number): void {
     for (const [id, seen] of this.#seen) {
       const isFailing = isDead(input, id) || problemOf(input, id) !== null;
@@ -162,7 +174,8 @@ export class MemberTracker {
     }
   }
 
-  /** The views of all members. Their durations are those of the last look. */
+  /** What the leader knows about each member, for the planner. The durations are as of the last
+   * call of `observe`. */
   views(status: CoreStatus, nowMillis: number): ReadonlyMap<MemberId, MemberView> {
     const { gossip } = this.#deps;
     const views = new Map<MemberId, MemberView>();
@@ -171,7 +184,8 @@ export class MemberTracker {
       if (progress === undefined) continue;
       const seen = this.#seen.get(id) ?? unseen;
       const { update, deadForMillis } = gossip.health(peerId);
-      // Field by field: ten times a second for each member, and a spread costs ten times as much.
+      // The fields are copied one by one: this runs ten times a second for each member, and an
+      // object spread costs ten times as much.
       views.set(id, {
         update,
         deadForMillis,
@@ -190,10 +204,12 @@ export class MemberTracker {
   }
 
   #progressOf(status: CoreStatus, id: MemberId, peerId: string): Progress | undefined {
-    // The followers can commit an entry that the leader's own disk does not have yet.
+    // The leader's own progress is what it has persisted: the followers can commit an entry that
+    // the leader's disk does not have yet.
     if (id === this.#self) return { match: status.persisted, recentlyActive: true };
     const progress = status.progress.get(id);
-    // The core waits for an election timeout in ticks, which on a busy leader takes many seconds.
+    // The Raft core marks a member inactive only after an election timeout in ticks, which on a
+    // busy leader takes many seconds. A lost link and a death in gossip show it sooner.
     const isDown =
       !this.#deps.isLinked(peerId) && this.#deps.gossip.health(peerId).update === 'dead';
     return progress && isDown ? { match: progress.match, recentlyActive: false } : progress;
@@ -215,7 +231,7 @@ export class HealthReporter {
     this.#log = log;
   }
 
-  /** Logs what has changed. */
+  /** Logs the changes in the members' health since the last call. */
   report(input: PlannerInput): void {
     const { configuration } = input;
     for (const { id } of configuration.members) {

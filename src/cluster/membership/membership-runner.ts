@@ -1,10 +1,10 @@
 /**
  * Carries out membership changes on the leader: joins, removals, drains, leadership transfers, and
- * the plans of cluster/membership/planner. Every change is conditional on the configuration it was planned
- * from, and only one is in progress at a time.
+ * the plans of the planner (planner/planner.ts). Every change is conditional on the configuration
+ * that it was planned from, and only one change is in progress at a time.
  *
  * Invariant: a server receives its member id only when the entry that admits it is committed and
- * applied here. So it keeps that id, whatever happens to this leader.
+ * applied here. So the server keeps that id, whatever happens to this leader.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -47,14 +47,15 @@ import { explainMember, unknownMember } from './planner/why.js';
 /** How often the leader checks whether a change is needed, milliseconds. */
 const planEveryMillis = 100;
 
-/** After this many failed transfers, others no longer wait for a leader to hand over. */
+/** After this many failed leadership transfers, `isHandingOver` is false, so that other work no
+ * longer waits for this leader to hand over. */
 const transferFailuresMax = 3;
 
 interface Current {
   readonly ref: number;
   readonly cause: Join | MemberRequest | null;
   readonly what: string;
-  /** The log index of the change; 0 until the core has accepted it. */
+  /** The log index of the configuration change; 0 until the Raft core has accepted the change. */
   index: Index;
 }
 
@@ -62,7 +63,7 @@ export interface MembershipDeps
   extends PartDeps<'clock' | 'log' | 'refs' | 'core'>,
     MemberTrackerDeps {
   readonly driver: Driver;
-  /** Removed members, by name, for `why`. */
+  /** The removed members, so that `why` can tell an operator which log entry removed a server. */
   readonly tombstones: () => readonly { readonly name: string; readonly removedAtIndex: Index }[];
 }
 
@@ -74,16 +75,19 @@ export class MembershipRunner {
   #leadingSince = 0;
   #plannedAt = Number.NEGATIVE_INFINITY;
   #configuration: Configuration;
-  /** The last leader that was not this server. */
+  /** The last leader that was not this server; `noMember`: none since this server's election. */
   #otherLeader: MemberId = noMember;
   readonly #tracker: MemberTracker;
   readonly #healthReporter: HealthReporter;
-  /** The requests that wait for their turn. Joins are served in order. Another request that has to
-   * wait goes to the back. Every request is answered once: when it is done or rejected, at its
-   * deadline, or when this server stops leading. */
+  /**
+   * The waiting join requests, which are served in order. In `#requests`, a removal or a drain that
+   * has to wait goes to the back. Every request is answered once: when it is done or rejected, at
+   * its deadline, or when this server stops leading.
+   */
   #joins: Join[] = [];
   #requests: MemberRequest[] = [];
-  /** How often each member was to be undrained. That ends the drains which were asked before. */
+  /** How many undrain requests each member has had. A drain in progress ends when the count
+   * changes, so that it cannot undo a later undrain. */
   readonly #undrains = new Map<MemberId, number>();
   #current: Current | null = null;
   readonly #transfer: LeaderTransfer;
@@ -98,13 +102,14 @@ export class MembershipRunner {
     this.#healthReporter = new HealthReporter(deps.log);
   }
 
-  /** Adds a server as a learner. Answers its member id once that is committed. */
+  /** Adds a server as a learner. Answers with its member id once the admission is committed. */
   join(joiningServer: JoiningServer, answer: Answer<MemberId>): void {
     const known = this.#configuration.members.find(
       (member) =>
         member.peerId === joiningServer.peerId && member.incarnation === joiningServer.incarnation,
     );
-    // It was admitted before, and the answer got lost: answer the same again.
+    // The server was admitted before, and the answer got lost. It must get the same member id
+    // again.
     if (known !== undefined && this.#deps.core.status().applied >= known.id) {
       return answer({ ok: true, value: known.id });
     }
@@ -112,20 +117,23 @@ export class MembershipRunner {
   }
 
   /**
-   * Removes a member; answers once the configuration without it is committed. A leader transfers
-   * its leadership first. `NOT_LEADER` then means: repeat the request at the new leader.
+   * Removes a member; answers once the configuration without the member is committed. If the member
+   * is the leader, it transfers its leadership first. `NOT_LEADER` then means: repeat the request
+   * at the new leader.
    * @param force accepts fewer voters than the minimum.
    */
   remove(member: MemberId, force: boolean, answer: Answer<string>): void {
     this.#requestRemoval({ member, why: 'removed by the operator', force }, answer);
   }
 
-  /** Like `remove`, but at the member's own request, and never by force. */
+  /** Removes a member at its own request. Unlike `remove`, this never goes below the minimum of
+   * voters. */
   leave(member: MemberId, answer: Answer<string>): void {
     this.#requestRemoval({ member, why: 'leaves at its own request', force: false }, answer);
   }
 
-  /** Drains a member; answers when it may stop. `NOT_LEADER` means: repeat it at the new leader. */
+  /** Drains a member for maintenance, and answers when the member may stop. `NOT_LEADER` means:
+   * repeat the request at the new leader. */
   drain(member: MemberId, answer: Answer<string>): void {
     const undrains = this.#undrains.get(member);
     const step = (input: PlannerInput): RequestStep =>
@@ -135,13 +143,17 @@ export class MembershipRunner {
     this.#enqueue({ kind: 'drain', member, answer, step });
   }
 
-  /** Undoes a drain. */
+  /** Puts a drained member back into service. */
   undrain(member: MemberId, answer: Answer<string>): void {
     this.#undrains.set(member, (this.#undrains.get(member) ?? 0) + 1);
     this.#enqueue({ kind: 'drain', member, answer, step: (input) => planUndrain(input, member) });
   }
 
-  /** Whether these members, and all in a zone, may stop now. @param zone empty: none. */
+  /**
+   * Whether the named members, and all members in a zone, may stop now without costing the
+   * majority.
+   * @param zone empty: no zone
+   */
   canStop(named: readonly MemberId[], zone: string): Outcome<OperatorResponse<'canStop'>> {
     const status = this.#deps.core.status();
     const configuration = { ...status.configuration, votersOutgoing: status.votersOutgoing };
@@ -154,20 +166,23 @@ export class MembershipRunner {
     }
     const stopping = [...new Set([...named, ...inZone])];
     const names = namesOf(configuration, stopping);
-    // A member whose record has not arrived may be in that zone too.
+    // A member whose gossip record has not arrived may be in the zone too, so it counts as
+    // stopping.
     const unknown = [...members.keys()].filter((id) => members.get(id)?.report === null);
     const error = whyNotStop(input, zone === '' ? stopping : [...stopping, ...unknown]);
     const verdict = error === null ? 'can stop: a majority remains' : `cannot stop now: ${error}`;
     return { ok: true, value: { canStop: error === null, message: `${names} ${verdict}` } };
   }
 
-  /** Transfers leadership to `to` (`noMember`: the best follower); answers once another leads. */
+  /** Transfers the leadership to member `to` (`noMember`: the best follower). Answers once another
+   * server leads, or the transfer has failed. */
   transfer(to: MemberId, answer: Answer<string>): void {
     const best = (): MemberId | undefined => successorOf(this.#input(this.#deps.core.status()));
     this.#transfer.begin(to === noMember ? (best() ?? noMember) : to, answer);
   }
 
-  /** Why a member could not keep the leadership, as the rest of a sentence; null: it could. */
+  /** Why a member could not keep the leadership, as a phrase that follows its name, such as "has no
+   * vote"; null: it could. */
   whyNotLeader(id: MemberId): string | null {
     if (!this.#configuration.voters.includes(id)) return 'has no vote';
     return lastingObstacleOf(this.#input(this.#deps.core.status()), id);
@@ -180,7 +195,8 @@ export class MembershipRunner {
     return handOver(input)?.kind === 'transfer';
   }
 
-  /** The members that the leader does not count on. Empty on other servers. */
+  /** The members that the leader does not count on, each with its problem. Empty unless this server
+   * leads. */
   unhealthy(): MemberRecord['unhealthy'] {
     if (!this.#leading) return [];
     const input = this.#input(this.#deps.core.status());
@@ -203,12 +219,12 @@ export class MembershipRunner {
     return this.#leading;
   }
 
-  /** Whether a change is in progress, or a server waits to join. */
+  /** Whether a membership change is in progress, or a server waits to join. */
   get isChanging(): boolean {
     return this.#current !== null || this.#joins.length > 0;
   }
 
-  /** What the planner would do now, and why. */
+  /** What the membership planner would do now, and why. */
   explain(): Omit<PlanReport, 'lags'> {
     const status = this.#deps.core.status();
     const { term, configurationIndex } = status;
@@ -218,7 +234,8 @@ export class MembershipRunner {
   /** What a member or a joining server waits for. @param named a name or a member id. */
   why(named: string): WhyReport {
     const input = this.#input(this.#deps.core.status());
-    // If two have this name, the newer one is meant: it is the one that is still needed.
+    // If two members have this name, the newer member is meant, because that member is still
+    // needed.
     const found = membersMeantBy(named, input.configuration.members);
     const member = 'code' in found ? undefined : found.at(-1);
     if (member !== undefined) {
@@ -244,7 +261,8 @@ export class MembershipRunner {
 
   /** Rejects all waiting requests. */
   stop(error: ErrorInfo): void {
-    // STOPPING says that nothing was done, but the next leader may commit what was proposed.
+    // STOPPING would tell the caller that nothing was done, but the next leader may still commit a
+    // change that was proposed.
     this.#rejectChanges(error.code === 'STOPPING' ? { ...error, code: 'LEADER_CHANGED' } : error);
     this.#transfer.fail(error);
   }
@@ -266,7 +284,8 @@ export class MembershipRunner {
     this.#leading = leading;
   }
 
-  /** A new configuration is in the log, and so it is active. */
+  /** Takes a new configuration. In Raft it is active as soon as it is in the log, even
+   * uncommitted. */
   configured(configuration: Configuration): void {
     this.#configuration = configuration;
   }
@@ -284,7 +303,8 @@ export class MembershipRunner {
     return true;
   }
 
-  /** A configuration entry is committed and applied. */
+  /** Completes the change in progress, once its final configuration entry is committed and
+   * applied. */
   configurationApplied(index: Index, configuration: Configuration): void {
     const current = this.#current;
     if (current === null || current.index === 0 || index < current.index) return;
@@ -294,7 +314,8 @@ export class MembershipRunner {
     if (cause?.kind === 'join') cause.answer({ ok: true, value: current.index });
     if (cause === null || cause.kind === 'join') return;
     if (configuration.members.some(({ id }) => id === cause.member)) {
-      // That was only the first step. The next one follows before the planner looks again.
+      // The member is still in the configuration, so the request needs another step. It goes to the
+      // front of the queue, so that it continues before the planner makes a change of its own.
       this.#requests.unshift({ ...cause, waitsFor: 'the first step is done' });
       this.#plannedAt = Number.NEGATIVE_INFINITY;
     } else {
@@ -302,7 +323,7 @@ export class MembershipRunner {
     }
   }
 
-  /** Once a tick. */
+  /** Expires requests and, on the leader, starts the next change. Called once per Raft tick. */
   ticked(): void {
     const now = this.#deps.clock.monotonicMillis();
     this.#transfer.ticked(now);
@@ -329,7 +350,7 @@ export class MembershipRunner {
       request.answer({ ok: false, error: tooManyWaiting });
     } else if (request.kind === 'join') this.#joins.push(request);
     else this.#requests.push(request);
-    // The next tick handles it, and does not wait for the planner's pace.
+    // The next tick handles the request, without waiting for `planEveryMillis` to pass.
     this.#plannedAt = Number.NEGATIVE_INFINITY;
   }
 
@@ -351,7 +372,7 @@ export class MembershipRunner {
     }
   }
 
-  /** Why the leader cannot change anything now; null: it can. */
+  /** Why no membership change can start now; null: a change can start. */
   #busy(status: CoreStatus): string | null {
     if (!this.#leading) return 'this server is not the leader';
     if (this.#current !== null) return `a change is in progress: ${this.#current.what}`;
@@ -390,8 +411,8 @@ export class MembershipRunner {
     if (wanted.kind === 'change') {
       this.#propose(status, wanted.changes, wanted.reason, null);
     } else if (wanted.kind === 'transfer') {
-      // A new leader would begin to wait for a standby again. If it is the one to be removed, it
-      // would then hand over again, and so on for ever.
+      // No transfer while a removal waits: a new leader would begin to wait for a standby again. If
+      // that leader is the member to be removed, it would hand over again, and so on for ever.
       if (!this.#requests.some(({ kind }) => kind === 'removal')) this.#handOver(status, wanted);
     } else if (wanted.rule !== this.#lastRule) {
       this.#deps.log.debug({ rule: wanted.rule }, 'no membership change');
@@ -399,7 +420,10 @@ export class MembershipRunner {
     }
   }
 
-  /** Rejects the servers whose names are taken. @returns the first one that may be admitted now */
+  /**
+   * Rejects the waiting join requests whose names are taken.
+   * @returns the first request that may be admitted now, which leaves the queue
+   */
   #nextJoin(input: PlannerInput): Join | undefined {
     const withName = (status: string): Join[] =>
       this.#joins.filter(({ joiningServer }) => nameStatus(input, joiningServer) === status);
@@ -415,11 +439,12 @@ export class MembershipRunner {
     return next;
   }
 
-  /** Carries out a transfer of the planner. */
+  /** Carries out a leadership transfer that the planner has decided on. */
   #handOver(status: CoreStatus, { to, reason }: WantedTransfer): void {
     const { driver, refs, log } = this.#deps;
-    // An entry without changes puts the reason into the history. The transfer brings it to the
-    // successor, and does not wait for its commit: this server's disk may hang.
+    // A configuration entry without changes puts the reason into the membership history. The
+    // transfer replicates the entry to the successor, and does not wait for its commit, because
+    // this server's disk may hang.
     if (this.#transfer.failures === 0) {
       driver.change({ ref: refs.next(), expected: status.configurationIndex, reason, changes: [] });
     }
@@ -429,7 +454,7 @@ export class MembershipRunner {
     });
   }
 
-  /** Takes the next step of a request. Returns false if it has to wait. */
+  /** Takes the next step of a removal or a drain. Returns false if the request has to wait. */
   #stepNow(input: PlannerInput, status: CoreStatus, request: MemberRequest): boolean {
     const { member, answer } = request;
     if (!input.configuration.members.some(({ id }) => id === member)) {
@@ -455,7 +480,8 @@ export class MembershipRunner {
         return false;
       case 'rest': {
         const what = request.kind === 'drain' ? 'drained' : 'removed';
-        // An earlier step may have drained it, perhaps at another leader.
+        // An earlier step may have drained the member, perhaps at another leader. The operator must
+        // learn that it stays drained.
         const mark = isDrained(input, member) ? '; it stays drained until members undrain' : '';
         const message = `${this.nameOf(member)} cannot be ${what} now: ${step.rule}${mark}`;
         answer({ ok: false, error: { code: 'CHANGE_REFUSED', message } });
@@ -487,7 +513,8 @@ export class MembershipRunner {
     const waiting = [...this.#joins.splice(0), ...this.#requests.splice(0), this.#current?.cause];
     this.#current = null;
     for (const request of waiting) {
-      // A drain can be repeated without harm. The removal of this server needs a new leader anyway.
+      // The caller is told to repeat a drain, which is harmless, and the removal of this server,
+      // which needs a new leader anyway.
       const isOwn = request?.kind === 'removal' && request.member === this.#self;
       const isRepeated = (request?.kind === 'drain' || isOwn) && error.code === 'LEADER_CHANGED';
       request?.answer({ ok: false, error: isRepeated ? handedOver : error });
@@ -501,38 +528,43 @@ export class MembershipRunner {
   }
 }
 
-/** The caller finds the new leader, and repeats the request there. */
+/** The error that makes the caller find the new leader, and repeat the request there. */
 const handedOver: ErrorInfo = { code: 'NOT_LEADER', message: 'another member is the leader now' };
 
-/** Whether few enough learners are catching up. One that has died or has a full disk must
- * not keep others out. Nor must a slow read replica: it counts only until it has stored its own
- * admission, or is unhealthy. */
+/**
+ * Whether few enough learners are catching up for another server to join. A learner that has died
+ * or has a full disk does not count, so that it cannot keep others out. A read replica counts only
+ * until it has stored its own admission, or is unhealthy.
+ */
 function hasRoomToJoin(input: PlannerInput): boolean {
   const { configuration, members, policy } = input;
   const catchingUp = configuration.learners.filter((id) => {
     const view = members.get(id);
     if (view?.alive !== true || view.report?.disk === 'full') return false;
     if (isReplica(input, id)) return view.matchIndex < id && problemOf(input, id) === null;
-    // It copies nothing, and is not evicted while it is so close to the end of the log.
+    // An unhealthy learner near the end of the log copies nothing, and is not evicted there, so it
+    // would block joins for ever.
     if (isNearEnd(input, id) && problemOf(input, id) !== null) return false;
     return !hasCaughtUp(input, id) || view.healthyForMillis < policy.stabilisationMillis;
   });
   return catchingUp.length < policy.learnersCatchingUpMax;
 }
 
-/** The maximum number of requests that wait for their turn. */
+/** The maximum number of membership requests that may be queued. */
 const waitingMax = 64;
 
-/** How long a request may wait for its turn and its commit, milliseconds. */
+/** How long a membership request may wait in the queue before it fails, milliseconds. */
 const changeMillisMax = 20_000;
 
-/** A server that asks to join. It has no id yet, because that comes from the log. */
+/** A server that asks to join. It has no member id yet: the id is the log index of its
+ * admission. */
 export type JoiningServer = Omit<MemberInfo, 'id'>;
 
 interface Waiting<T> {
   readonly answer: Answer<T>;
   readonly deadline: number;
-  /** Why it was put back last, in one line. */
+  /** Why the request last had to go back into the queue, one line. Shown if the request times
+   * out. */
   readonly waitsFor?: string;
 }
 
@@ -542,7 +574,7 @@ interface Join extends Waiting<MemberId> {
   readonly joiningServer: JoiningServer;
 }
 
-/** A request to remove a member, to drain it or to undo that. It may take several changes. */
+/** A request to remove, drain or undrain a member. It may take several configuration changes. */
 interface MemberRequest extends Waiting<string> {
   readonly kind: 'removal' | 'drain';
   readonly member: MemberId;

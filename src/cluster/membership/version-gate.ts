@@ -1,7 +1,7 @@
 /**
- * Keeps commands newer than the active machine version out of the log, and servers that are too old
- * out of the cluster. While this server leads, it activates a newer version once every member
- * supports it (cluster/membership/planner/versions).
+ * Keeps commands newer than the active state machine version out of the log, and servers that are
+ * too old out of the cluster. While this server leads, the gate activates a newer version once
+ * every member supports it (planner/versions.ts).
  *
  * Invariant: a command is in the log only after the entry that activated its version. That entry is
  * proposed only if every member of the configuration has reported that it supports the version.
@@ -25,16 +25,19 @@ const retryAfterMillis = 500;
 export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
   readonly machine: Pick<Machine, 'version'>;
   readonly gossip: RecordSource;
-  /** Whether the set of members is about to change: a new one may be older. */
+  /** Whether the set of members is about to change. No version is activated meanwhile, because a
+   * new member may be too old for it. */
   readonly isChanging: () => boolean;
 }
 
-/** The gate of one server. */
+/** Rejects commands and joining servers that do not fit the active version of the state machine,
+ * and activates newer versions. */
 export class VersionGate {
   readonly #versions: MachineVersions;
   readonly #deps: VersionGateDeps;
   #checkAt = Number.NEGATIVE_INFINITY;
-  /** The version that this server has proposed to activate; 0: none. */
+  /** The state machine version that this server has proposed to activate; 0: no proposal is
+   * open. */
   #raising = 0;
 
   constructor(versions: MachineVersions, deps: VersionGateDeps) {
@@ -45,7 +48,8 @@ export class VersionGate {
   /** Why this command may not enter the log now; null: it may. */
   error(command: Uint8Array): ErrorInfo | null {
     const { version } = this.#deps.machine;
-    // The usual case: the newest version of this program is active.
+    // In the usual case this program's newest version is active, and the command need not be
+    // decoded.
     if (version >= this.#versions.newest) return null;
     const needed = this.#neededBy(command);
     if (needed <= version) return null;
@@ -64,12 +68,13 @@ export class VersionGate {
     return { code: 'WRONG_CLUSTER', message };
   }
 
-  /** For operators: the active version, and what a newer one waits for. */
+  /** For operators: the active state machine version, and the members that a newer version waits
+   * for. */
   status(): { readonly version: number; readonly waitsFor: string | null } {
     return { version: this.#deps.machine.version, waitsFor: whyNotNewer(this.#outlook()) };
   }
 
-  /** Which versions the members support, as far as this server has heard. */
+  /** Which state machine versions the members support, according to their gossip records. */
   #outlook(): VersionOutlook {
     const { core, machine, gossip } = this.#deps;
     const members = core.status().configuration.members.map(({ name, peerId }) => {
@@ -78,7 +83,8 @@ export class VersionGate {
     return versionOutlook(machine.version, members);
   }
 
-  /** Once a tick. */
+  /** On the leader, activates a newer state machine version if all members support it. Called once
+   * per Raft tick. */
   ticked(): void {
     const { clock, core, machine, isChanging } = this.#deps;
     if (machine.version >= this.#versions.newest || this.#raising > 0) return;

@@ -38,7 +38,8 @@ export class ControlRequests {
     this.#deps = { clock, refs, send };
   }
 
-  /** Sends a request. False: it could not be sent, and `end` is not called. */
+  /** Sends a request to a peer, and calls `end` with its result. Returns false, and never calls
+   * `end`, if the request could not be sent. */
   ask(
     peer: PeerId,
     request: (ref: number) => ControlMessage,

@@ -1,7 +1,7 @@
 /**
- * The control channel between servers. It brings join requests and operators' requests to the
- * leader and returns the answers, asks members about themselves, exchanges addresses, and notifies
- * removed servers. These messages are rare. Only a change of leader causes a retry.
+ * The control channel between servers. The channel brings join requests and operators' requests to
+ * the leader and returns the answers, asks members about themselves, exchanges addresses, and
+ * notifies removed servers. These messages are rare. Only a change of leader causes a retry.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -33,7 +33,8 @@ import { executeAsLeader } from './leader-operations.js';
 /** How long the leader may take to answer a forwarded request, milliseconds. */
 const answerMillisMax = 22_000;
 
-/** How long a member may take to answer for itself, milliseconds. */
+/** How long a member may take to answer a request about itself, such as for its load,
+ * milliseconds. */
 const memberMillisMax = 2000;
 
 /** How long a request waits for a leader, and how often it checks for one, milliseconds. */
@@ -41,22 +42,24 @@ const leaderMillisMax = 3000;
 const leaderPollMillis = 50;
 
 export interface ControlDeps {
-  /** See `UnusedCluster.isAboutToGiveUp`. */
+  /** Whether this server is about to give up its unused cluster for another. It then admits no new
+   * server (`UnusedCluster.isAboutToGiveUp`). */
   readonly isAboutToGiveUp: () => boolean;
   readonly clock: Clock;
   readonly transport: Transport;
   readonly peers: Peers;
   readonly refs: Refs;
-  /** Null while this server is in no cluster. */
+  /** Returns this server's member; null while the server is in no cluster. */
   readonly member: () => Member | null;
   /** Receives messages between bootstrap members. */
   readonly bootstrap: (peer: PeerId, message: BootstrapMessage) => void;
-  /** The answer for a server that looks for a cluster, and has these PEERS. */
+  /** Answers the discovery query of a server that looks for a cluster. `seeds` are that server's
+   * PEERS. */
   readonly answerDiscovery: (
     peer: PeerId,
     seeds: readonly string[],
   ) => Promise<DiscoveryReply['answer']>;
-  /** Another member reports that this server was removed by entry `index`. */
+  /** Called when another member reports that log entry `index` has removed this server. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
 }
 
@@ -70,10 +73,12 @@ type MemberRequest = Extract<ControlMessage, { type: 'memberRequest' }>;
 type LeaderRequest = Extract<ControlMessage, { type: 'leaderRequest' }>;
 type Removed = Extract<ControlMessage, { type: 'removed' }>;
 
-/** The control messages of one server. */
+/** Sends and handles a server's control messages: joins, operators' requests, addresses and
+ * removals. */
 export class Control {
   readonly requests: ControlRequests;
-  /** See `ReplicaApi.onMemberRequest`. */
+  /** The handlers of requests that other members send to this server about itself, by name
+   * (`ReplicaApi.onMemberRequest`). */
   readonly memberMethods = new Map<string, (request: Uint8Array) => Uint8Array>();
   readonly #deps: ControlDeps;
   #stopped = false;
@@ -100,8 +105,11 @@ export class Control {
     this.send(peer, { type: 'peers', peers: this.#deps.peers.addressesOfMembers() });
   }
 
-  /** A linked peer repeats its handshake when it has become a member. It may have been removed
-   * since, and nobody else would tell it. */
+  /**
+   * Tells a peer that has repeated its handshake if it was removed. A linked peer repeats its
+   * handshake when it has become a member. It may have been removed since, and nobody else would
+   * tell it.
+   */
   handshakeRepeated(peer: PeerId): void {
     this.#isReportedRemoved(peer);
   }
@@ -110,7 +118,7 @@ export class Control {
     this.requests.linkDown(peer);
   }
 
-  /** Takes a frame. @throws WireError for bytes that are no message. */
+  /** Handles a frame of the control channel. @throws WireError for bytes that are no message. */
   frame(peer: PeerId, frame: Uint8Array): void {
     const decoded = decodeControl(frame);
     const message = this.#deps.peers.isOnThisHost(peer) ? decoded : controlForRemote(decoded);
@@ -140,7 +148,8 @@ export class Control {
     }
   }
 
-  /** Answers a request that needs a member. */
+  /** Answers a join request or a forwarded operator's request. Both are rejected while this server
+   * is in no cluster. */
   #query(peer: PeerId, message: JoinRequest | LeaderRequest): void {
     const { ref } = message;
     const member = this.#deps.member();
@@ -149,7 +158,7 @@ export class Control {
     else this.#answerAsLeader(member, peer, message);
   }
 
-  /** A configuration is committed: notifies the servers that it removed. */
+  /** Notifies the servers that the committed configuration at this log index has removed. */
   configured(index: Index): void {
     for (const tombstone of this.#tombstones()) {
       if (tombstone.removedAtIndex === index) this.#reportRemoved(tombstone);
@@ -158,8 +167,8 @@ export class Control {
 
   // ---- operators' requests ----
 
-  /** Executes a request, here or through the leader. If the leader transfers its leadership
-   * instead, the request is repeated at the next leader. */
+  /** Executes an operator's request, here or through the leader. If the leader transfers its
+   * leadership instead, the request is repeated at the next leader. */
   administer<Method extends LeaderMethod>(
     request: OperatorRequest<Method>,
     answer: OperatorAnswer<Method>,
@@ -177,7 +186,8 @@ export class Control {
     attempt(clock.monotonicMillis() + leaderMillisMax, answer);
   }
 
-  /** Waits for a leader until `giveUpAt`, and has it execute the request. */
+  /** Waits for a leader until `giveUpAt` (monotonic milliseconds), and has the leader execute the
+   * request. */
   #administerBy<Method extends LeaderMethod>(
     request: OperatorRequest<Method>,
     giveUpAt: number,
@@ -196,7 +206,7 @@ export class Control {
     this.#deps.clock.after(leaderPollMillis, () => this.#administerBy(request, giveUpAt, answer));
   }
 
-  /** Sends a request to the leader; false when it could not be sent. */
+  /** Sends an operator's request to the leader; returns false if the request could not be sent. */
   #forward<Method extends LeaderMethod>(
     peer: PeerId,
     asked: OperatorRequest<Method>,
@@ -214,7 +224,8 @@ export class Control {
 
   #answerAsLeader(member: Member, peer: PeerId, { ref, method, request }: LeaderRequest): void {
     const reject = this.#rejecter(peer, ref);
-    // Only servers of this cluster forward requests, each to the leader that it knows.
+    // Forwarded requests are taken only from servers of this cluster. The sender's idea of the
+    // leader may be outdated.
     if (this.#deps.peers.peerHandshake(peer)?.clusterId !== member.identity.clusterId) return;
     if (member.core.status().role !== 'leader') return reject(notLeader);
     executeAsLeader(member, operatorCodec.decodeRequest(method, request), (outcome) => {
@@ -227,7 +238,7 @@ export class Control {
 
   // ---- requests that each member answers for itself ----
 
-  /** See `ReplicaApi.askMember`. */
+  /** Sends a request to another member, which answers for itself (`ReplicaApi.askMember`). */
   askMember(...[member, name, request, answer]: Parameters<ReplicaApi['askMember']>): void {
     const fail = (error: ErrorInfo): void => answer({ ok: false, error });
     const peer = this.#deps.peers.peerOf(member);
@@ -241,7 +252,8 @@ export class Control {
     if (!isSent) fail(noLink);
   }
 
-  /** Servers that are no members have links too, and must learn nothing of the clients. */
+  /** Answers a peer's request about this server, but only if the peer is a member. Other servers
+   * have links too, and must learn nothing about the clients. */
   #answerMember(peer: PeerId, { ref, name, request }: MemberRequest): void {
     const members = this.#deps.member()?.core.configuration.members ?? [];
     const serve = this.memberMethods.get(name);
@@ -270,7 +282,7 @@ export class Control {
   #admit(member: Member, peer: PeerId, request: JoinRequest): void {
     const { ref, member: joiningServer, machineVersion } = request;
     const peerHandshake = this.#deps.peers.peerHandshake(peer);
-    // A join request comes from the new server itself, or through a member of this cluster.
+    // A join request must come from the new server itself, or through a member of this cluster.
     const trusted =
       peer === joiningServer.peerId || peerHandshake?.clusterId === member.identity.clusterId;
     if (!trusted) return;
@@ -280,8 +292,9 @@ export class Control {
     if (problem !== null) return reject(problem);
     member.membership.join(joiningServer, (outcome) => {
       if (!outcome.ok) return reject(outcome.error);
-      // Checked after the admission is applied, because `giveUp` may have been just before it in
-      // the log. The new server would become a member of a cluster whose leader deletes its log.
+      // This is checked after the admission is applied, because the command `giveUp` may be just
+      // before the admission in the log. The new server would otherwise become a member of a
+      // cluster whose leader deletes its log.
       if (member.machine.stage === 'givenUp') return reject(givenUpError);
       this.send(peer, {
         type: 'joined',
@@ -302,7 +315,8 @@ export class Control {
     return (error) => void this.send(peer, { type: 'rejected', ref, error });
   }
 
-  /** Sends a request; false when it could not be sent. `end` is called once. */
+  /** Sends a request to the leader, and turns a lost link or a timeout into a rejection. Returns
+   * false if the request could not be sent. Otherwise `end` is called once. */
   #ask(
     peer: PeerId,
     message: (ref: number) => ControlMessage,
@@ -320,7 +334,8 @@ export class Control {
     return this.#deps.member()?.machine.members.tombstones ?? [];
   }
 
-  /** Notifies a peer whose handshake has the id of a removed member; false when it has not. */
+  /** Tells a peer that it was removed, if its handshake has the id of a removed member. Returns
+   * whether the peer was told. */
   #isReportedRemoved(peer: PeerId): boolean {
     const memberId = this.#deps.peers.peerHandshake(peer)?.memberId ?? noMember;
     const tombstone = this.#tombstones().find(({ id }) => id === memberId);
@@ -341,8 +356,8 @@ export class Control {
     // Trust only members of the cluster, and only removals after this server's admission.
     const known = configuration.members.some(({ peerId }) => peerId === peer);
     const younger = (this.#deps.peers.peerHandshake(peer)?.memberId ?? 0) > memberId;
-    // A server removed before its log reached its own admission knows no members yet. So it trusts
-    // all servers of that cluster.
+    // A server that was removed before its log reached its own admission knows no members yet. So
+    // such a server trusts all servers of its cluster.
     const isJoiningServer = configurationIndex < identity.joinIndex;
     const ofCluster = this.#deps.peers.peerHandshake(peer)?.clusterId === identity.clusterId;
     const isTrusted = known || younger || (isJoiningServer && ofCluster);
@@ -394,8 +409,11 @@ const disconnected: ErrorInfo = {
 /** The error for each way in which a request to the leader can fail. */
 const failures = { disconnected, timeout: tooSlow, stopped: disconnected };
 
-/** The former leader may have committed some steps of a request. So no error may say that nothing
- * was done for lack of a leader. */
+/**
+ * Adjusts the outcome of a request that was repeated after a change of leader. The former leader
+ * may have committed some steps of the request, so an error that says that nothing was done for
+ * lack of a leader becomes a timeout.
+ */
 function afterHandOver<T>(method: LeaderMethod, outcome: Outcome<T>): Outcome<T> {
   const hasSteps = method === 'drain' || method === 'leave' || method === 'removeMember';
   if (outcome.ok || !hasSteps) return outcome;

@@ -57,7 +57,8 @@ function transfer(leader: Member, to: string, answer: Answer<string>): void {
   if (typeof member !== 'number') return answer({ ok: false, error: member });
   const name = membership.nameOf(member);
   const status = core.status();
-  // The client may have switched to the new leader before it got its answer, and asks again.
+  // The wanted member may lead already: the client may have switched to the new leader before it
+  // got its answer, and asks again.
   if (member === status.leader) return answer({ ok: true, value: leadsNow(name, status.term) });
   const obstacle = membership.whyNotLeader(member);
   if (obstacle !== null) {
@@ -98,7 +99,8 @@ function findMember({ core }: Member, named: string): MemberId | ErrorInfo {
   return { code: 'NOT_FOUND', message: `no member is named "${named}"; there are ${names}` };
 }
 
-/** A leader has 0 for members that it has not heard from yet: their lag is unknown. */
+/** How many log entries each member is behind the leader. Members with a match index of 0 are left
+ * out: the leader has not heard from them yet, so their lag is unknown. */
 function lagsOf({ core }: Member) {
   const { progress, lastIndex } = core.status();
   return [...progress]

@@ -23,7 +23,7 @@ import { encodeCommand } from '../../state/commands/command-codec.js';
 import type { Member } from '../wiring/member.js';
 import type { Control } from './control.js';
 
-/** How often a policy change is tried when others come first. */
+/** How many times a change of the policy is tried if concurrent changes get into the log first. */
 const policyAttemptsMax = 3;
 
 /** How long to wait for a missing leader, milliseconds: several elections by default. */
@@ -43,7 +43,7 @@ export class Operator {
     this.#deps = deps;
   }
 
-  /** Executes or answers one request. `answer` is called once. */
+  /** Executes or answers one request of an operator. `answer` is called once. */
   perform<Method extends OperatorMethod>(
     request: OperatorRequest<Method>,
     answer: OperatorAnswer<Method>,
@@ -77,8 +77,8 @@ export class Operator {
     else this.#askLeader(request, () => this.#whyHere(request.name, found[0]?.id), answer);
   }
 
-  /** Asks the leader; without one, answers from this server's view. It waits for an election, but
-   * not for a leader that has been missing for longer. */
+  /** Asks the leader, or answers with `here` if there is no leader. The call waits for an election,
+   * but not if the leader has already been missing for `waitLimitMillis`. */
   #askLeader<Method extends 'plan' | 'why'>(
     query: OperatorRequest<Method>,
     here: () => Outcome<OperatorResponse<Method>>,
@@ -118,7 +118,8 @@ export class Operator {
     });
   }
 
-  /** Without a leader there is no plan, but this server can report its contact with the member. */
+  /** Answers `why` from this server's own view. Without a leader there is no plan, but this server
+   * can report its contact with the member. */
   #whyHere(name: string, id: number | undefined): Outcome<OperatorResponse<'why'>> {
     const status = this.#deps.status();
     const member = status.members.find(({ memberId }) => memberId === id);
@@ -148,8 +149,11 @@ export class Operator {
   }
 }
 
-/** A linearizable read if the barrier opens. Otherwise this server answers with what it has,
- * because operators need that most when the cluster does not work. */
+/**
+ * Answers with a linearizable read if possible. Without a leader, or if the read barrier fails,
+ * this server answers from its local state, because operators need an answer most when the cluster
+ * does not work.
+ */
 function read<T>(member: Member, response: () => T, answer: (outcome: Outcome<T>) => void): void {
   const report = (): void => answer({ ok: true, value: response() });
   if (member.core.leader === noMember) report();

@@ -1,12 +1,12 @@
 /**
- * A server as a member of its cluster: one Raft core over one log and one machine, with all parts
- * that work on them. A new member begins when a cluster admits the server, when the server opens a
- * data directory with a membership, and after a snapshot is installed. So a log is
- * always opened in the same way, and never replaced under a running core. The member stops as a
- * whole. It contains no logic of its own: it passes each effect to the part concerned.
+ * A server as a member of its cluster: one Raft core over one log and one state machine, with all
+ * parts that work on them. A new `Member` begins when a cluster admits the server, when the server
+ * opens a data directory with a membership, and after a snapshot is installed. So a log is always
+ * opened in the same way, and never replaced under a running core. The member stops as a whole. It
+ * contains no logic of its own: it passes each effect of the core to the part concerned.
  *
- * Invariant: only one member runs at a time. Its term, vote and acknowledgements are on disk, and
- * the next one reads them.
+ * Invariant: only one `Member` runs at a time. Its term, vote and acknowledgements are on disk, and
+ * the next `Member` reads them.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -80,9 +80,9 @@ import { VersionGate } from '../membership/version-gate.js';
 export interface MemberOptions extends MemberSnapshotsOptions {
   readonly raft: RaftOptions;
   readonly policy: MembershipPolicy;
-  /** The machine versions that this program supports. */
+  /** The versions of the state machine that this program supports. */
   readonly versions: MachineVersions;
-  /** Length of one tick of the core, milliseconds. */
+  /** The length of one tick of the Raft core, milliseconds. */
   readonly tickMillis: number;
   /** How often a leader has the members' states compared, milliseconds; 0: never. */
   readonly stateCheckMillis: number;
@@ -97,11 +97,14 @@ export interface MemberDeps extends Pick<ApplierDeps, 'meters'>, Pick<StateQuota
   readonly refs: Refs;
   readonly transport: Transport;
   readonly peers: Peers;
-  /** The members' health by gossip. */
+  /** Gossip, which reports the members' health, and publishes this member's state. */
   readonly gossip: GossipOfMembers;
   readonly directory: Pick<DataDirectory, 'openIncoming' | 'installIncoming'>;
-  /** A majority has another state than this member (state-check.ts), or its store is damaged.
-   * Neither this run nor a later one may continue from the local data. @param reason one line. */
+  /**
+   * Called when a majority has another state than this member (state-check.ts), or this member's
+   * store is damaged. The server must not continue from its local data, now or after a restart.
+   * @param reason one line.
+   */
   readonly distrusted: (reason: string) => void;
   readonly listener: MemberListener;
 }
@@ -109,29 +112,30 @@ export interface MemberDeps extends Pick<ApplierDeps, 'meters'>, Pick<StateQuota
 /** Receives the events of a member. */
 export interface MemberListener {
   roleChanged(role: Role, term: Term, leader: MemberId): void;
-  /** A command was applied, and nobody has its reply yet. */
+  /** Called when a command was applied, before any client gets the reply. */
   commandApplied(reply: Reply, entry: Entry): void;
-  /** A slice of entries was applied. */
+  /** Called after a batch of log entries was applied, with the index of the last entry. */
   applied(index: Index): void;
   configurationApplied(index: Index, configuration: Configuration): void;
-  /** Whether clients wait for changes. */
+  /** Whether any client waits for changes of the state, for example with a watch. */
   hasListeners(): boolean;
-  /** This server begins an election. */
+  /** Called when this server begins an election. */
   campaigned(): void;
-  /** Once a tick. `leader` is `noMember` when none is known. */
+  /** Called once per Raft tick. `leader` is `noMember` when no leader is known. */
   ticked(leader: MemberId): void;
-  /** This member has stopped after installing a snapshot. A new member must begin on `opened`. */
+  /** Called when this member has stopped and installed a snapshot. A new `Member` must begin on
+   * `opened`. */
   replaced(opened: OpenedLog): void;
   fatal(reason: string): void;
 }
 
 /** The events that a member's parts receive. */
 interface MemberPart {
-  /** Once a tick. */
+  /** Called once per Raft tick. */
   ticked?(): void;
-  /** The last link to another member was lost. */
+  /** Called when the last link to another member was lost. */
   linkDown?(member: MemberId): void;
-  /** The member stops. @param error for waiting requests. */
+  /** Called when the member stops. @param error the answer for requests that still wait */
   stop?(error: ErrorInfo): void;
 }
 
@@ -167,11 +171,13 @@ export class Member {
   /** All parts, in the order in which they receive events. */
   readonly #parts: readonly MemberPart[];
   #stopped: ErrorInfo | null = null;
-  /** Set when the installation of a snapshot has begun; ends it. */
+  /** Aborts the installation of a snapshot; null: no installation has begun. */
   #installation: AbortController | null = null;
-  /** Set when the server stops during the installation of a snapshot. */
+  /** Resolves the promise of `stop`. Set only if the server stops during the installation of a
+   * snapshot. */
   #closed: (() => void) | null = null;
-  /** Its log and its store are closed, and no other member replaces it. */
+  /** True after a snapshot could not be installed. The log and the store are closed then, and no
+   * other `Member` takes over, so `stop` has nothing to close. */
   #hasFailedToInstall = false;
 
   constructor(options: MemberOptions, identity: Membership, opened: OpenedLog, deps: MemberDeps) {
@@ -190,7 +196,8 @@ export class Member {
     this.pendingAuth = new PendingAuth(joinIndex, { machine, store, recovered });
     const { configurationIndex: index, configuration } = recovered.base;
     const newest = recovered.configurations.at(-1) ?? { index, configuration };
-    // No change begins before the one before it is committed (thesis 4.1).
+    // The second newest configuration is known to be committed, because no change begins before the
+    // previous change is committed (Raft thesis 4.1).
     const committed = recovered.configurations.at(-2) ?? { index, configuration };
     peers.committed(committed.index, committed.configuration);
     this.core = new RaftCore(options.raft, {
@@ -258,10 +265,14 @@ export class Member {
     ];
   }
 
-  /** Starts the core. @param isBootstrapped see `RaftCore.start`. */
+  /**
+   * Starts the Raft core.
+   * @param isBootstrapped whether this server has just founded the cluster, alone or with others;
+   * see `RaftCore.start`
+   */
   start(isBootstrapped = false): void {
-    // A machine restored from a snapshot applied its configurations in an earlier run. Report the
-    // newest, which may not contain this server.
+    // A state machine that was restored from disk does not apply its configurations again. The
+    // newest is reported here, because it may have removed this server.
     if (this.machine.appliedIndex > this.origin.index) {
       const { index, configuration } = this.machine.configuration();
       this.#deps.listener.configurationApplied(index, configuration);
@@ -269,12 +280,12 @@ export class Member {
     this.#driver.start(isBootstrapped);
   }
 
-  /** Whether the machine lacks entries from before this member was added. */
+  /** Whether the state machine has not yet applied the log up to this member's own admission. */
   get isBehindJoin(): boolean {
     return this.machine.appliedIndex < this.identity.joinIndex;
   }
 
-  /** See `ReplicaApi.isApplying`. */
+  /** Whether more log entries are committed than can be applied in this turn of the event loop. */
   get isApplying(): boolean {
     return this.#applier.isBusy;
   }
@@ -283,7 +294,7 @@ export class Member {
     return this.#driver.durableTerm;
   }
 
-  /** Stops: answers waiting requests and closes the log. */
+  /** Stops the member: answers waiting requests with an error, and closes the log. */
   stop(): Promise<void> {
     return new Promise((closed) => {
       if (this.#hasFailedToInstall) return closed();
@@ -299,7 +310,8 @@ export class Member {
     this.snapshots.close(() => closeOpened(this.#opened, closed));
   }
 
-  /** The machine may be in the middle of an entry, so it must neither go on nor answer. */
+  /** Stops applying and answering after the store was found damaged, and reports the damage. The
+   * state machine may be in the middle of an entry, so its state cannot be used. */
   #storeDamaged(reason: string): void {
     this.#stopped = stopping;
     this.#applier.stop();
@@ -307,7 +319,8 @@ export class Member {
     this.#deps.distrusted(`the store is damaged (${reason}); ${advice}`);
   }
 
-  /** Damage in the store makes other parts fail too. It ends in a repair, and not in an exit. */
+  /** Reports a fatal error, unless the store is damaged. Damage makes other parts fail too, and
+   * must end in a repair, not in an exit. */
   #fatal(reason: string): void {
     if (!this.#opened.state.store.isDamaged) this.#deps.listener.fatal(reason);
   }
@@ -317,8 +330,8 @@ export class Member {
     return this.#stopped;
   }
 
-  /** A complete snapshot goes further than the log: stops this member, so that
-   * another one can begin from the snapshot. */
+  /** Installs a received snapshot that goes further than the log. This `Member` stops first, so
+   * that a new `Member` can begin from the snapshot. */
   #install({ index, term }: LogBase): void {
     const { directory, listener, log, clock } = this.#deps;
     const beganAt = clock.monotonicMillis();
@@ -334,7 +347,8 @@ export class Member {
           return listener.fatal(`the snapshot cannot be installed: ${error?.message}`);
         }
         const millis = Math.round(clock.monotonicMillis() - beganAt);
-        // The log is unchanged, and the leader will order a snapshot again.
+        // A failed installation has left the log unchanged, and the leader will send a snapshot
+        // again.
         if (error !== null) log.warn({ error: error.message }, 'snapshot not installed');
         else log.info({ index, term, millis }, 'snapshot installed');
         if (this.#closed !== null) return closeOpened(opened, this.#closed);
@@ -352,7 +366,8 @@ export class Member {
     else this.#keepalives.execute(command, answer);
   }
 
-  /** The standbys, for gossip; null when this server does not lead or there are none. */
+  /** The learners that are ready to vote, for this server's gossip record; null when this server
+   * does not lead or there are none. */
   standbys(): Standbys | null {
     const ids = this.membership.standbys().slice(0, standbysMax);
     return ids.length === 0 ? null : { term: this.core.status().term, ids };
@@ -363,8 +378,8 @@ export class Member {
     return this.#store.writeTimes();
   }
 
-  /** Usage of each limit. The machine's tables have no count of overflows, because the log decides
-   * what happens when they are full. */
+  /** How much of each resource limit is used. The state machine's tables have no count of
+   * overflows, because the log decides what happens when they are full. */
   usages(): readonly Usage[] {
     const { core, machine } = this;
     const { uncommittedBytesMax } = this.#options.raft;
@@ -529,7 +544,8 @@ export class Member {
     });
   }
 
-  /** The parts that protect the machine: its active version, and equal states on all members. */
+  /** Creates the parts that protect the state machine: the gate for its version, and the check that
+   * all members have equal states. */
   #makeGuards(): readonly [VersionGate, StateCheck] {
     const { core, machine, requests, membership } = this;
     const { versions, stateCheckMillis } = this.#options;

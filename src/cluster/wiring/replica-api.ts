@@ -21,11 +21,11 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
   readonly serving: () => Outcome<Member>;
   /** Null while this server is in no cluster. */
   readonly member: () => Member | null;
-  /** The error for requests during that time. */
+  /** The error for requests while this server is in no cluster. */
   readonly notMember: () => ErrorInfo;
   readonly isEarly: () => boolean;
   readonly status: () => ClusterStatus;
-  /** Called when the member takes a command. */
+  /** Called whenever a client's command is handed to the member. */
   readonly served: () => void;
   readonly peers: Pick<Peers, 'self' | 'addressesOfMembers'>;
   readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
@@ -37,7 +37,7 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
   readonly meters?: Meters | undefined;
 }
 
-/** The API of one replica. */
+/** Builds the `ReplicaApi` through which the protocol front ends use this server's replica. */
 export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
   const { member, peers } = deps;
   return {
@@ -129,7 +129,8 @@ function reports(deps: ReplicaApiDeps) {
     status: deps.status,
     details: () => detailsOf(deps),
     usages: () => member()?.usages() ?? [],
-    // A server that joins again has set its users aside, but still has metrics of their requests.
+    // A server that joins again after an eviction has set its users aside, but still has metrics of
+    // their requests. So authentication counts as pending, not as off.
     isAuthPending: () =>
       member()?.pendingAuth.isPending ?? peers.self.formerClusterId !== undefined,
     leaderless: () => deps.leaders.leaderless(),

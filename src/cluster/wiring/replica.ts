@@ -1,7 +1,7 @@
 /**
- * One server's part in the cluster, from its first handshake to its end. First it finds or creates
- * a cluster (`ClusterFormation`), then it is a `Member`. This class passes network events to the
- * part concerned. Front ends use its `api`.
+ * One server's part in the cluster, from its first handshake to its end. First the server finds or
+ * creates a cluster (`ClusterFormation`), then it is a `Member`. This class passes network events
+ * to the part concerned. The protocol front ends use its `api`.
  *
  * Invariant: this server acknowledges nothing before its data directory contains the cluster and
  * member ids (identity is on disk before the first vote or append reply).
@@ -65,23 +65,33 @@ import { backupStatus, clusterStatus } from './status.js';
 export interface ReplicaOptions
   extends Omit<ClusterFormationOptions, 'seeds'>,
     UnusedClusterOptions {
-  /** PEERS, `host:port`. */
+  /** The addresses at which to look for the cluster (the setting PEERS), `host:port`. */
   readonly seeds: readonly string[];
-  /** Where to get more of them. @default none */
+  /** Sources of further seed addresses, such as DNS. @default none */
   readonly seedSources?: readonly SeedSource[];
   readonly member: MemberOptions;
   readonly self: Omit<SelfIdentity, 'clusterId' | 'memberId' | 'machineVersion'>;
-  /** The operator's name for its location. @default not set */
+  /** The operator's name for this server's failure zone, such as a data centre. @default not set */
   readonly zone?: string | null;
-  /** See `MemberRecord`. @default it has a machine of its own */
+  /**
+   * Identifies the machine on which this server runs (`MemberRecord.host`), so that votes can be
+   * spread over machines.
+   * @default the server counts as alone on its machine
+   */
   readonly host?: string | null;
-  /** @default 'any' */
+  /**
+   * Whether this server may vote and lead, or is restricted, as a read replica is.
+   * @default 'any'
+   */
   readonly role?: ServerRole;
-  /** Addresses of peers from earlier runs. */
+  /** The addresses of peers that were saved before this start. */
   readonly addressBook: readonly PeerAddresses[];
-  /** The servers with which to create a cluster. @default it creates none with others */
+  /**
+   * How to create a cluster together with other servers.
+   * @default the server creates none with others
+   */
   readonly bootstrap?: BootstrapPlan;
-  /** A random id of this process. @default not reported */
+  /** A random id of this start of the server, shown in its status. @default not reported */
   readonly run?: string;
 }
 
@@ -95,25 +105,36 @@ export interface ReplicaDeps
   readonly transport: Transport;
   readonly directory: DataDirectory;
   readonly gossip: GossipPorts;
-  /** The number of clients of all front ends. @default 0 */
+  /** The number of clients that are connected to this server, by any protocol. @default 0 */
   readonly clients?: () => number;
-  /** Why this server cannot start over yet, while that is being repaired. @default no error */
+  /**
+   * The error that keeps this server from starting over to join again, while its data directory is
+   * being repaired; null: none.
+   * @default no error
+   */
   readonly error?: () => string | null;
-  /** @default not reported */
+  /** The security settings of this server, for its status. @default not reported */
   readonly security?: () => SecurityStatus;
-  /** See `SelfReport`. */
+  /** The state of this server's backups, which `SelfReport` publishes by gossip. */
   readonly backups?: SelfReportDeps['backups'];
-  /** See `SelfReport`. */
+  /** A summary of the settings that all servers should share, which `SelfReport` publishes by
+   * gossip. */
   readonly settings?: SelfReportDeps['settings'];
-  /** This server was removed from its cluster by entry `index`. `mayRejoin`: not by an operator, so
-   * it may set its data aside and join again as a new member. */
+  /**
+   * Called when log entry `index` has removed this server from its cluster. `mayRejoin` is true if
+   * the leader evicted the server, not an operator. The server may then set its data aside and join
+   * again as a new member.
+   */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
-  /** A peer reports a second process on a copy of this server's data directory. */
+  /** Called when a peer reports a second process on a copy of this server's data directory. */
   readonly copyDetected: TransportHandlers['copyDetected'];
-  /** A server at this address has this server's key: it is this one, or uses a copy of its data
-   * directory. @default ignored */
+  /**
+   * Called when a server at this address has this server's key: it is either this server itself, or
+   * runs on a copy of its data directory.
+   * @default ignored
+   */
   readonly ownKeyAt?: (address: string) => void;
-  /** The process must end. */
+  /** Called after an error from which the process cannot recover. The process must end. */
   readonly fatal: (reason: string) => void;
 }
 
@@ -124,7 +145,7 @@ interface Part {
   stop?(): void | Promise<void>;
 }
 
-/** One server's part in the cluster. */
+/** Connects one server's transport, gossip, search for a cluster, and Raft member. */
 export class Replica {
   readonly api: ReplicaApi;
   readonly #options: ReplicaOptions;
@@ -143,11 +164,12 @@ export class Replica {
   readonly #report: SelfReport;
   readonly #changes: ChangeNotifier;
   readonly #votes: VoteReport;
-  /** Remains when this server is a member, to answer bootstrap members that are late. */
+  /** Creates a cluster with other servers. The runner remains when this server is a member, to
+   * answer bootstrap members that are late. */
   #bootstrapRunner: BootstrapRunner | null = null;
-  /** Null once this server is a member. */
+  /** Finds or creates a cluster; null once this server is a member. */
   #formation: ClusterFormation | null = null;
-  /** Null before that. */
+  /** This server's Raft core, log and state machine; null until the server is in a cluster. */
   #member: Member | null = null;
   #catchUp: CatchUp | null = null;
   #removedAt: Index | null = null;
@@ -216,7 +238,8 @@ export class Replica {
   get #parts(): readonly Part[] {
     const parts = [
       this.#deps.transport,
-      // Before `#peers` forgets the handshake of the peer.
+      // The member comes before `#peers`, because on a lost link it needs the peer's handshake,
+      // which `#peers` forgets.
       this.#member,
       this.#peers,
       this.#gossip,
@@ -234,7 +257,8 @@ export class Replica {
 
   // ---- start and stop ----
 
-  /** Opens the network and takes part: as the given member, or to become one. */
+  /** Starts the transport, and then runs as the given member. If `member` is null, looks for a
+   * cluster to join or create. */
   async start(
     member: { readonly membership: Membership; readonly opened: OpenedLog } | null,
   ): Promise<void> {
@@ -261,8 +285,8 @@ export class Replica {
     this.#became({ membership, opened, lastIndex: null });
   }
 
-  /** Transfers leadership if this server has it and there is another voter. Then calls `done`, even
-   * if that failed. */
+  /** Transfers the leadership if this server leads and there is another voter. Then calls `done`,
+   * even if the transfer failed. */
   handOver(done: () => void): void {
     const member = this.#member;
     const status = member?.core.status();
@@ -271,9 +295,10 @@ export class Replica {
     member.membership.transfer(noMember, () => done());
   }
 
-  /** Stops: answers waiting requests, closes log and network. */
+  /** Stops the replica: answers waiting requests, and closes the log and the network. */
   async stop(): Promise<void> {
-    // Otherwise the member would begin afterwards, in a directory that is not locked any more.
+    // An entry into a cluster that has begun must finish first. Otherwise the member would begin
+    // after the stop, in a data directory that is not locked any more.
     const entering = this.#formation?.close() ?? null;
     if (entering !== null) await entering;
     for (const part of this.#parts.toReversed()) await part.stop?.();
@@ -322,7 +347,7 @@ export class Replica {
     });
   }
 
-  /** This server has become a member, and that is on disk. */
+  /** Starts running as a member, once this server's new membership is on disk. */
   #became({ membership, opened, lastIndex }: NewMembership): void {
     const declined = this.#formation?.declined;
     this.#formation = null;
@@ -332,7 +357,7 @@ export class Replica {
     this.#unused.start(declined);
   }
 
-  /** Creates the member for this log. It runs after its `start`. */
+  /** Creates the `Member` for an opened log. The caller must still call its `start`. */
   #begin(membership: Membership, opened: OpenedLog): Member {
     const isNew = this.#member === null;
     const member: Member = new Member(this.#options.member, membership, opened, {
@@ -381,7 +406,8 @@ export class Replica {
     const reason = this.#peers.handshakeDone(peer, handshake, path);
     if (reason === null) this.#others.accepted(handshake);
     else this.#search.rejected(peer, handshake, reason);
-    // The first handshake of a link precedes `linkUp`, which handles it.
+    // The rest is only for repeated handshakes. The first handshake of a link precedes `linkUp`,
+    // which handles it.
     if (reason !== null || !this.#deps.transport.isLinked(peer)) return reason;
     this.#formation?.seen(peer, handshake);
     this.#control.handshakeRepeated(peer);
@@ -431,7 +457,8 @@ export class Replica {
       replaced: (opened) => {
         const next = this.#begin(member().identity, opened);
         next.start();
-        // The snapshot contains entries that the former member had not applied.
+        // The snapshot contains entries that the former member had not applied, so waiting clients
+        // must be notified.
         this.#applied(next.machine.appliedIndex);
       },
       fatal,
@@ -455,7 +482,8 @@ export class Replica {
     const voters = configuration.voters.map((id) => membership.nameOf(id));
     const { log } = this.#deps;
     const fields = { index, voters, joint, reason: configuration.reason };
-    // Not news: changes that are applied again after a start, and the first half of a joint one.
+    // Only debug level for what tells an operator nothing new: changes that are applied again after
+    // a start, and the first half of a joint change.
     if (joint || this.#catchUp?.includes(index)) log.debug(fields, 'membership');
     else log.info(fields, 'membership');
     // Configurations before this server's admission do not show whether it is a member.
@@ -473,7 +501,8 @@ export class Replica {
 
   // ---- for the API ----
 
-  /** The running member, or why there is none. */
+  /** The running member, or the error for clients if this server is in no cluster or has
+   * stopped. */
   #serving(): Outcome<Member> {
     const member = this.#member;
     if (member === null) return { ok: false, error: this.#notMember() };
@@ -503,7 +532,8 @@ export class Replica {
     return { ...status, ...(backup && { backup }), self };
   }
 
-  /** Adds the problems of sources that the line does not name yet. */
+  /** Appends the problems of seed sources, such as DNS, that the line `waitingFor` does not name
+   * yet. */
   #withSeedProblems(waitingFor: string): string {
     const problems = this.#seeds.problems.filter((problem) => !waitingFor.includes(problem));
     return [waitingFor, ...problems].join('; ');

@@ -16,27 +16,29 @@ import type { HealthSource } from '../membership/member-tracker.js';
 import { toleranceOf } from '../membership/planner/tolerance.js';
 import type { Member } from './member.js';
 
-/** A member without a link for this long counts as dead, milliseconds. */
+/** In the status, a member without a link for this long counts as dead, or as suspect if gossip has
+ * it as alive, milliseconds. */
 const deadAfterMillis = 10_000;
 
-/** The input of a status. */
+/** Everything from which a server's status is built. */
 export interface StatusSources {
   readonly peers: Peers;
   readonly gossip: Pick<HealthSource, 'health'> & RecordSource;
   /** How far the members' clocks are ahead, as measured by this server. */
   readonly clock: { offsetMillis(peerId: string): number | null };
   readonly selfPeerId: string;
-  /** Null while the server is in no cluster. */
+  /** This server's member; null while the server is in no cluster. */
   readonly member: Member | null;
-  /** What the server waits for, or null. */
+  /** What a server that is in no cluster waits for, one line; null: nothing. */
   readonly waitingFor: string | null;
   readonly otherClusters: ClusterStatus['otherClusters'];
-  /** How long there has been no leader, and who was the last one; or null. */
+  /** How long there has been no leader, and who led last; null: there is a leader. */
   readonly leaderless: ClusterStatus['self']['leaderless'];
   readonly gossipSent: ClusterStatus['self']['gossipSent'];
   /** The number of this server's clients. */
   readonly clients: number;
-  /** Why this server cannot start over yet, while that is being repaired; or null. */
+  /** The error that keeps this server from starting over to join again, while its data directory is
+   * being repaired; null: none. */
   readonly error: string | null;
 }
 
@@ -154,7 +156,8 @@ function memberStatus(
     problem: unhealthy.find((one) => one.id === id)?.problem ?? null,
     drained: member.drained === true,
     addresses: peers.addressesOf(peerId),
-    // A leader has 0 for members that it has not heard from yet: the value is unknown.
+    // A leader has a match index of 0 for members that it has not heard from yet, which is shown as
+    // unknown.
     matchIndex: isSelf && core.role === 'leader' ? core.lastIndex : progress?.match || null,
     silentMillis: isSelf ? 0 : wholeMillis(peers.silentForMillis(peerId)),
     zone: record?.zone ?? null,
@@ -166,10 +169,10 @@ function memberStatus(
   };
 }
 
-/** If so many members fail to ship backups, the store is at fault. */
+/** The most members that try to ship backups. If this many fail, the backup store is at fault. */
 const shippersMax = 3;
 
-/** The state of the continuous backups; undefined when no member has them. */
+/** The state of the continuous backups; undefined when no member is configured to take backups. */
 export function backupStatus(
   { members, leader }: Pick<ClusterStatus, 'members' | 'leader'>,
   gossip: RecordSource,
@@ -228,7 +231,8 @@ interface Verdicts extends Pick<MemberRecord, 'unhealthy'> {
   readonly standbys: readonly MemberId[];
 }
 
-/** Other servers use the leader's record. Without a leader there are no standbys. */
+/** The standbys and the unhealthy members, as the leader sees them. Other servers take both from
+ * the leader's gossip record. Without a leader there are no standbys. */
 function verdictsOf(
   { membership }: Member,
   { role, leader, term, configuration }: CoreStatus,
@@ -243,7 +247,7 @@ function verdictsOf(
   return { standbys, unhealthy: record?.unhealthy ?? [] };
 }
 
-/** A learner that has caught up is a standby. */
+/** A member's role for the status. A learner that has caught up is shown as a standby. */
 function roleOf(
   id: MemberId,
   configuration: Configuration,
@@ -255,8 +259,8 @@ function roleOf(
   return standbys.includes(id) ? 'standby' : 'learner';
 }
 
-/** Recent contact with the leader means alive. Otherwise gossip decides, or without gossip the
- * silence of the member's link. */
+/** A member's health for the status. On the leader, recent Raft contact (`active`) means alive.
+ * Otherwise gossip decides, or, if gossip knows nothing, the silence of the member's link. */
 function healthOf(
   { gossip, peers }: StatusSources,
   peerId: string,
@@ -288,7 +292,8 @@ function waitingForLeader(
   return whyNoLeader(configuration, isReachable).waitingFor;
 }
 
-/** Null when there never was a link. */
+/** Rounds the time for which a link has been silent; null if it is infinite, as there never was a
+ * link. */
 function wholeMillis(millis: number): number | null {
   return millis === Number.POSITIVE_INFINITY ? null : Math.round(millis);
 }

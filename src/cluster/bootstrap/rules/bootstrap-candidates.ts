@@ -1,10 +1,10 @@
 /**
  * Chooses the servers that create a cluster together: n that have all seen one another. If more
  * than n qualify, the choice depends only on what was seen. So servers with equal views choose
- * equally, and the chosen one with the lowest peer id proposes.
+ * equally, and the chosen server with the lowest peer id proposes the bootstrap record.
  *
- * Safety does not depend on this, because a server signs only once (bootstrap.ts). It only ensures
- * that servers that can agree do agree.
+ * Safety does not depend on this choice, because a server signs only once (bootstrap.ts). The
+ * choice only ensures that servers that can agree do agree.
  */
 
 import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.js';
@@ -12,18 +12,18 @@ import { byPeerId } from './bootstrap-record.js';
 
 /** A server without a cluster, and the servers that it sees. */
 export interface Candidate extends BootstrapMember {
-  /** Keys (`keyOf`) of those servers, as it reports them. */
+  /** The servers that this candidate reports to see, each as its `keyOf`. */
   readonly sees: ReadonlySet<string>;
 }
 
-/** Identifies one incarnation of a data directory. After a wipe or a new start it is another
- * one. */
+/** Identifies one incarnation of a server's data directory. The key changes when the directory is
+ * wiped, or the server starts its bootstrap over. */
 export function keyOf({ peerId, incarnation }: Omit<BootstrapMember, 'name'>): string {
   return `${peerId} ${incarnation}`;
 }
 
-/** Names that several candidates have. People could not tell these apart, so none of them creates a
- * cluster. */
+/** The names that several candidates have. People could not tell such servers apart, so none of
+ * these servers creates a cluster. */
 export function namesTwice(candidates: readonly BootstrapMember[]): ReadonlySet<string> {
   const once = new Set<string>();
   const twice = new Set<string>();
@@ -35,9 +35,10 @@ export function namesTwice(candidates: readonly BootstrapMember[]): ReadonlySet<
 }
 
 /**
- * The `count` bootstrap members, sorted by peer id; null while too few have all seen one another.
- * It begins with the lowest peer id and adds each candidate that all chosen ones see and are seen
- * by. If that does not give `count`, it begins again with the next one.
+ * Chooses `count` bootstrap members, sorted by peer id; null while too few have all seen one
+ * another. The search begins with the lowest peer id, and adds each candidate that sees and is seen
+ * by all candidates chosen so far. If too few are found, the search begins again with the next peer
+ * id.
  */
 export function chosenBootstrapMembers(
   candidates: readonly Candidate[],

@@ -14,13 +14,16 @@ export interface BootstrapOptions {
   readonly clusterName: string;
   readonly version: string;
   readonly self: BootstrapMember;
-  /** EXPECT; null: this server signs no new record, but keeps one that it has signed. */
+  /** The setting EXPECT: how many servers create the cluster. Null: this server signs no new
+   * record, but keeps a record that it has signed. */
   readonly expect: number | null;
-  /** The cluster that it is already in; null while in none. */
+  /** The id of the cluster that this server is already in; null: it is in none. */
   readonly clusterId: string | null;
-  /** The record that it has signed; one of an older incarnation is void. */
+  /** The bootstrap record that this server has signed; null: none. A record that names an older
+   * incarnation of this server is void. */
   readonly signed: SignedBootstrap | null;
-  /** Random, hex: for the record that this incarnation may propose. */
+  /** A random hex text for the bootstrap record that this server may propose. It makes the id of
+   * the cluster unique. */
   readonly nonce: string;
   /** How long the same bootstrap members must have seen one another before one proposes a record,
    * milliseconds. */
@@ -32,18 +35,19 @@ export interface BootstrapOptions {
 /** Another server, as its handshake describes it. */
 export interface SeenServer extends BootstrapMember {
   readonly version: string;
-  /** The cluster it is in; null while in none. */
+  /** The id of the cluster that the other server is in; null: it is in none. */
   readonly clusterId: string | null;
 }
 
 /** What a server that wants to create a cluster reports about itself. */
 export interface Sighting {
   readonly expect: number;
-  /** It has seen a server of a cluster. Servers that receive this create no other one. */
+  /** Whether the sender has seen a member of a cluster. If so, receivers create no other
+   * cluster. */
   readonly sawCluster: boolean;
-  /** It has signed a record. */
+  /** Whether the sender has signed a bootstrap record. */
   readonly isSigned: boolean;
-  /** The servers without a cluster that it sees. */
+  /** The servers without a cluster that the sender sees. */
   readonly sees: readonly Omit<BootstrapMember, 'name'>[];
 }
 
@@ -66,32 +70,33 @@ interface Rejection {
 
 /** The events that a bootstrap handles. */
 export type BootstrapInput =
-  /** A link to this server is up, or it repeated the handshake. */
+  /** A link to another server is up, or that server repeated its handshake. */
   | { readonly type: 'seen'; readonly server: SeenServer }
   | { readonly type: 'lost'; readonly peerId: string }
   | { readonly type: 'sighted'; readonly peerId: string; readonly sighting: Sighting }
   | { readonly type: 'offered'; readonly peerId: string; readonly bootstrap: SignedBootstrap }
   | ({ readonly type: 'rejected'; readonly peerId: string } & Rejection)
-  /** The last `write` is on disk. */
+  /** The record of the last `write` output is on disk. */
   | { readonly type: 'written' }
-  /** The data directory now has this incarnation, on disk. */
+  /** The `renew` output is done: the data directory has this new incarnation on disk. */
   | { readonly type: 'renewed'; readonly incarnation: string; readonly nonce: string }
-  /** This server joined a cluster, and that is on disk. */
+  /** This server has joined a cluster, and its membership is on disk. */
   | { readonly type: 'joined'; readonly clusterId: string }
-  /** EXPECT follows the number of SRV records, and has this value from now on. */
+  /** The expected number of bootstrap members has changed. It follows the number of DNS SRV records
+   * if EXPECT is `srv`. */
   | { readonly type: 'counted'; readonly expect: number | null }
   | { readonly type: 'tick' };
 
 /** The effects that a bootstrap requests. `to` contains peer ids. */
 export type BootstrapOutput =
   | { readonly type: 'report'; readonly to: readonly string[]; readonly sighting: Sighting }
-  /** Write this, then answer with `written`. */
+  /** Write this signed record to disk, then answer with the input `written`. */
   | { readonly type: 'write'; readonly bootstrap: SignedBootstrap }
   | { readonly type: 'offer'; readonly to: string; readonly bootstrap: SignedBootstrap }
   | ({ readonly type: 'reject'; readonly to: string } & Rejection)
-  /** Write a new incarnation, then answer with `renewed`. */
+  /** Write a new incarnation id to the data directory, then answer with the input `renewed`. */
   | { readonly type: 'renew'; readonly reason: string }
-  /** The certificate is on disk: become a member of its cluster. */
+  /** The record is on disk with all signatures: become a member of the cluster that it founds. */
   | {
       readonly type: 'found';
       readonly clusterId: string;

@@ -1,7 +1,7 @@
 /**
- * The rules of the bootstrap record: its bytes, when it is well formed, which signatures count, and
- * the base of the log that it defines. Everything here depends only on the record, so all bootstrap
- * members, and all that join later, start from the same bytes.
+ * The rules of the bootstrap record: its bytes, when the record is well formed, which signatures
+ * count, and the base of the log that it defines. Everything here depends only on the record, so
+ * all bootstrap members, and all that join later, start from the same bytes.
  *
  * The base is at index n for n bootstrap members. So their ids 1 … n never collide with the log
  * indexes that later become members' ids (docs/adr/0004).
@@ -18,13 +18,15 @@ import type {
 } from '../../../proto/peer/bootstrap-record.js';
 import type { LogBase, MemberInfo } from '../../../raft/types.js';
 
-/** Returns the SHA-256 of bytes, hex. Passed in, because the pure ring has none. */
+/** Returns the SHA-256 of bytes, in hex. Passed in, because pure code may not import Node's
+ * crypto. */
 export type Hash = (bytes: Uint8Array) => string;
 
-/** The record's own version. A server that does not know it signs nothing. */
+/** The format version of a bootstrap record. A server signs no record of another version. */
 const recordFormat = 1;
 
-/** Makes a signature of a bootstrap record invalid for anything else. */
+/** A prefix of the signed bytes, so that the signature of a bootstrap record is valid for nothing
+ * else (domain separation). */
 const domain = 'quorate bootstrap record\n';
 
 /** Most voters of a new cluster, as in the default policy. */
@@ -53,7 +55,7 @@ export function byPeerId(one: { peerId: string }, other: { peerId: string }): nu
   return one.peerId < other.peerId ? -1 : 1;
 }
 
-/** The bytes that are signed and hashed. */
+/** The canonical bytes of a bootstrap record, which are signed and hashed. */
 export function recordBytes(record: BootstrapRecord): Uint8Array {
   const { format, clusterName, nonce } = record;
   const bootstrapMembers = record.bootstrapMembers.map(({ peerId, incarnation, name }) => {
@@ -81,14 +83,15 @@ export function validateRecord(record: BootstrapRecord): string | null {
   return names.size < bootstrapMembers.length ? 'two of its bootstrap members have one name' : null;
 }
 
-/** The base that the log of every member starts from. */
+/** The log base (index, term and first configuration) from which every member of the cluster that
+ * this record founds starts its log. */
 export function bootstrapBase(record: BootstrapRecord): LogBase {
   const { bootstrapMembers } = record;
   const members: MemberInfo[] = bootstrapMembers.map(({ peerId, incarnation, name }, at) => {
     return { id: at + 1, peerId, incarnation, name };
   });
-  // The number of voters is odd. A remaining server is a learner until two can become voters at
-  // once.
+  // The number of voters is kept odd. A server that is left over stays a learner until two learners
+  // can become voters at once.
   const votersCount = Math.min(
     votersMax,
     bootstrapMembers.length - 1 + (bootstrapMembers.length % 2),
@@ -110,7 +113,7 @@ export function bootstrapBase(record: BootstrapRecord): LogBase {
   };
 }
 
-/** The member id of a bootstrap member; 0 when the record does not contain it. */
+/** The member id of a bootstrap member; 0: the record does not name this peer. */
 export function bootstrapMemberId(record: BootstrapRecord, peerId: string): number {
   return (
     record.bootstrapMembers.findIndex((bootstrapMember) => bootstrapMember.peerId === peerId) + 1
@@ -124,8 +127,9 @@ export function signRecord(record: BootstrapRecord, signer: Signer): BootstrapSi
 }
 
 /**
- * Merges two lists of signatures: at most one valid signature per bootstrap member, in their order.
- * `known` ones are trusted: they were checked before, or are this server's own.
+ * Merges two lists of signatures into at most one valid signature per bootstrap member, in the
+ * order of the members. The `known` signatures are not verified: they were checked before, or are
+ * this server's own.
  */
 export function mergedSignatures(
   record: BootstrapRecord,

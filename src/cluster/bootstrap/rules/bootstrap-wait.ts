@@ -7,17 +7,18 @@ import type { BootstrapMember } from '../../../proto/peer/bootstrap-record.js';
 import { namesTwice } from './bootstrap-candidates.js';
 import type { HeldRecord, SeenServer, Sighting } from './bootstrap-io.js';
 
-/** The state to describe. */
+/** What a server knows about its bootstrap and its peers, from which the reason to wait follows. */
 export interface Waiting {
   readonly self: BootstrapMember;
   readonly version: string;
   readonly expect: number | null;
   readonly seen: ReadonlyMap<string, SeenServer>;
   readonly sightings: ReadonlyMap<string, Sighting>;
-  /** Peers seen for so long that they would have reported EXPECT if they had it. */
+  /** Peers that have been linked for so long that they would have reported an EXPECT setting if
+   * they had any. */
   readonly silent: ReadonlySet<string>;
   readonly held: HeldRecord | null;
-  /** A server of a cluster other than that of the record. */
+  /** A server that was seen in another cluster than the record's; null: none was seen. */
   readonly foreign: SeenServer | null;
 }
 

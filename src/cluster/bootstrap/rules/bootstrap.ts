@@ -1,7 +1,7 @@
 /**
- * Creates a cluster from n servers without data (EXPECT). They sign one record together, and with
- * all n signatures it founds the cluster. A state machine: events in, effects out; each event comes
- * with the time.
+ * Creates a cluster from n servers without data (EXPECT). The servers sign one bootstrap record
+ * together, and with all n signatures the record founds the cluster. A state machine: events in,
+ * effects out; each event comes with the time.
  *
  *   looking ─► signing ─► signed ─► certifying ─► over (founded a cluster, or joined one)
  *      ▲                    │
@@ -48,19 +48,19 @@ import {
 } from './bootstrap-record.js';
 import { bootstrapWait } from './bootstrap-wait.js';
 
-/** What a bootstrap needs. Both are synchronous and have no side effects. */
+/** The cryptographic functions of a bootstrap. Both are synchronous and have no side effects. */
 export interface BootstrapDeps {
   readonly signer: Signer;
   readonly hash: Hash;
 }
 
-/** A server that wants to create a cluster reports it in its first frame. If no report has arrived
- * after this time, it does not want to. */
+/** After this time without a report, a linked server is assumed not to want to create a cluster,
+ * milliseconds. A server that wants to says so in its first frame. */
 const silentMillis = 1000;
 
 type Phase = 'looking' | 'signing' | 'signed' | 'renewing' | 'certifying' | 'over';
 
-/** The bootstrap of one server. */
+/** The state machine by which one empty server creates a cluster together with others. */
 export class Bootstrap {
   #options: BootstrapOptions;
   readonly #deps: BootstrapDeps;
@@ -92,11 +92,11 @@ export class Bootstrap {
     if (signed === null || !names(signed.record, this.#self)) return;
     const { record } = signed;
     this.#hold(record, mergedSignatures(record, [], signed.signatures, deps.signer));
-    // It was read from disk, so it need not be written.
+    // The record was read from disk, so the phase `signing`, which writes it, is skipped.
     if (this.#phase === 'looking') this.#phase = 'signed';
   }
 
-  /** Processes an event. Returns what to do, in order. */
+  /** Processes an event. Returns the effects to carry out, in order. */
   step(input: BootstrapInput, nowMillis: number): readonly BootstrapOutput[] {
     this.#now = nowMillis;
     this.#outputs = [];
@@ -105,8 +105,8 @@ export class Bootstrap {
     return this.#outputs;
   }
 
-  /** Whether this server may join a cluster. Not while others may have its signature, or it could
-   * be in two clusters. */
+  /** Whether this server may join a cluster. False while others may have its signature of a
+   * bootstrap record, because the server could then end up in two clusters. */
   get mayJoin(): boolean {
     return this.#phase === 'looking';
   }
@@ -117,12 +117,13 @@ export class Bootstrap {
     return this.#held?.record.bootstrapMembers ?? [];
   }
 
-  /** Whether this server is a member of a cluster. This never changes back. */
+  /** Whether the bootstrap is over, because this server is a member of a cluster. Once true, it
+   * stays true. */
   get isClosed(): boolean {
     return this.#phase === 'over';
   }
 
-  /** Describes in one line what it waits for. */
+  /** Describes in one line what the bootstrap waits for. */
   waitingFor(): string {
     const { expect, version } = this.#options;
     const old = this.#now - silentMillis;
@@ -188,14 +189,16 @@ export class Bootstrap {
     const held = this.#held;
     if (held !== null && recordId === held.id) {
       held.signatures = mergedSignatures(record, held.signatures, signatures, signer);
-      // This ends, because a set of signatures only grows.
+      // Answering an offer with an offer cannot go on for ever, because a set of signatures only
+      // grows.
       if (signatures.length < held.signatures.length && this.#isOnDisk()) this.#offerTo(from);
       return;
     }
     if (bootstrapMemberId(record, this.#self.peerId) === 0) return;
     const never = this.#whyNever(record, recordId);
     if (never !== null) return this.#reject(from, recordId, true, never);
-    // While its own record is being written, the answer is open. The other server asks again.
+    // While this server writes another record to disk, it can neither sign nor reject for good. The
+    // sender will repeat its offer.
     if (this.#phase !== 'looking') return;
     const merged = mergedSignatures(record, [], signatures, signer);
     const reason = this.#whyNot(record, merged);
@@ -203,7 +206,8 @@ export class Bootstrap {
     this.#sign(record, merged);
   }
 
-  /** Why this server will never sign the record. Each reason is on its disk. */
+  /** Why this server will never sign the record; null: it may sign some day. Each reason is stored
+   * on this server's disk, so a restart does not change the answer. */
   #whyNever(record: BootstrapRecord, recordId: string): string | null {
     const { name } = this.#self;
     if (!names(record, this.#self)) return `${name} has started over since that record was made`;
@@ -212,7 +216,10 @@ export class Bootstrap {
     return null;
   }
 
-  /** Why it does not sign now. `signatures` are the valid ones. */
+  /**
+   * Why this server does not sign the record now; null: it signs.
+   * @param signatures the record's signatures that were verified
+   */
   #whyNot(record: BootstrapRecord, signatures: SignedBootstrap['signatures']): string | null {
     const { clusterName, expect } = this.#options;
     const { bootstrapMembers } = record;
@@ -252,7 +259,8 @@ export class Bootstrap {
       this.#clusterId = id;
       this.#phase = 'over';
       const memberId = bootstrapMemberId(record, this.#self.peerId);
-      // A server that lacks a signature gets the certificate from the first one that has it.
+      // Servers that still lack a signature get the fully signed record from the first server that
+      // has all.
       this.#offerToAll();
       this.#outputs.push({ type: 'found', clusterId: id, memberId, base: bootstrapBase(record) });
     }
@@ -280,7 +288,7 @@ export class Bootstrap {
   #maybePropose(): void {
     const { expect, clusterName, marginMillis } = this.#options;
     const sightings = [...this.#sightings.values()];
-    // A server that has signed may soon be in a cluster, so this one waits for it.
+    // A peer that has signed a record may soon be in a cluster, so this server proposes no rival.
     const isFree = sightings.every(({ sawCluster, isSigned }) => !sawCluster && !isSigned);
     const mayBootstrap = expect !== null && expect > 1 && this.#foreign === null && isFree;
     const bootstrapMembers = mayBootstrap
@@ -367,7 +375,8 @@ export class Bootstrap {
     for (const peerId of this.#seen.keys()) this.#offerTo(peerId);
   }
 
-  /** Offers the record to a bootstrap member, or to a member of the cluster that it founded. */
+  /** Offers the signed record to a peer, if the record names the peer, or the peer is a member of
+   * the cluster that the record founded. */
   #offerTo(peerId: string): void {
     const held = this.#held;
     if (held === null || !this.#isOnDisk() || this.#phase === 'renewing') return;

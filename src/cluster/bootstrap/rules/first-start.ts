@@ -18,7 +18,7 @@ import {
   startupStates,
 } from '../../../transport/messages/discovery-answers.js';
 
-/** Whether an answer is that of a server without a cluster. */
+/** Whether an answer to a discovery query comes from a server that is in no cluster. */
 export function isStartupState(answer: ClusterRelation | StartupState): answer is StartupState {
   return startupStates.some((state) => state === answer);
 }
@@ -31,7 +31,7 @@ export interface FoundCluster {
   readonly relation: ClusterRelation;
 }
 
-/** The name and the key of a server. */
+/** The name of a server, and the peer id that its key gives it. */
 export interface ServerName {
   readonly name: string;
   readonly peerId: string;
@@ -40,15 +40,15 @@ export interface ServerName {
 /** What a server has learned about its network. */
 export interface Survey {
   readonly self: ServerName;
-  /** Each cluster once. */
+  /** The clusters that have answered, each listed once. */
   readonly clusters: readonly FoundCluster[];
-  /** Servers without a cluster. */
+  /** The other servers that have answered and are in no cluster. */
   readonly others: readonly (ServerName & { readonly state: StartupState })[];
   /** Whether a server was found that has not answered yet. */
   readonly isIncomplete: boolean;
 }
 
-/** What the server does next. */
+/** What a server with an empty data directory does next. */
 export type FirstStep =
   | { readonly kind: 'join'; readonly cluster: FoundCluster }
   | { readonly kind: 'create' }
@@ -56,7 +56,8 @@ export type FirstStep =
   /** The operator must choose among these clusters, or create a new one. */
   | { readonly kind: 'ask'; readonly clusters: readonly FoundCluster[] };
 
-/** Decides the next step. */
+/** Decides whether an empty server joins a cluster, creates a cluster, searches again, or asks the
+ * operator. */
 export function firstStep({ self, clusters, others, isIncomplete }: Survey): FirstStep {
   const having = (...relations: readonly ClusterRelation[]): readonly FoundCluster[] =>
     clusters.filter(({ relation }) => relations.includes(relation));
@@ -67,7 +68,8 @@ export function firstStep({ self, clusters, others, isIncomplete }: Survey): Fir
   const mayJoin = having('listsPeer', 'nameFree').length > 0;
   const isAhead = (other: Survey['others'][number]): boolean => {
     if (other.state === 'creating') return true;
-    // Servers with different names can join at once. Of two with one name only the first may.
+    // Servers with different names can join at the same time. Of two servers with the same name,
+    // only the first may join.
     const competes = !mayJoin || other.name === self.name;
     return other.state === 'searching' && competes && precedes(other, self);
   };
@@ -75,8 +77,8 @@ export function firstStep({ self, clusters, others, isIncomplete }: Survey): Fir
   return mayJoin ? joinIfOnly(having('listsPeer', 'nameFree', 'nameTaken')) : { kind: 'create' };
 }
 
-/** Of two answers for one cluster, the one that counts. Of equal ones it is the later, because the
- * member that gave the earlier one may be gone. */
+/** Chooses between two answers for the same cluster, by the rank of their relations. At equal rank
+ * the later answer wins, because the member that gave the earlier answer may be gone. */
 export function decisiveAnswer(earlier: FoundCluster, later: FoundCluster): FoundCluster {
   const rank = ({ relation }: FoundCluster): number => clusterRelations.indexOf(relation);
   return rank(earlier) < rank(later) ? earlier : later;
@@ -88,8 +90,8 @@ function joinIfOnly(clusters: readonly FoundCluster[]): FirstStep {
   return { kind: 'ask', clusters };
 }
 
-/** Whether `one` comes first. By name, because a server has a new key at each start until it is in
- * a cluster. */
+/** Whether server `one` comes before server `other`. Names are compared first, because a server has
+ * a new key at each start until it is in a cluster. */
 export function precedes(one: ServerName, other: ServerName): boolean {
   return one.name === other.name ? one.peerId < other.peerId : one.name < other.name;
 }

@@ -10,7 +10,7 @@
 import { isVoter, voteResult } from '../../../raft/configuration/quorum.js';
 import type { Configuration, Index, MemberId, MemberInfo, Term } from '../../../raft/types.js';
 
-/** Where a log ends. */
+/** The term and the index of the last entry of a Raft log. */
 export interface LogEnd {
   readonly lastTerm: Term;
   readonly lastIndex: Index;
@@ -19,9 +19,9 @@ export interface LogEnd {
 /** The stopped server from whose log a cluster may be rebuilt. */
 export interface Survivor extends LogEnd {
   readonly memberId: MemberId;
-  /** The newest configuration in its log. */
+  /** The newest configuration in the stopped server's log. */
   readonly configuration: Configuration;
-  /** Whether its log holds any entry. */
+  /** Whether the stopped server's log holds any entry. */
   readonly hasEntries: boolean;
 }
 
@@ -29,13 +29,15 @@ export interface Survivor extends LogEnd {
 export interface AskedServer extends LogEnd {
   readonly name: string;
   readonly peerId: string;
-  /** `none`: in no cluster yet. `other`: in another cluster than the survivor. */
+  /** The asked server's cluster, compared with that of the stopped server from whose log the
+   * rebuild would start. `none`: the asked server is in no cluster yet. */
   readonly cluster: 'same' | 'other' | 'none';
-  /** Name of the leader that it knows, or null. */
+  /** The name of the leader that the asked server knows; null: it knows none. */
   readonly leader: string | null;
 }
 
-/** Why the cluster must not be rebuilt from this log, one line; null when it may be. */
+/** Why the cluster must not be rebuilt from the survivor's log, one line; null: it may be
+ * rebuilt. */
 export function rebuildError(survivor: Survivor, asked: readonly AskedServer[]): string | null {
   const { memberId, configuration, hasEntries } = survivor;
   const { members } = configuration;
@@ -77,7 +79,8 @@ export function rebuildError(survivor: Survivor, asked: readonly AskedServer[]):
   );
 }
 
-/** What may be lost, or become valid, by rebuilding from this log: lines for people. */
+/** Lines for the operator that list what may be lost, or become valid, if the cluster is rebuilt
+ * from the survivor's log. */
 export function rebuildLosses(
   survivor: Survivor,
   asked: readonly AskedServer[],

@@ -1,8 +1,9 @@
 /**
- * Decides what a server does at its first start after a restore. Its directory holds a complete
- * cluster of one that has never run. Other servers may have been restored from the same backup, so
- * only one of them starts its cluster. The others set their copies aside, and join. A cluster that
- * already knows the server's name is from an earlier restore, which the operator may want to undo.
+ * Decides what a server does at its first start after a restore. The server's directory holds a
+ * complete single-member cluster that has never run. Other servers may have been restored from the
+ * same backup, so only one of them starts its cluster. The others set their copies aside, and join.
+ * A cluster that already knows the server's name is from an earlier restore, which the operator may
+ * want to undo.
  *
  * A server's group names the restored servers that it has heard of. The group only grows, and is on
  * disk before it is reported. A server starts its cluster if it was restored last in its group, and
@@ -20,7 +21,8 @@ import type { RestoredReport } from '../../../transport/messages/handshake.js';
 /** Hexadecimal digits at the end of a restored cluster's id that identify its backup. */
 const backupDigits = 24;
 
-/** Largest group as JSON, bytes. It must fit into a handshake, and 20 of the longest names do. */
+/** The largest list of restored servers' names as JSON, bytes. The list must fit into a handshake,
+ * and 20 of the longest names do. */
 const groupBytesMax = 2048;
 
 /** The id of a restored cluster. It ends with a part of the backup's digest, so every handshake
@@ -29,7 +31,8 @@ export function restoredClusterId(random: string, backupDigest: string): string 
   return random.slice(0, -backupDigits) + backupDigest.slice(0, backupDigits);
 }
 
-/** Whether two clusters began with the same backup, given that the second is a restored one. */
+/** Whether two clusters began with the same backup. `restoredId` must be the id of a restored
+ * cluster. */
 export function hasSameBackup(clusterId: string, restoredId: string): boolean {
   return clusterId.endsWith(restoredId.slice(-backupDigits));
 }
@@ -37,14 +40,14 @@ export function hasSameBackup(clusterId: string, restoredId: string): boolean {
 /** Another server, as its handshake describes it. */
 export interface ReachedServer {
   readonly name: string;
-  /** The cluster that it is in, or is bound to join; null: none. */
+  /** The id of the cluster that the other server is in, or is bound to join; null: none. */
   readonly clusterId: string | null;
-  /** Whether its cluster has or had a member with the name of this server. Null: it has not said
-   * so yet, or is no member. */
+  /** Whether the other server's cluster has or had a member with the name of this server. Null: the
+   * other server has not answered yet, or is no member. */
   readonly knowsName: boolean | null;
-  /** Null unless it waits after a restore, too. */
+  /** What the other server reports about its restore; null unless it also waits after a restore. */
   readonly restored: RestoredReport | null;
-  /** Whether it answered at an address in PEERS. */
+  /** Whether the other server answered at an address in PEERS. */
   readonly isSeed: boolean;
 }
 
@@ -52,25 +55,28 @@ export interface ReachedServer {
 export interface RestoredView {
   readonly name: string;
   readonly own: RestoredReport;
-  /** EXPECT; null: not set. */
+  /** The setting EXPECT: how many servers must be found before the cluster starts; null: not
+   * set. */
   readonly expect: number | null;
   /** Why addresses in PEERS have not answered, one line each. */
   readonly unanswered: readonly string[];
   readonly servers: readonly ReachedServer[];
 }
 
-/** What the server does next. */
+/** What a restored server does next. */
 export type RestoredStep =
   | { readonly kind: 'start' }
   | { readonly kind: 'join'; readonly clusterId: string }
-  /** Write this group to disk, then report it. */
+  /** Write this group (the names of the known restored servers) to disk, then report it to
+   * others. */
   | { readonly kind: 'report'; readonly group: readonly string[] }
-  /** `conflict`: waiting does not help, an operator must act. */
+  /** Do nothing for now. With `conflict`, waiting does not help: an operator must act. */
   | { readonly kind: 'wait' | 'conflict'; readonly waitingFor: string };
 
 type Restored = ReachedServer & { readonly restored: RestoredReport };
 
-/** Decides from what the server knows now. Reports of others may be old. */
+/** Decides the next step of a restored server from what it knows now. The reports of other servers
+ * may be outdated. */
 export function restoredStep(view: RestoredView): RestoredStep {
   const { name, own, expect, unanswered, servers } = view;
   const fitting = servers.filter((server) => !hasOtherData(server, own));
@@ -113,7 +119,8 @@ function joinRunning(name: string, running: readonly ReachedServer[]): RestoredS
   return wait(`a member of the cluster of ${running.map((server) => server.name).join(', ')}`);
 }
 
-/** The last step, when the server has reported its group. */
+/** Decides whether this server starts the cluster: it does if all restored servers report the same
+ * group, and it was restored last. This server must have reported its own group. */
 function elect(
   { name, own }: RestoredView,
   fitting: readonly ReachedServer[],
@@ -121,7 +128,8 @@ function elect(
 ): RestoredStep {
   // A server whose directory was emptied has no cluster to start.
   const emptied = fitting.filter((server) => server.restored === null);
-  // Their groups are parts of this one, so the length tells whether they are equal.
+  // The other servers' groups are subsets of this server's group, so equal lengths mean equal
+  // groups.
   const agreeing = restored.filter((server) => server.restored.group.length === own.group.length);
   const decided = new Set([name, ...[...emptied, ...agreeing].map((server) => server.name)]);
   const missing = own.group.filter((each) => !decided.has(each));
@@ -131,7 +139,8 @@ function elect(
   return { kind: 'wait', waitingFor: 'the server that was restored last to start the cluster' };
 }
 
-/** The later restore has the higher revisions. */
+/** Whether `one` was restored after `other`. The later restore has the higher log index and
+ * revisions; the cluster id breaks a tie. */
 function isLater(one: RestoredReport, other: RestoredReport): boolean {
   return one.index === other.index ? one.clusterId > other.clusterId : one.index > other.index;
 }

@@ -1,5 +1,6 @@
 /**
- * The state of each other member. Updates, the member's own records and time change it.
+ * The state of each other member. Updates (suspicions and death reports), the member's own records
+ * and time change the state.
  *
  *   unknown ─► alive ─► suspect ─► dead          (alive again, or left: only by a newer record)
  *
@@ -18,39 +19,43 @@
 
 import type { MembershipUpdate } from '../../../transport/messages/member-record.js';
 
-/** The state of a member. `left`: it shut down normally. */
+/** The SWIM state of a member. `left`: the member shut down normally. `unknown`: it has published
+ * no record as a member yet. */
 export type LivenessState = 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';
 
 /**
- * The result of an update. `news`: accepted, to be passed on. `known`: nothing new. `refuted`:
- * there is a newer record, which the sender lacks. `ahead`: it refers to a record that this server
- * lacks. `unknownPeer`: its subject is no member.
+ * What became of a suspicion or a death report. `accepted`: the update is new, and is to be passed
+ * on. `known`: it says nothing new. `refuted`: there is a newer record of the subject, which the
+ * sender lacks. `ahead`: the update refers to a record that this server lacks. `unknownPeer`: its
+ * subject is no member.
  */
 export type UpdateVerdict = 'accepted' | 'known' | 'refuted' | 'ahead' | 'unknownPeer';
 
-/** The time from suspicion to death. */
+/** The limits of the time from the suspicion of a member until it is declared dead. */
 export interface SuspicionOptions {
-  /** With all confirmations that are wanted, milliseconds. */
+  /** The suspicion timeout when enough other members have confirmed the suspicion, milliseconds. */
   readonly suspicionMillisMin: number;
-  /** Without confirmations, milliseconds. */
+  /** The suspicion timeout when no other member has confirmed the suspicion, milliseconds. */
   readonly suspicionMillisMax: number;
 }
 
-/** How many members besides the first reporter reduce the time to its minimum: Lifeguard's k. */
+/** How many members besides the first reporter must confirm a suspicion to reduce its timeout to
+ * the minimum: Lifeguard's k. */
 const confirmationsWanted = 2;
 
-/** How far the time has fallen from its maximum (0) to its minimum (1), by possible and received
- * confirmations: log(received + 1) / log(possible + 1), Lifeguard's curve. */
+/** How far a suspicion's timeout has fallen from its maximum (0) to its minimum (1), indexed by
+ * possible and received confirmations: log(received + 1) / log(possible + 1), Lifeguard's curve. */
 const shareOf: readonly (readonly number[])[] = [[1], [0, 1], [0, 0.63, 1]];
 
 interface MemberLiveness {
   state: LivenessState;
-  /** Sequence of the newest record; 0: none. */
+  /** The sequence number of the member's newest record; 0: none was received. */
   sequence: number;
   /** When the state began, monotonic milliseconds. */
   since: number;
   reporters: string[];
-  /** For operators: `reporters`, but they outlast the death. */
+  /** The peers that have suspected the member, for operators. Unlike `reporters`, the list stays
+   * when the member is declared dead. */
   accusers: readonly string[];
 }
 
@@ -65,8 +70,8 @@ export class Liveness {
     this.#options = options;
   }
 
-  /** Sets the other members of the configuration, with the sequence of the record that each
-   * published as a member; 0: none. */
+  /** Sets the other members of the configuration, by peer id. Each comes with the sequence number
+   * of the record that it has published as a member; 0: none. */
   configured(
     members: ReadonlyMap<string, { sequence: number; leaving: boolean }>,
     now: number,
@@ -81,7 +86,10 @@ export class Liveness {
     }
   }
 
-  /** Takes a newer record of a member. @returns whether it refuted a suspicion or a death. */
+  /**
+   * Takes a newer record of a member.
+   * @returns whether the record refuted a suspicion or a death
+   */
   recorded(peerId: string, record: { sequence: number; leaving: boolean }, now: number): boolean {
     const status = this.#statuses.get(peerId);
     if (status === undefined || record.sequence <= status.sequence) return false;
@@ -91,7 +99,7 @@ export class Liveness {
     return refuted;
   }
 
-  /** Takes an update, made by this server or by another. */
+  /** Applies a suspicion or a death report, made by this server or by another. */
   received(update: MembershipUpdate, now: number): UpdateVerdict {
     const status = this.#statuses.get(update.subject);
     if (status === undefined) return 'unknownPeer';
@@ -110,15 +118,18 @@ export class Liveness {
       status.accusers = status.reporters;
       return 'accepted';
     }
-    // Further reporters change nothing, so their updates are not passed on.
+    // Further reporters do not shorten the suspicion any more, so their updates are not passed on.
     if (status.reporters.length > confirmationsWanted) return 'known';
     if (status.reporters.includes(update.reporter)) return 'known';
     status.reporters.push(update.reporter);
     return 'accepted';
   }
 
-  /** Declares suspects dead whose time has expired. @param localHealth this server's score.
-   * @returns the updates to pass on. */
+  /**
+   * Declares the suspects dead whose suspicion has timed out.
+   * @param localHealth this server's Lifeguard score, which lengthens the timeout
+   * @returns the death reports to pass on
+   */
   expire(now: number, localHealth: number): readonly MembershipUpdate[] {
     const dead: MembershipUpdate[] = [];
     for (const [subject, status] of this.#statuses) {
@@ -130,7 +141,8 @@ export class Liveness {
     return dead;
   }
 
-  /** Excludes a pause of this server from all suspicions: no refutation could arrive in it. */
+  /** Extends all suspicions by the length of a pause of this process, in which no refutation could
+   * arrive. */
   excludePause(millis: number): void {
     for (const status of this.#statuses.values())
       if (status.state === 'suspect') status.since += millis;
@@ -157,7 +169,7 @@ export class Liveness {
     return status !== undefined && this.isGone(peerId) ? Math.max(0, now - status.since) : 0;
   }
 
-  /** Sequence of the record that the state refers to; 0: unknown. */
+  /** The sequence number of the member's record to which its state refers; 0: unknown. */
   sequenceOf(peerId: string): number {
     return this.#statuses.get(peerId)?.sequence ?? 0;
   }
@@ -175,10 +187,12 @@ export class Liveness {
     return { kind: status.state, subject, sequence: status.sequence, reporter };
   }
 
-  /** Lifeguard's rule: the time falls with the logarithm of the confirmations. */
+  /** The timeout of a suspicion, milliseconds. By Lifeguard's rule it falls with the logarithm of
+   * the confirmations. */
   #timeout({ reporters }: MemberLiveness, localHealth: number): number {
     const { suspicionMillisMin, suspicionMillisMax } = this.#options;
-    // Members that could confirm: all live ones and this server, minus the first reporter.
+    // Count the members that could confirm the suspicion: all live members and this server, minus
+    // the first reporter.
     let possible = 0;
     for (const { state } of this.#statuses.values()) {
       if (state === 'alive' || state === 'unknown') possible += 1;

@@ -10,17 +10,19 @@
 
 import { localHealthMax } from '../../../transport/messages/member-record.js';
 
-/** Delay of the event loop per point of the score, milliseconds: as long as a probe waits for a
- * direct answer. */
+/** The delay of the event loop that adds one point to the local health score, milliseconds: as long
+ * as a probe waits for a direct answer. */
 const loopDelayPerPointMillis = 100;
 
-/** Up to this score a server's observations of others count: one slow answer is harmless. */
+/** Up to this local health score, a server's observations of others are trusted: one slow answer is
+ * harmless. */
 const goodScoreMax = 2;
 
 /** The result of a probe. */
 export interface ProbeOutcome {
   readonly answered: boolean;
-  /** How many relays were asked, and how many of them answered at all. */
+  /** How many relays were asked for an indirect probe. `relaysReceived` is how many of them
+   * answered at all. */
   readonly relaysAsked: number;
   readonly relaysReceived: number;
 }
@@ -30,12 +32,13 @@ export class LocalHealth {
   #missed = 0;
   #late = 0;
 
-  /** 0 (healthy) … `localHealthMax`. */
+  /** Lifeguard's local health multiplier: from 0 (healthy) to `localHealthMax`. */
   get score(): number {
     return Math.min(localHealthMax, this.#missed + this.#late);
   }
 
-  /** Whether this server's observations of others count. */
+  /** Whether this server is healthy enough that its observations of other members can be
+   * trusted. */
   get isGood(): boolean {
     return this.score <= goodScoreMax;
   }
@@ -47,7 +50,7 @@ export class LocalHealth {
     this.#missed = Math.max(0, Math.min(localHealthMax, this.#missed));
   }
 
-  /** Others suspected this server, and it had to refute that. */
+  /** Worsens the score, because this server had to refute a suspicion against itself. */
   refuted(): void {
     this.#missed = Math.min(localHealthMax, this.#missed + 1);
   }

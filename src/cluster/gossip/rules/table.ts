@@ -1,7 +1,7 @@
 /**
  * The table of signed, numbered records in which servers describe themselves. Of two records of one
- * server, the higher sequence counts. The table decides which records it keeps. Its owner verifies
- * signatures before it calls `take`.
+ * server, the record with the higher sequence number counts. The table decides which records it
+ * keeps. The caller verifies signatures before it calls `take`.
  *
  * Invariants: records of the configuration's members always have space. Unknown peers share
  * `unknownPeersMax` places. Records of other clusters are never kept. The table makes no server a
@@ -15,10 +15,10 @@ import type { MemberRecord, SignedRecord } from '../../../transport/messages/mem
 export const unknownPeersMax = 64;
 
 /**
- * How a record relates to this table. `newer`: to be kept. `ours`: it describes this server.
- * `older`: the table has an equal or newer one. `otherName`, `otherCluster`: it belongs to another
- * cluster. `otherDirectory`: it has a member's key but another incarnation, so it is not that
- * member.
+ * How a record relates to the table. `newer`: the record is to be kept. `ours`: it describes this
+ * server. `older`: the table has an equal or newer record. `otherName`, `otherCluster`: it belongs
+ * to another cluster. `otherDirectory`: it has a member's key but another incarnation (data
+ * directory), so it is not from that member.
  */
 export type RecordVerdict =
   | 'newer'
@@ -41,14 +41,15 @@ export class RecordTable {
   /** Incarnations of the configuration's members, by peer id. */
   #members: ReadonlyMap<string, string> = new Map();
   readonly #held = new Map<string, SignedRecord>();
-  /** Peers in `#held` that are not members, the one heard longest ago first. */
+  /** The peers with a record in the table that are not members, the least recently updated
+   * first. */
   readonly #unknownPeers = new Set<string>();
 
   constructor(owner: TableOwner) {
     this.#owner = owner;
   }
 
-  /** This server joined a cluster: drops the records of others. */
+  /** Notes the cluster that this server has joined, and drops the records of other clusters. */
   joined(clusterId: string): void {
     this.#clusterId = clusterId;
     for (const { record } of [...this.#held.values()]) {
@@ -78,8 +79,10 @@ export class RecordTable {
     return record.sequence > this.sequenceOf(record.peerId) ? 'newer' : 'older';
   }
 
-  /** Takes a record with a verified signature. Keeps it only if it is `newer`. Returns the
-   * verdict. */
+  /**
+   * Takes a record whose signature is verified, and keeps the record if the verdict is `newer`.
+   * @returns the verdict
+   */
   take(signed: SignedRecord): RecordVerdict {
     const { record } = signed;
     const verdict = this.validate(record);
@@ -87,7 +90,8 @@ export class RecordTable {
     const { peerId } = record;
     this.#held.set(peerId, signed);
     if (!this.#members.has(peerId)) {
-      // Moves it to the end: the peer heard longest ago is dropped first.
+      // Deleting and adding moves the peer to the end of the set, so that the least recently
+      // updated peer is dropped first.
       this.#unknownPeers.delete(peerId);
       this.#unknownPeers.add(peerId);
       this.#makeSpace();
@@ -99,7 +103,7 @@ export class RecordTable {
     return this.#held.get(peerId);
   }
 
-  /** 0 when there is no record. */
+  /** The sequence number of a peer's record; 0: the table has no record of the peer. */
   sequenceOf(peerId: string): number {
     return this.#held.get(peerId)?.record.sequence ?? 0;
   }

@@ -1,6 +1,7 @@
 /**
  * Updates and refuting records that this server still has to pass on, each a limited number of
- * times. Every frame takes a few, the least often sent first, so news precedes what is known.
+ * times. Every frame takes a few, the least often sent first, so new items precede items that have
+ * spread already.
  *
  * Invariant: at most `itemsMax` items wait. A record or a death replaces all earlier items about
  * the same subject. Nothing is sent more than `timesMax` times. Source: SWIM (2002), 4.1.
@@ -8,14 +9,15 @@
 
 import type { MembershipUpdate, SignedRecord } from '../../../transport/messages/member-record.js';
 
-/** The most items that wait. Beyond it, the one sent most often is dropped. */
+/** The most items that wait to be gossiped. Beyond this limit, the item that was sent most often is
+ * dropped. */
 const itemsMax = 256;
 
 /** The most items in one frame: about a kilobyte of updates and one of records. */
 export const frameUpdatesMax = 8;
 const frameRecordsMax = 2;
 
-/** The items that one frame carries. */
+/** The updates and records that are piggybacked on one gossip frame. */
 export interface Piggyback {
   readonly updates: readonly MembershipUpdate[];
   readonly records: readonly SignedRecord[];
@@ -28,14 +30,14 @@ interface Item {
   times: number;
 }
 
-/** How often each item is sent in a cluster of `members`. Even if a chord or a relay fails, it then
- * misses a member only with a probability that falls with the size (SWIM). */
+/** How many times each item is sent in a cluster of `members` servers. Even if a link or a relay
+ * fails, the item then misses a member only with a probability that falls with the size (SWIM). */
 export function timesMaxFor(members: number): number {
-  // The logarithm to base 2, rounded up.
+  // The bit length is the logarithm to base 2, rounded up. Pure code may not use `Math.log2`.
   return 2 * (32 - Math.clz32(members + 1));
 }
 
-/** The queue of one server. */
+/** The updates and records that a server still has to piggyback on its gossip frames. */
 export class UpdateQueue {
   #items: Item[] = [];
 

@@ -13,7 +13,7 @@ import { nameOf, namesOf, type PlannerInput, rest } from './plan.js';
 import { tolerated } from './tolerance.js';
 import { bestVoters } from './voters.js';
 
-/** Why these members must not stop now; null: they may. */
+/** Why these members must not stop now; null: a majority of healthy voters would remain. */
 export function whyNotStop(input: PlannerInput, stopping: readonly MemberId[]): string | null {
   const { voters, votersOutgoing } = input.configuration;
   return majorityError(input, voters, stopping) ?? majorityError(input, votersOutgoing, stopping);
@@ -38,7 +38,8 @@ function majorityError(
   return facts.join('; ');
 }
 
-/** The next step of a drain. It is done when the member may stop. */
+/** The next step of draining a member for maintenance. The drain is done when the member may
+ * stop. */
 export function planDrain(input: PlannerInput, member: MemberId): RequestStep {
   const { configuration } = input;
   const name = nameOf(configuration, member);

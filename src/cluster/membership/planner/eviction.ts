@@ -13,7 +13,7 @@ import { deathText, hasSuccessor, isDead, isLongDead, whyPaused } from './member
 import { nameOf, type Plan, type PlannerInput, rest } from './plan.js';
 import { checked } from './quorums.js';
 
-/** Evicts one learner; null: none is to be evicted. */
+/** Plans the eviction of one learner that is dead or stuck; null: no learner is to be evicted. */
 export function evictLearner(input: PlannerInput): Plan | null {
   const { configuration, policy } = input;
   const { learners } = configuration;
@@ -31,7 +31,7 @@ export function evictLearner(input: PlannerInput): Plan | null {
   return checked(input, [{ op: 'remove', id }], evictionReason(`${name} evicted: it ${why}`));
 }
 
-/** It answers, but its log does not grow. */
+/** Whether a member answers the leader, but its log has not grown for `stuckAfterMillis`. */
 function isStuck(input: PlannerInput, id: MemberId): boolean {
   const view = input.members.get(id);
   return view?.alive === true && view.stalledForMillis >= input.policy.stuckAfterMillis;

@@ -12,7 +12,7 @@ import { sureOf, votersAfter } from './quorums.js';
 import { tolerated } from './tolerance.js';
 import { failureOf, survivalOf } from './voter-reasons.js';
 
-/** The term and the configuration that a plan belongs to. */
+/** The Raft term and the configuration that a plan belongs to. */
 export interface PlanContext {
   readonly term: number;
   readonly configurationIndex: number;
@@ -71,7 +71,8 @@ function quorumOf(
   const names = (ids: readonly MemberId[]): readonly string[] =>
     ids.map((id) => nameOf(input.configuration, id));
   const live = voters.filter(counts);
-  // Drained and unhealthy voters still vote, but are not relied on.
+  // Drained and unhealthy voters still vote, but do not count towards the failures that the cluster
+  // tolerates.
   const working = live.filter((id) => failureOf(input, id) === null);
   const reliable = Math.max(0, tolerated(working.length, voters.length));
   return {
@@ -83,7 +84,8 @@ function quorumOf(
   };
 }
 
-/** One line for each step. A voter and the learner that replaces it share a line. */
+/** Describes a membership change with one line for each step. A voter and the learner that replaces
+ * it share a line. */
 function stepsOf(input: PlannerInput, changes: readonly MemberChange[]): readonly string[] {
   const { configuration } = input;
   const coming = changes.filter((change) => change.op === 'promote').map(({ id }) => id);

@@ -1,10 +1,11 @@
 /**
  * Which voter should lead. A leader that is drained or does not work well hands over at once. A
- * healthy one does so only to a stable voter that the operator prefers, or that would commit
+ * healthy leader hands over only to a stable voter that the operator prefers, or that would commit
  * clearly faster.
  *
  * Invariant: the leadership moves only to a voter that is strictly better by what both servers
- * report. So it does not move back and forth, and it stays if all voters have the same trouble.
+ * report. So the leadership does not move back and forth, and stays if all voters have the same
+ * trouble.
  * Source: Raft thesis 3.10; docs/adr/0010.
  */
 
@@ -20,7 +21,8 @@ const savedMillisMin = 10;
 
 type Test = (input: PlannerInput, id: MemberId) => boolean;
 
-/** Reasons not to lead, the mildest first. Each text continues a sentence about the server. */
+/** The reasons why a server should not lead, the mildest first. Each text follows the server's name
+ * in a sentence. */
 const obstacles: readonly (readonly [string, Test])[] = [
   ['is marked not to lead', isMarked],
   ['has a starved CPU or bad links', isOverloaded],
@@ -35,17 +37,18 @@ function reportOf(input: PlannerInput, id: MemberId) {
   return input.members.get(id)?.report ?? null;
 }
 
-/** The place of a member's worst obstacle in the list; -1: it has none. */
+/** The index in `obstacles` of a member's worst reason not to lead; -1: the member has none. */
 function obstacleOf(input: PlannerInput, id: MemberId): number {
   return obstacles.findLastIndex(([, applies]) => applies(input, id));
 }
 
-/** Why a member should not lead, as the rest of a sentence about it; null: it may. */
+/** Why a member should not lead, as a phrase that follows its name; null: it may lead. */
 export function obstacleText(input: PlannerInput, id: MemberId): string | null {
   return obstacles[obstacleOf(input, id)]?.[0] ?? null;
 }
 
-/** The same, but only for what can stay until an operator acts. Anything else may pass. */
+/** Why a member should not lead, but only if the reason can last until an operator acts: the member
+ * is marked not to lead, drained or damaged. Null otherwise. */
 export function lastingObstacleOf(input: PlannerInput, id: MemberId): string | null {
   const isLasting = isMarked(input, id) || isDrained(input, id) || isDamaged(input, id);
   return isLasting ? obstacleText(input, id) : null;
@@ -59,8 +62,11 @@ function isDamaged(input: PlannerInput, id: MemberId): boolean {
   return reportOf(input, id)?.disk === 'failed';
 }
 
-/** A leader's bad local health counts only if it lasts, and most other voters are not even busy. On
- * overloaded machines the leader is always a little worse off than the others. */
+/**
+ * Whether a member's local health (Lifeguard) is too bad to lead. For the leader this counts only
+ * if it lasts, and most other voters are not even busy, because on overloaded machines the leader
+ * is always a little worse off than the others.
+ */
 function isOverloaded(input: PlannerInput, id: MemberId): boolean {
   if (id !== input.leader) return (reportOf(input, id)?.localHealth ?? 0) > 0;
   const isUnwell = (voter: MemberId): boolean => {
@@ -72,9 +78,12 @@ function isOverloaded(input: PlannerInput, id: MemberId): boolean {
   return isLasting && others.filter(isUnwell).length * 2 < others.length;
 }
 
-/** How much the operator wants a member to lead; lower is better. Servers that the policy names
- * come first, then its zones, then all others, and last those that are marked not to lead or
- * damaged. Damage can stay, and must not keep a preferred standby from getting a vote. */
+/**
+ * How much the operator wants a member to lead; lower is better. Servers that the policy names come
+ * first, then servers in the policy's zones, then all others, and last the servers that are marked
+ * not to lead or have a damaged disk. Damage can stay, and must not keep a preferred standby from
+ * getting a vote.
+ */
 export function leadRankOf(input: PlannerInput, id: MemberId): number {
   const { leaderServers, leaderZones } = input.policy;
   const zone = reportOf(input, id)?.zone;
@@ -87,7 +96,7 @@ export function leadRankOf(input: PlannerInput, id: MemberId): number {
   return isMarked(input, id) || isDamaged(input, id) ? matches.length : matches.indexOf(true);
 }
 
-/** The other voters that could take over now. */
+/** The other voters that could take over the leadership now. */
 function successorsOf(input: PlannerInput): readonly MemberId[] {
   return input.configuration.voters.filter(
     (id) =>
@@ -99,7 +108,7 @@ function successorsOf(input: PlannerInput): readonly MemberId[] {
   );
 }
 
-/** The best of some voters to lead next; undefined: none of them could. */
+/** The voter in `among` that is best suited to lead next; undefined: none of them could lead. */
 export function successorOf(
   input: PlannerInput,
   among: readonly MemberId[] = input.configuration.voters,
@@ -118,13 +127,15 @@ export function successorOf(
   );
 }
 
-/** Whether the best successor would give the leadership back at once. */
+/** Whether the best successor is less fit to lead than the leader, and so would give the leadership
+ * back at once. */
 export function isFittestLeader(input: PlannerInput): boolean {
   const next = successorOf(input);
   return next !== undefined && obstacleOf(input, next) > obstacleOf(input, input.leader);
 }
 
-/** A transfer to the best of some voters, unless it is less fit to lead than the leader. */
+/** Plans a leadership transfer to the best voter in `among`, unless that voter is less fit to lead
+ * than the leader. */
 export function transferTo(input: PlannerInput, among: readonly MemberId[], why: string): Plan {
   const { configuration, leader } = input;
   const to = successorOf(input, among);
@@ -136,7 +147,8 @@ export function transferTo(input: PlannerInput, among: readonly MemberId[], why:
   return { kind: 'transfer', to, reason: `${from} hands the leadership to ${next}: ${why}` };
 }
 
-/** Hands over if the leader should not lead and another voter is fitter. Null: it may lead. */
+/** Plans a leadership transfer if the leader should not lead and another voter is fitter. Null:
+ * nothing speaks against the leader. */
 export function handOver(input: PlannerInput): Plan | null {
   const obstacle = obstacleOf(input, input.leader);
   if (obstacle < 0) return null;
@@ -146,9 +158,11 @@ export function handOver(input: PlannerInput): Plan | null {
 }
 
 /**
- * Moves the leadership to a stable voter that is better placed. Null: there is none.
- * @param keepsVote whether a voter stays one once the present standbys are stable. Otherwise it
- * would hand over again. Each leader watches a standby anew, so that could go on for ever.
+ * Plans to move the leadership to a stable voter that is better placed. Null: there is no such
+ * voter.
+ * @param keepsVote whether a voter keeps its vote once the present standbys are stable. A new
+ * leader that is to lose its vote would hand over again. Each leader watches a standby anew, so the
+ * transfers could go on for ever.
  */
 export function placeLeader(input: PlannerInput, keepsVote: Test): Plan | null {
   const fit = successorsOf(input).filter((id) => obstacleOf(input, id) < 0 && isStable(input, id));
@@ -157,7 +171,7 @@ export function placeLeader(input: PlannerInput, keepsVote: Test): Plan | null {
   return to === undefined ? null : transferTo(input, [to], advantageOf(input, to) as string);
 }
 
-/** Why a voter is a better place for the leader; null: it is not. */
+/** Why this voter would be a better leader than the present leader; null: it would not. */
 function advantageOf(input: PlannerInput, id: MemberId): string | null {
   const { configuration, leader, members, policy } = input;
   const report = reportOf(input, id);

@@ -20,7 +20,7 @@ import { bestAmong } from './voters.js';
 /** A request to remove a member. */
 export interface LeaveRequest {
   readonly member: MemberId;
-  /** Who requested it, for the reason: `removed by the operator`. */
+  /** Who requested the removal, as a phrase for the change's reason: `removed by the operator`. */
   readonly why: string;
   /** Allows fewer voters than the minimum. */
   readonly force: boolean;
@@ -33,7 +33,7 @@ export type RequestStep =
   | { readonly kind: 'done'; readonly message: string }
   /** The leader is to be removed: another server leads first, and continues the removal. */
   | { readonly kind: 'handOver' }
-  /** Not possible now, but soon without further action. */
+  /** The step is not possible now, but soon will be without the operator's help. */
   | { readonly kind: 'wait'; readonly rule: string };
 
 /** Plans the next step to remove a member of the configuration. */
@@ -91,7 +91,8 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): RequestSt
   return step.kind === 'change' && member === input.leader ? stepDown(input, why) : step;
 }
 
-/** Like `checked`. A drained voter may stop at any time, so no majority may come to need it. */
+/** Returns the change if both quorums keep a majority (`checked`), and the new majority would not
+ * depend on drained voters, which may stop at any time. */
 function checkedWithDrains(
   input: PlannerInput,
   changes: readonly MemberChange[],
@@ -109,14 +110,17 @@ function checkedWithDrains(
   return rest(`the majority would depend on drained voters: undrain ${names} first`);
 }
 
-/** The voters that a removal must leave. A cluster that has not reached a higher minimum still
- * keeps the usual one. */
+/** The fewest voters that a removal must leave. A cluster that has not reached the operator's
+ * higher minimum still keeps the default minimum. */
 function minimumOf(input: PlannerInput): number {
   const wanted = votersLeast(input);
   return input.configuration.voters.length >= wanted ? wanted : defaultPolicy.votersLeast;
 }
 
-/** A successor that should not lead keeps the leadership only if the former leader is drained. */
+/**
+ * The step by which a leader that is to be removed gives up its leadership. If the successor is
+ * less fit to lead, the leader is drained first, or the successor would hand the leadership back.
+ */
 function stepDown(input: PlannerInput, why: string): RequestStep {
   const { configuration, leader } = input;
   if (isDrained(input, leader) || !isFittestLeader(input)) return { kind: 'handOver' };
@@ -124,7 +128,8 @@ function stepDown(input: PlannerInput, why: string): RequestStep {
   return { kind: 'change', changes: [{ op: 'drain', id: leader }], reason };
 }
 
-/** The voter that the others need least; never the leader. */
+/** Chooses the voter to demote so that the number of voters stays odd: the voter that the others
+ * need least, and never the leader. */
 function whoStepsBack(input: PlannerInput, voters: readonly MemberId[]): readonly MemberId[] {
   const followers = voters.filter((id) => id !== input.leader);
   const sets = followers.map((follower) => voters.filter((id) => id !== follower));
@@ -132,7 +137,8 @@ function whoStepsBack(input: PlannerInput, voters: readonly MemberId[]): readonl
   return voters.filter((id) => !kept.includes(id));
 }
 
-/** The only voter can be removed by force, after a standby has become the second one. */
+/** The next step to remove the only voter. This needs `force`, and a standby must first become the
+ * second voter. */
 function withSuccessor(input: PlannerInput, { member, force }: LeaveRequest): RequestStep {
   const { configuration } = input;
   const next = configuration.learners.find((id) => isReady(input, id));

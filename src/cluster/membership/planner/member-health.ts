@@ -1,10 +1,12 @@
 /**
- * Decides which members are ready, unhealthy or dead, and whether the leader may act on it.
+ * Decides which members are ready, unhealthy or dead, and whether the leader may act on these
+ * verdicts.
  *
- * Invariant: one witness alone never makes a member dead. Gossip and the leader's own Raft contact
- * must agree for the whole time, so the shorter of their two durations counts. While gossip has no
- * information about a member, the leader is the only witness, and its duration counts half: the
- * wait is twice as long. Otherwise one broken link would count as a death.
+ * Invariant: one witness alone never makes a member dead. The two witnesses, gossip and the
+ * leader's own Raft contact, must agree for the whole time, so the shorter of their two durations
+ * counts. While gossip has no information about a member, the leader is the only witness, and its
+ * duration counts half: the wait is twice as long. Otherwise one broken link would count as a
+ * death.
  * Source: docs/adr/0009 and 0010.
  */
 
@@ -14,24 +16,27 @@ import type { MemberId, MemberInfo } from '../../../raft/types.js';
 import { type MemberView, nameOf, type PlannerInput } from './plan.js';
 import type { Location } from './tolerance.js';
 
-/** A member keeps crashing if it did so this often within this many times `dead-after`. By default
- * that is a minute. An upgrade or a single retry of it stays below. */
+/** A member is in a crash loop if it has crashed `crashes` times within `deadAfters` times the
+ * policy's `dead-after`, by default a minute. An upgrade, even with one retry, stays below this. */
 const crashLoop = { crashes: 3, deadAfters: 6 } as const;
 
-/** Failures are remembered for this many times `dead-after`: by default ten minutes. */
+/** A member's failures are remembered for this many times the policy's `dead-after`: by default ten
+ * minutes. */
 const failureMemory = 60;
 
-/** The wait of a member that keeps failing doubles at most this often: to 160 s by default. */
+/** The time for which a member must be healthy before it gets a vote doubles with its failures, at
+ * most this often: to 160 s by default. */
 const doublingsMax = 5;
 
-/** A member lags if it has been behind for this share of `dead-after`. */
+/** A member lags if it has been behind for this share of the policy's `dead-after`. */
 const lagShare = 1 / 4;
 
-/** A slow disk counts if it takes this many times as long as those of the other members. */
+/** A disk counts as slow only if its writes take this many times as long as those of other
+ * members. */
 const slowFactor = 4;
 
-/** A member that is silent for this long no longer holds its name, milliseconds. A server that was
- * just admitted has created its log and answers by then. */
+/** Once a member has been silent for this long, a joining server may take its name, milliseconds. A
+ * server that was just admitted has created its log and answers by then. */
 const namesakeSilenceMillis = 3000;
 
 /** Whether a learner may vote, has caught up, and has been healthy for long enough. */
@@ -39,14 +44,15 @@ export function isReady(input: PlannerInput, id: MemberId): boolean {
   return isEligible(input, id) && isStable(input, id);
 }
 
-/** Whether a learner only needs a short time to be ready. */
+/** Whether a learner will be ready to vote after at most one more stabilisation time. */
 export function isCatchingUp(input: PlannerInput, id: MemberId): boolean {
   if (!isEligible(input, id) || isStable(input, id)) return false;
   const left = waitMillisOf(input, id) - (input.members.get(id)?.healthyForMillis ?? 0);
   return left <= input.policy.stabilisationMillis;
 }
 
-/** Whether a learner only has to be stable. Without its report, it could be a read replica. */
+/** Whether a learner meets all conditions for a vote, apart from having been healthy for long
+ * enough. Its gossip record must have arrived, because the learner could be a read replica. */
 export function isEligible(input: PlannerInput, id: MemberId): boolean {
   if (input.members.get(id)?.report == null || isReplica(input, id)) return false;
   return !isDrained(input, id) && hasCaughtUp(input, id) && problemOf(input, id) === null;
@@ -57,7 +63,8 @@ export function isStable(input: PlannerInput, id: MemberId): boolean {
   return (input.members.get(id)?.healthyForMillis ?? 0) >= waitMillisOf(input, id);
 }
 
-/** How long that takes: the stabilisation time, doubled for each recent failure but the first. */
+/** How long a member must be healthy before it gets a vote or the leadership, milliseconds: the
+ * stabilisation time, doubled for each recent failure but the first. */
 export function waitMillisOf({ members, policy }: PlannerInput, id: MemberId): number {
   const { crashesAgoMillis = [], failuresAgoMillis = [] } = members.get(id) ?? {};
   const since = failureMemory * policy.deadAfterMillis;
@@ -69,7 +76,8 @@ function within(agoMillis: readonly number[], millis: number): number {
   return agoMillis.filter((ago) => ago < millis).length;
 }
 
-/** Healthy by both witnesses, its own admission on disk, and close to the end of the log. */
+/** Whether a member is alive for both the leader and gossip, does not lag, has its own admission on
+ * disk, and is close to the end of the log. */
 export function hasCaughtUp(input: PlannerInput, id: MemberId): boolean {
   const view = input.members.get(id);
   if (view === undefined || !view.alive || saysGone(view) || isLagging(input, id)) return false;
@@ -83,7 +91,7 @@ export function isNearEnd(input: PlannerInput, id: MemberId): boolean {
   return view.matchIndex >= id && input.lastIndex - view.matchIndex <= input.policy.lagEntriesMax;
 }
 
-/** Whether a member does not keep up now. If that lasts, it is a problem. */
+/** Whether a member does not keep up with the log now. If the lag lasts, `problemOf` reports it. */
 export function isLagging({ members, policy }: PlannerInput, id: MemberId): boolean {
   const view = members.get(id);
   if (view === undefined) return false;
@@ -101,14 +109,16 @@ export function problemOf({ members, policy }: PlannerInput, id: MemberId): Prob
   return crashes >= crashLoop.crashes ? 'crashing' : null;
 }
 
-/** Gossip counts a crash at the next start, which may take long. Until then, the death counts. */
+/** How often a member has crashed in the last `millis`. Gossip counts a crash only at the member's
+ * next start, which may take long. Until then, the member's death counts as a crash. */
 function crashesWithin(view: MemberView, millis: number): number {
   const isDown = !view.alive && view.update === 'dead';
   const isCounted = view.crashesAgoMillis.some((ago) => ago <= view.deadForMillis);
   return within(view.crashesAgoMillis, millis) + Number(isDown && !isCounted);
 }
 
-/** The problem of a member with its evidence, as the rest of a sentence about it; null: none. */
+/** The problem of a member with its evidence, as a phrase that follows its name; null: no
+ * problem. */
 export function problemText(input: PlannerInput, id: MemberId): string | null {
   const view = input.members.get(id);
   const problem = problemOf(input, id);
@@ -122,7 +132,8 @@ export function problemText(input: PlannerInput, id: MemberId): string | null {
   return `has not stored a committed entry for ${behind} (its log ends at ${view.matchIndex})`;
 }
 
-/** Whether a member reports a slow disk, and those of most others are much faster. */
+/** Whether a member reports a slow disk, and the disks of at least half of the others are much
+ * faster. */
 export function isSlow(input: PlannerInput, id: MemberId): boolean {
   const own = input.members.get(id)?.report;
   if (own?.disk !== 'slow') return false;
@@ -143,18 +154,22 @@ export function isDrained({ configuration }: PlannerInput, id: MemberId): boolea
   return configuration.members.some((member) => member.id === id && member.drained === true);
 }
 
-/** Where a member runs. If it has not reported a host, it counts as having its own. */
+/** The zone and the host of a member. A member that has reported no host counts as alone on its
+ * host. */
 export function locationOf(input: PlannerInput, id: MemberId): Location {
   const report = input.members.get(id)?.report;
   return { zone: report?.zone ?? null, host: report?.host ?? `member ${id}` };
 }
 
-/** Whether it answers the leader now. Quorums count only this. */
+/** Whether a member answers the leader now. Quorums are counted by this alone, without gossip. */
 export function isUp(input: PlannerInput, id: MemberId): boolean {
   return id === input.leader || input.members.get(id)?.alive === true;
 }
 
-/** For how long a member has been dead by every witness, milliseconds; 0: it is not. */
+/**
+ * For how long both gossip and the leader's Raft contact have found a member dead, milliseconds; 0:
+ * the member is not dead. While gossip knows nothing of the member, half of its silence counts.
+ */
 export function deadForMillis(input: PlannerInput, id: MemberId): number {
   const view = input.members.get(id);
   if (id === input.leader || view === undefined || view.alive) return 0;
@@ -173,7 +188,8 @@ export function isLongDead(input: PlannerInput, id: MemberId): boolean {
   return deadForMillis(input, id) >= Math.max(deadAfterMillis, shrinkAfterMillis);
 }
 
-/** The same for a member that is dead or stores nothing. */
+/** Whether a member has been dead, or has stored no entries, for so long that the cluster no longer
+ * waits for it. */
 export function isLongFailed(input: PlannerInput, id: MemberId): boolean {
   const behindForMillis = input.members.get(id)?.behindForMillis ?? 0;
   return isLongDead(input, id) || behindForMillis >= input.policy.shrinkAfterMillis;
@@ -186,7 +202,8 @@ export function isNamesake(input: PlannerInput, id: MemberId, younger: MemberId)
   return younger > id && name(id) === name(younger);
 }
 
-/** Whether a newer member with the same name answers: it takes the place of `id`. */
+/** Whether a newer member with the same name answers the leader. Such a member replaces member
+ * `id`. */
 export function hasSuccessor(input: PlannerInput, id: MemberId): boolean {
   const { members } = input.configuration;
   const name = members.find((member) => member.id === id)?.name;
@@ -194,9 +211,9 @@ export function hasSuccessor(input: PlannerInput, id: MemberId): boolean {
 }
 
 /**
- * Whether a server that asks to join may have its name. After the loss of a disk or a repair it
- * may: the member of that name is gone. `unknown`: that member has not answered yet, but may. It
- * was just admitted, or this leader is new.
+ * Whether a server that asks to join may have its name. `free`: no member has the name, or that
+ * member is gone, as after the loss of a disk or a repair. `unknown`: the member with the name has
+ * not answered yet but still may, because it was just admitted, or this leader is new.
  */
 export function nameStatus(
   input: PlannerInput,
@@ -212,8 +229,8 @@ export function nameStatus(
   return mayAnswer ? 'unknown' : 'free';
 }
 
-/** Names that a new member shares with one that answers again, after a partition or a restart: an
- * operator must rename one of them. */
+/** A warning for each name that a new member shares with an older member that answers again, after
+ * a partition or a restart. An operator must rename one of the two. */
 export function sharedNames(input: PlannerInput): readonly string[] {
   const lines: string[] = [];
   const lastOfName = new Map<string, MemberId>();
@@ -227,9 +244,9 @@ export function sharedNames(input: PlannerInput): readonly string[] {
 }
 
 /**
- * Why no member may be treated as dead now; null: members may. If half of the voters look dead, the
- * cause is a partition, or the leader itself is cut off or paused. Its observations of others are
- * worthless then.
+ * Why no member may be treated as dead now; null: failure detection works. If half of the voters
+ * look dead, the cause is a partition, or the leader itself is cut off or paused. The leader's
+ * observations of others are worthless then.
  */
 export function whyPaused(input: PlannerInput): string | null {
   const { voters } = input.configuration;
@@ -245,7 +262,8 @@ export function whyPaused(input: PlannerInput): string | null {
     : 'failure detection paused: the leader itself is not healthy';
 }
 
-/** One witness is enough to look dead. */
+/** Whether a member is silent towards the leader, or gone according to gossip. Unlike for `isDead`,
+ * either is enough. */
 function looksDead(input: PlannerInput, id: MemberId): boolean {
   const view = input.members.get(id);
   if (id === input.leader || view === undefined) return false;
@@ -256,7 +274,7 @@ function saysGone({ update }: MemberView): boolean {
   return update === 'dead' || update === 'left';
 }
 
-/** One line on the symptoms of a member that is not healthy; null when it is. */
+/** One line on the symptoms of a member that is not healthy; null: the member is healthy. */
 export function symptomsOf(input: PlannerInput, id: MemberId): string | null {
   const view = input.members.get(id);
   if (view === undefined) return null;
@@ -268,13 +286,14 @@ export function symptomsOf(input: PlannerInput, id: MemberId): string | null {
   return `${name} is not declared dead yet: ${witnesses(view)}`;
 }
 
-/** For how long a member has been dead, and who says so. */
+/** A phrase that says for how long a member has been dead, and what the leader and gossip
+ * observe. */
 export function deathText(input: PlannerInput, id: MemberId): string {
   const view = input.members.get(id);
   return view === undefined ? '' : `for ${seconds(deadForMillis(input, id))} (${witnesses(view)})`;
 }
 
-/** What each witness reports, as evidence. */
+/** A phrase that says what the leader's Raft contact and gossip each report about a member. */
 export function witnesses(view: MemberView): string {
   const contact = view.alive ? 'answers the leader' : `silent for ${seconds(view.silentForMillis)}`;
   if (view.update === 'unknown') return `${contact}, and gossip has no information about it`;

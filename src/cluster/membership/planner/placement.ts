@@ -1,37 +1,41 @@
 /**
  * Which members should vote: one order of goals, and a search of all sets of candidates for the
- * best one. It knows nothing of time or gossip. `voters.ts` describes the members to it.
+ * best set. The search knows nothing of time or gossip: `voters.ts` describes the members to it.
  *
- * Invariant: a step only moves towards the best set, and a set that is as good as the best one
+ * Invariant: a step only moves towards the best set, and a set that is as good as the best set
  * stays. So the changes end when the members no longer change. Source: docs/adr/0010.
  */
 
 import type { MemberId } from '../../../raft/types.js';
 import { groupSizes, type Location, toleranceOf } from './tolerance.js';
 
-/** A voter, or a standby that could become one. */
+/** A voter, or a standby (a learner that has caught up) that could become a voter. */
 export interface Candidate extends Location {
   readonly id: MemberId;
   readonly votes: boolean;
   readonly leads: boolean;
-  /** It can be counted on: it is not dead, unhealthy or drained. It may be silent for a moment. */
+  /** Whether the member can be counted on: it is not dead, unhealthy, drained or a read replica. It
+   * may be silent for a moment. */
   readonly works: boolean;
-  /** It works, answers now, and does not lag. */
+  /** Whether the member can be counted on (`works`), answers the leader now, and does not lag. */
   readonly answers: boolean;
   readonly isDead: boolean;
-  /** It will never work as a voter again. */
+  /** Whether the member will never work as a voter again: it is a read replica, or is dead and
+   * replaced. */
   readonly isGone: boolean;
   readonly isSlow: boolean;
-  /** How much the operator wants it to lead; lower is better. */
+  /** How much the operator wants the member to lead; lower is better. */
   readonly leadRank: number;
-  /** It has the name of a dead voter. */
+  /** Whether the member has the name of an older, dead voter, and so is meant to replace that
+   * voter. */
   readonly isSuccessor: boolean;
 }
 
 /** A set of voters. */
 export type Voters = readonly Candidate[];
 
-/** Numbers in the order of their importance; higher is better. */
+/** A score that is compared lexicographically: the most important number first; higher is
+ * better. */
 export type Score = readonly number[];
 
 /** Negative if `one` is worse than `other`, positive if it is better. */
@@ -50,15 +54,21 @@ export function bestOf<T>(items: Iterable<T>, scoreOf: (item: T) => Score): T | 
   return best?.item;
 }
 
-/** Survive the loss of a zone, then of the most hosts, then of the most servers.
- * @param counted which voters count: those that work in the long run, or those that answer now */
+/**
+ * Scores the fault tolerance of a set of voters: first whether it survives the loss of a zone, then
+ * how many hosts it can lose, then how many servers.
+ * @param counted which voters count: the voters that work in the long run, or those that answer now
+ */
 export function safetyOf(voters: Voters, counted: 'works' | 'answers'): Score {
   const working = voters.filter((voter) => voter[counted]);
   const { zones, hosts, servers } = toleranceOf(working, voters.length);
   return [Math.min(zones, 1), hosts, servers];
 }
 
-/** All goals, the most important first. @param votersNow the present number of voters */
+/**
+ * Scores a set of voters by all goals of the placement, the most important first.
+ * @param votersNow the present number of voters
+ */
 export function scoreOf(voters: Voters, votersNow: number): Score {
   const working = voters.filter(({ works }) => works);
   const count = (has: (voter: Candidate) => boolean): number => voters.filter(has).length;
@@ -66,17 +76,17 @@ export function scoreOf(voters: Voters, votersNow: number): Score {
     groupSizes(among, kind).reduce((sum, size) => sum + size * size, 0);
   return [
     ...safetyOf(voters, 'works'),
-    // Among equally safe sets: keep the number of voters, except for those that are gone, and
-    // spread the votes evenly.
+    // Among equally safe sets: drop voters that are gone for good, otherwise keep the number of
+    // voters, and spread the votes evenly over the zones.
     -count(({ isGone }) => isGone),
     -Math.abs(voters.length - votersNow),
     -crowding('zone'),
-    // Be fast.
+    // Next, prefer sets with the operator's preferred leader, and with few slow disks.
     -Math.min(...working.map(({ leadRank }) => leadRank)),
     -count(({ isSlow }) => isSlow),
-    // Change nothing.
+    // Next, prefer sets that need the fewest promotions.
     -count(({ votes }) => !votes),
-    // The rest only chooses among equal changes.
+    // The remaining goals only break ties among sets that need equally many promotions.
     count(({ leads }) => leads),
     count(({ answers }) => answers),
     -crowding('zone', voters),
@@ -95,8 +105,8 @@ export function* subsets<T>(items: readonly T[], size: number): Generator<readon
 }
 
 /**
- * The same without sets that only differ in which of some equal candidates they have: it takes the
- * eldest. That leaves a few hundred of up to 11,440 sets of seven.
+ * Like `subsets`, but of the sets that differ only in interchangeable candidates, yields just the
+ * set with the oldest members. That leaves a few hundred of up to 11,440 sets of seven.
  */
 export function* distinctSubsets(candidates: Voters, size: number): Generator<Voters> {
   const traitsOf = (one: Candidate): string => {
@@ -120,14 +130,14 @@ export function* distinctSubsets(candidates: Voters, size: number): Generator<Vo
 const searchedMax = 10;
 
 /**
- * The candidates that are worth a search. Of many, these are the voters, and those that spread best
- * over the zones or over the hosts. The latter do not depend on who votes, so a step does not
- * change them.
+ * The candidates among which the best set of voters is searched. If there are many, only the voters
+ * and the candidates that spread best over the zones or the hosts remain. The latter do not depend
+ * on who votes, so a membership change does not alter them.
  */
 export function shortlist(candidates: Voters, votersWanted: number): Voters {
   if (candidates.length <= searchedMax) return candidates;
   const voters = candidates.filter(({ votes }) => votes);
-  // After a bootstrap by very many servers, most of them step back before any other gets a vote.
+  // After a bootstrap by very many servers, most voters are demoted before any learner gets a vote.
   const isCrowded = voters.length > searchedMax;
   const working = (isCrowded ? voters : candidates).filter(({ works }) => works);
   const chosen = new Set([
@@ -139,7 +149,8 @@ export function shortlist(candidates: Voters, votersWanted: number): Voters {
   return candidates.filter((candidate) => chosen.has(candidate));
 }
 
-/** Takes `count` candidates, each from where the fewest were taken before. */
+/** Picks `count` candidates, each from the zone or host from which the fewest were picked
+ * before. */
 function spreadOver(candidates: Voters, kinds: readonly (keyof Location)[], count: number): Voters {
   const taken: Candidate[] = [];
   while (taken.length < Math.min(count, candidates.length)) {

@@ -14,7 +14,8 @@ export type GossipHealth = 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';
 /** A member's state according to gossip, and for how long it has been dead or has left. */
 export interface GossipStatus {
   readonly update: GossipHealth;
-  /** 0 unless `update` is `dead` or `left`. */
+  /** For how long gossip has had the member as `dead` or `left`, milliseconds; 0 in other
+   * states. */
   readonly deadForMillis: number;
 }
 
@@ -34,49 +35,53 @@ export type MemberReport = Pick<
 
 /** What the leader knows about a member, or about itself. */
 export interface MemberView extends GossipStatus {
-  /** Last index known to be on its disk. */
+  /** The last log index that is known to be on the member's disk. */
   readonly matchIndex: Index;
-  /** It has answered the leader within an election timeout. */
+  /** Whether the member has answered the leader within an election timeout. */
   readonly alive: boolean;
-  /** For how long it has been alive and has kept up without interruption. */
+  /** For how long the member has been alive and has kept up without interruption. */
   readonly healthyForMillis: number;
-  /** For how long this leader has seen it silent; 0 while it is alive. */
+  /** For how long this leader has had no answer from the member; 0 while the member is alive. */
   readonly silentForMillis: number;
-  /** For how long it has lagged too far without progress; 0 when it has not. */
+  /** For how long the member has been too far behind without any progress; 0: it is not stalled. */
   readonly stalledForMillis: number;
-  /** For how long it has answered, but has had a full disk or lacked the same committed entry. A
-   * majority has that entry, so a load that slows all members does not count. */
+  /** For how long the member has answered, but has had a full disk or lacked the same committed
+   * entry. A majority has that entry, so a load that slows all members does not count. */
   readonly behindForMillis: number;
-  /** How long ago each of its last crashes was noticed. */
+  /** How long ago each of the member's last crashes was noticed. */
   readonly crashesAgoMillis: readonly number[];
-  /** The same for the times that it was found dead or unhealthy, or stopped leading. */
+  /** How long ago the member was found dead or unhealthy, or stopped leading, for each recent
+   * time. */
   readonly failuresAgoMillis: readonly number[];
-  /** Null: gossip has not brought it yet. */
+  /** What the member reports about itself; null: gossip has not brought its record yet. */
   readonly report: MemberReport | null;
 }
 
-/** The planner's input. */
+/** Everything that the membership planner decides from, as the leader sees it. */
 export interface PlannerInput {
   readonly configuration: Configuration;
   readonly leader: MemberId;
   readonly leadingForMillis: number;
-  /** The leader's event loop is on time and it reaches others: it may declare members dead. */
+  /** Whether the leader's event loop is on time and the leader reaches others. Only then may it
+   * declare members dead. */
   readonly localHealthGood: boolean;
-  /** How much longer that has lately been false than true. */
+  /** How much longer `localHealthGood` has lately been false than true, milliseconds. */
   readonly unwellForMillis: number;
   /** False for a while after a transfer of the leadership has failed. */
   readonly mayTransfer: boolean;
   readonly lastIndex: Index;
-  /** A member that is missing here is unknown: neither healthy nor dead. */
+  /** What the leader knows about each member. A member that is missing here is unknown: neither
+   * healthy nor dead. */
   readonly members: ReadonlyMap<MemberId, MemberView>;
   readonly policy: MembershipPolicy;
 }
 
-/** A change to make now. */
+/** A change of the configuration that the planner wants made now. */
 export interface WantedChange {
   readonly kind: 'change';
   readonly changes: readonly MemberChange[];
-  /** One line with its evidence, for the log and `members history`. */
+  /** Why the change is made, one line with the evidence, for the log and `quorate members
+   * history`. */
   readonly reason: string;
 }
 
@@ -84,31 +89,33 @@ export interface WantedChange {
 export interface WantedTransfer {
   readonly kind: 'transfer';
   readonly to: MemberId;
-  /** As that of a change. */
+  /** Why the leadership moves, one line with the evidence, for the log and `quorate members
+   * history`. */
   readonly reason: string;
 }
 
-/** No change, and the rule that prevents one. It contains no running time, so the same rule always
- * gives the same text. */
+/** A plan to change nothing, with the rule that prevents a change. The rule's text contains no
+ * elapsed time, so the same rule always gives the same text. */
 export interface Rest {
   readonly kind: 'rest';
   readonly rule: string;
 }
 
-/** A change to make, or the rule that prevents one. */
+/** The planner's result: a membership change, a leadership transfer, or the rule that prevents
+ * both. */
 export type Plan = WantedChange | WantedTransfer | Rest;
 
-/** A plan without a change, because of this rule. */
+/** Creates a plan that changes nothing. @param rule why no change is made */
 export function rest(rule: string): Rest {
   return { kind: 'rest', rule };
 }
 
-/** Members' names, for people. */
+/** The names of these members, separated by commas, for messages. */
 export function namesOf(configuration: Configuration, ids: readonly MemberId[]): string {
   return ids.map((id) => nameOf(configuration, id)).join(', ');
 }
 
-/** A member's name, with its id where another member has the same. */
+/** A member's name for messages. Its id is added if another member has the same name. */
 export function nameOf({ members }: Configuration, id: MemberId): string {
   const name = members.find((member) => member.id === id)?.name;
   if (name === undefined) return `member ${id}`;

@@ -12,17 +12,18 @@ import { handOver, placeLeader } from './leadership.js';
 import { type Plan, type PlannerInput, rest } from './plan.js';
 import { keepsVote, placeVoters } from './voters.js';
 
-/** In this order: what improves safety soonest comes first. */
+/** The planner's rules, in the order in which they are tried: the rule that improves safety soonest
+ * comes first. */
 const rules: readonly ((input: PlannerInput) => Plan | null)[] = [
   placeVoters,
   evictLearner,
   (input) => placeLeader(input, keepsVote),
 ];
 
-/** The most important change, or why there is none. */
+/** Returns the most important membership change or leadership transfer, or why there is none. */
 export function plan(input: PlannerInput): Plan {
   const { configuration, policy } = input;
-  // A leader that cannot work could not finish a change either.
+  // A handover comes first, because a leader that cannot work could not finish a change either.
   const urgent = handOver(input);
   if (urgent?.kind === 'transfer') return urgent;
   if (configuration.votersOutgoing.length > 0) return rest('a membership change is in progress');

@@ -1,7 +1,7 @@
 /**
- * The operator's policy for the membership: plain data that the planner reads, and the words in
- * which people write it, such as `voters=5 dead-after=10s`. Every duration is in milliseconds of
- * the leader's monotonic clock.
+ * The operator's policy for the membership: plain data that the planner reads, and the `name=value`
+ * texts in which people write it, such as `voters=5 dead-after=10s`. Every duration is in
+ * milliseconds of the leader's monotonic clock.
  *
  * Invariant: a policy that `checkPolicy` accepts never asks for an even number of voters, nor for
  * fewer than its minimum.
@@ -10,7 +10,8 @@
 import { containerSetting, keyHistorySetting } from '../../../base/limits.js';
 import { formatDuration, mebibyte, parseDuration, parseSize } from '../../../base/text/units.js';
 
-/** The operator's settings. */
+/** The operator's settings for the number of voters, failure handling and the leader's
+ * placement. */
 export interface MembershipPolicy {
   /** The number of voters when there are enough members; odd. @default 5 */
   readonly votersWanted: number;
@@ -23,8 +24,11 @@ export interface MembershipPolicy {
   readonly lagEntriesMax: number;
   /** How many learners may catch up at once; more new servers wait. @default 3 */
   readonly learnersCatchingUpMax: number;
-  /** How long a member must have been silent, for every witness, to be declared dead, or must have
-   * stored nothing to be unhealthy. A standby then takes such a voter's place. @default 10_000 */
+  /**
+   * How long a member must have been silent, for both the leader and gossip, to be declared dead,
+   * or must have stored nothing to be unhealthy. A standby then takes such a voter's place.
+   * @default 10_000
+   */
   readonly deadAfterMillis: number;
   /** How long members must have been dead before the number of voters is reduced without standbys,
    * and before a dead learner is evicted. @default 3_600_000 */
@@ -33,23 +37,36 @@ export interface MembershipPolicy {
   readonly stuckAfterMillis: number;
   /** The names of the servers that should lead, the most wanted first. @default none */
   readonly leaderServers: readonly string[];
-  /** The same for zones. They come after the servers. @default none */
+  /**
+   * The zones in which the leader should be, the most wanted first. `leaderServers` takes
+   * precedence.
+   * @default none
+   */
   readonly leaderZones: readonly string[];
-  /** Most memory of the history of keys, MiB. The machine reads it by itself. @default 64 */
+  /**
+   * The most memory for the history of keys, MiB. The state machine reads this setting from the log
+   * by itself; the planner ignores it.
+   * @default 64
+   */
   readonly historyMib: number;
-  /** How long an empty container znode stays. The machine reads it by itself. @default 60_000 */
+  /**
+   * How long an empty ZooKeeper container znode stays. The state machine reads this setting from
+   * the log by itself; the planner ignores it.
+   * @default 60_000
+   */
   readonly containerMillis: number;
 }
 
 /** The part of a policy that one log entry sets. Fields that it omits do not change. */
 export type PolicyEntry = Partial<MembershipPolicy>;
 
-/** The parsed words, or everything that is wrong with them, one line each. */
+/** The parsed policy settings, or all their errors, one line each. */
 export type ParsedPolicy =
   | { readonly ok: true; readonly entry: PolicyEntry }
   | { readonly ok: false; readonly errors: readonly string[] };
 
-/** Five voters; promotion after five seconds of good health, replacement after ten of silence. */
+/** The policy unless the operator changes it: five voters; promotion after five seconds of good
+ * health, replacement after ten seconds of silence. */
 export const defaultPolicy: MembershipPolicy = Object.freeze({
   votersWanted: 5,
   votersLeast: 3,
@@ -65,29 +82,32 @@ export const defaultPolicy: MembershipPolicy = Object.freeze({
   containerMillis: containerSetting.initial,
 });
 
-/** The most voters that may be wanted. Each further one costs speed and adds almost no safety. */
+/** The most voters that a policy may ask for. Each further voter costs speed and adds almost no
+ * safety. */
 const votersMax = 7;
 
-/** The longest duration: 30 days, milliseconds. */
+/** The longest duration that a policy setting may have: 30 days, milliseconds. */
 const waitMillisMax = 30 * 24 * 3_600_000;
 
-/** The value of a list that is empty. */
+/** How an empty list of names is written in a policy setting, as in `leader-zones=none`. */
 const noNames = 'none';
 
 type Value = MembershipPolicy[keyof MembershipPolicy];
 
 interface Setting {
   readonly field: keyof MembershipPolicy;
-  /** `millis` and `mebibytes` are written as counts, because the machine reads them too. */
+  /** The type of the value. `millis` and `mebibytes` are written to the log as plain numbers,
+   * because the state machine reads them too. */
   readonly kind: 'count' | 'duration' | 'millis' | 'mebibytes' | 'names';
-  /** For names, these limit their number. */
+  /** The lower bound of the value, as `most` is the upper. For a list of names, they bound its
+   * length. */
   readonly least: number;
   readonly most: number;
 }
 
 /**
- * Every word of a policy with its bounds. A member cannot be declared dead in less than a second,
- * because an election or the repair of a lost link takes that long.
+ * Every policy setting by its name, with its bounds. A member cannot be declared dead in less than
+ * a second, because an election or the repair of a lost link takes that long.
  */
 const settingsByName: ReadonlyMap<string, Setting> = new Map<string, Setting>([
   ['voters', { field: 'votersWanted', kind: 'count', least: 1, most: votersMax }],
@@ -113,7 +133,7 @@ const settingsByName: ReadonlyMap<string, Setting> = new Map<string, Setting>([
   [containerSetting.name, { field: 'containerMillis', kind: 'millis', ...containerSetting }],
 ]);
 
-/** The word of each field: the inverse of `settingsByName`. */
+/** The name of the setting for each field of a policy: the inverse of `settingsByName`. */
 const nameOfSetting: ReadonlyMap<keyof MembershipPolicy, string> = new Map(
   [...settingsByName].map(([setting, { field }]) => [field, setting]),
 );
@@ -124,8 +144,8 @@ export function mergePolicy(base: MembershipPolicy, entry: PolicyEntry): Members
 }
 
 /**
- * Parses words such as `voters=5`, `dead-after=10s`. Each word is checked by itself; `checkPolicy`
- * checks how they fit together with the active policy.
+ * Parses settings such as `voters=5`, `dead-after=10s`. Each setting is checked by itself;
+ * `checkPolicy` checks how they fit together with the active policy.
  */
 export function parsePolicy(texts: readonly string[]): ParsedPolicy {
   const entry: Record<string, Value> = {};
@@ -140,8 +160,8 @@ export function parsePolicy(texts: readonly string[]): ParsedPolicy {
 }
 
 /**
- * Like `parsePolicy`, for words that another version may have put into the log. Words that this
- * version does not understand are skipped; the others still apply.
+ * Parses policy settings that another version may have put into the log. Unlike `parsePolicy`, it
+ * skips settings that this version does not understand; the others still apply.
  */
 export function readPolicy(texts: readonly string[]): PolicyEntry {
   const entry: Record<string, Value> = {};
@@ -152,7 +172,8 @@ export function readPolicy(texts: readonly string[]): PolicyEntry {
   return entry;
 }
 
-/** The words of a policy, or of a part of one. `parsePolicy` reads them back unchanged. */
+/** Formats a whole or partial policy as `name=value` texts. `parsePolicy` reads them back
+ * unchanged. */
 export function formatPolicy(policy: PolicyEntry): readonly string[] {
   const texts: string[] = [];
   for (const [setting, { field, kind }] of settingsByName) {
@@ -192,7 +213,8 @@ export function checkPolicy(policy: MembershipPolicy): readonly string[] {
   return errors;
 }
 
-/** A field and its value, or one line saying what is wrong with the text. */
+/** Parses one `name=value` text into a field of the policy and its value, or returns one line that
+ * says what is wrong with the text. */
 function readSetting(
   text: string,
 ): { readonly field: keyof MembershipPolicy; readonly value: Value } | string {

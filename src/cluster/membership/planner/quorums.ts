@@ -20,24 +20,26 @@ export function oddAtMost(count: number): number {
   return count % 2 === 1 ? count : count - 1;
 }
 
-/** The fewest voters that may remain without `force`: never more than are wanted. */
+/** The fewest voters that may remain without `force`: the policy's minimum, but never more than the
+ * policy wants in total. */
 export function votersLeast({ policy }: PlannerInput): number {
   return Math.min(oddAtMost(policy.votersLeast), oddAtMost(policy.votersWanted));
 }
 
-/** Whether so many voters may stay: an odd number, or two. Two tolerate no more failures than one,
- * but each write is on two disks (docs/adr/0025). */
+/** Whether the cluster may keep this number of voters: an odd number, or two. Two tolerate no more
+ * failures than one, but each write is on two disks (docs/adr/0025). */
 export function mayStay({ policy }: PlannerInput, voters: number): boolean {
   return voters % 2 === 1 || (voters === 2 && policy.votersWanted > 1);
 }
 
-/** Whether the number of voters may not stay, or is more than the operator wants. */
+/** Whether the number of voters must be corrected: it is even (see `mayStay` for two), or more than
+ * the operator wants. */
 export function hasWrongVoterCount(input: PlannerInput): boolean {
   const { length } = input.configuration.voters;
   return !mayStay(input, length) || length > oddAtMost(input.policy.votersWanted);
 }
 
-/** The voters after a change: the old ones in their order, then the new ones. */
+/** The voters after a change: the remaining voters in their order, then the promoted members. */
 export function votersAfter(
   { voters }: Configuration,
   changes: readonly MemberChange[],
@@ -50,7 +52,8 @@ export function votersAfter(
   return [...after];
 }
 
-/** The voters after a change that are sure to answer during it. */
+/** The voters in `wanted` that are sure to answer during a change. A newly promoted voter is not,
+ * unless the cluster grows from a single voter. */
 export function sureOf(input: PlannerInput, wanted: readonly MemberId[]): readonly MemberId[] {
   const { voters } = input.configuration;
   return wanted.filter((id) => {
@@ -59,7 +62,8 @@ export function sureOf(input: PlannerInput, wanted: readonly MemberId[]): readon
   });
 }
 
-/** Returns why one of the two quorums would have no majority; null when both have one. */
+/** Why the old or the new voters would have no live majority during a change; null: both have a
+ * majority. */
 export function quorumError(input: PlannerInput, changes: readonly MemberChange[]): string | null {
   const old = input.configuration.voters;
   const liveOld = old.filter((id) => isUp(input, id)).length;
@@ -79,7 +83,8 @@ export function quorumError(input: PlannerInput, changes: readonly MemberChange[
   return null;
 }
 
-/** The change, if both quorums keep a majority; else the rule that rejects it. */
+/** Returns the change as a plan if both the old and the new voters keep a live majority; otherwise
+ * the rule that rejects the change. */
 export function checked(
   input: PlannerInput,
   changes: readonly MemberChange[],

@@ -9,11 +9,12 @@ export interface Location {
   readonly host: string;
 }
 
-/** How many of each may fail, whichever they are. The numbers are alternatives, not a sum. */
+/** How many zones, hosts or servers may fail in the worst case without costing the majority. The
+ * numbers are alternatives, not a sum. */
 export interface Tolerance {
   readonly zones: number;
   readonly hosts: number;
-  /** Negative: this many are missing for a majority. */
+  /** How many servers may fail. If negative, so many servers are missing for a majority. */
   readonly servers: number;
 }
 
@@ -22,7 +23,11 @@ export function tolerated(live: number, voters: number): number {
   return live - (Math.floor(voters / 2) + 1);
 }
 
-/** @param working the voters that store entries @param voters the number of all voters */
+/**
+ * How many zones, hosts or servers a set of voters can lose.
+ * @param working the locations of the voters that store entries
+ * @param voters the number of all voters
+ */
 export function toleranceOf(working: readonly Location[], voters: number): Tolerance {
   const servers = tolerated(working.length, voters);
   const worstCase = (kind: keyof Location): number => {

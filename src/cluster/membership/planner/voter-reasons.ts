@@ -23,14 +23,16 @@ import { nameOf, namesOf, type PlannerInput } from './plan.js';
 import { hasWrongVoterCount, oddAtMost, votersAfter, votersLeast } from './quorums.js';
 import { toleranceOf, tolerated } from './tolerance.js';
 
-/** Why a voter cannot be counted on, as the rest of a sentence about it; null: it can. */
+/** Why a voter cannot be counted on, as a phrase that follows its name; null: it can be counted
+ * on. */
 export function failureOf(input: PlannerInput, id: MemberId): string | null {
   if (isDead(input, id)) return `has been dead ${deathText(input, id)}`;
   if (isDrained(input, id)) return 'is drained';
   return isReplica(input, id) ? 'is a read replica' : problemText(input, id);
 }
 
-/** What the cluster survives with these voters. Failed ones never count. */
+/** A phrase that says which losses the cluster survives with these voters. Voters that are dead,
+ * drained or unhealthy never count. */
 export function survivalOf(
   input: PlannerInput,
   voters: readonly MemberId[],
@@ -42,7 +44,7 @@ export function survivalOf(
   return toleranceText(servers, hosts, locations.some(({ zone }) => zone !== null) ? zones : null);
 }
 
-/** What the best voters have over the present ones. */
+/** A phrase that says what the cluster gains by changing from the present voters to `best`. */
 export function gainOf(input: PlannerInput, best: Voters): string {
   const { configuration } = input;
   const ids = best.map(({ id }) => id);
@@ -61,7 +63,8 @@ export function gainOf(input: PlannerInput, best: Voters): string {
   return `a faster disk votes (a write takes ${millis} ms on ${nameOf(configuration, slow)})`;
 }
 
-/** One line for a step towards the best voters, with its evidence. */
+/** The reason for a membership change towards the best set of voters, one line with the
+ * evidence. */
 export function reasonOf(
   input: PlannerInput,
   changes: readonly MemberChange[],
@@ -100,7 +103,7 @@ function swapText(input: PlannerInput, id: MemberId, successor: MemberId, best: 
   return failure === null ? `${swap}, so that ${gainOf(input, best)}` : `${swap}: it ${failure}`;
 }
 
-/** Why the present voters are the best that are allowed. */
+/** Explains why the voters stay as they are, when the present set is the best that is allowed. */
 export function whyNoChange(input: PlannerInput, voters: Voters): string {
   const failed = voters.map(({ id }) => id).filter((id) => failureOf(input, id) !== null);
   if (failed.length === 0) return whyNoPromotion(input);

@@ -48,10 +48,11 @@ import { nameOf, type Plan, type PlannerInput, rest } from './plan.js';
 import { hasWrongVoterCount, mayStay, oddAtMost, quorumError, votersLeast } from './quorums.js';
 import { gainOf, reasonOf, whyNoChange } from './voter-reasons.js';
 
-/** Half of what a configuration may hold, bytes. Only the longest names and zones get near it. */
+/** The longest reason for a change, bytes: half of what a configuration may hold. Only the longest
+ * names and zones get near the limit. */
 const reasonBytesMax = 2048;
 
-/** Everything that the choice of the best set depends on. */
+/** Everything that the choice of the best set of voters depends on. */
 interface Choice {
   readonly candidates: Voters;
   readonly votersNow: number;
@@ -59,7 +60,7 @@ interface Choice {
   readonly sizes: readonly number[];
   /** A set with fewer voters than this must survive the loss of a zone. */
   readonly sizeKept: number;
-  /** The operator's minimum. To reach it comes before all goals. */
+  /** The operator's minimum of voters. Reaching the minimum comes before all other goals. */
   readonly sizeLeast: number;
 }
 
@@ -90,7 +91,8 @@ export function placeVoters(input: PlannerInput): Plan {
   return transferTo(input, ids, `${leader} is to give up its vote, so that ${gainOf(input, best)}`);
 }
 
-/** Whether the leader has no successor among these until a standby has taken its vote. */
+/** Whether no present voter in `best` may lead, but another member of `best` may. The leader then
+ * has no successor until a standby has taken its vote. */
 function mayOnlyStandbyLead(input: PlannerInput, best: Voters): boolean {
   return (
     best.every(({ id, votes }) => !votes || lastingObstacleOf(input, id) !== null) &&
@@ -98,8 +100,11 @@ function mayOnlyStandbyLead(input: PlannerInput, best: Voters): boolean {
   );
 }
 
-/** A drained voter still works. So its vote waits for a learner that is almost ready, if that is
- * safer. Otherwise the drain would end with fewer zones, and the vote would move twice. */
+/**
+ * Whether to delay moving a drained voter's vote, because a learner that is almost ready would give
+ * a safer set. A drained voter still works, so there is no hurry. Otherwise the drain would end
+ * with fewer zones, and the vote would move twice.
+ */
 function isWorthWaiting(input: PlannerInput, best: Voters): boolean {
   const { voters } = input.configuration;
   const isUrgent = voters.some((id) => !isUp(input, id) || problemOf(input, id) !== null);
@@ -113,12 +118,12 @@ export function bestVoters(input: PlannerInput): readonly MemberId[] {
   return bestSet(choiceOf(input)).map(({ id }) => id);
 }
 
-/** Whether a voter is still among the best ones once all healthy learners are stable. */
+/** Whether a voter is still in the best set of voters once all healthy learners are stable. */
 export function keepsVote(input: PlannerInput, id: MemberId): boolean {
   return bestSet(choiceOf(input, isEligible)).some((voter) => voter.id === id);
 }
 
-/** The best of some sets of voters and standbys; undefined if there are none. */
+/** The best of these possible sets of voters; undefined if `sets` is empty. */
 export function bestAmong(
   input: PlannerInput,
   sets: readonly (readonly MemberId[])[],
@@ -160,8 +165,8 @@ function choiceOf(input: PlannerInput, mayVote = isReady): Choice {
   const { configuration, policy } = input;
   const votersNow = configuration.voters.length;
   const all = candidatesOf(input, mayVote);
-  // Voters that may come back keep their places for a long time. Only to survive the loss of a zone
-  // are the dead ones not waited for.
+  // Voters that may come back keep their votes for a long time. Dead voters are dropped sooner only
+  // if the smaller set survives the loss of a zone.
   const awaited = all.filter(
     ({ id, votes, answers, isGone }) => votes && !answers && !isGone && !isLongFailed(input, id),
   );
@@ -174,8 +179,8 @@ function choiceOf(input: PlannerInput, mayVote = isReady): Choice {
   return { candidates, votersNow, sizes, sizeKept, sizeLeast: votersLeast(input) };
 }
 
-/** All sets that the cluster may have. One or two voters can only be present ones, because no
- * majority of so few exists without a new one. */
+/** All sets of voters that the cluster may have. A set of one or two can contain only present
+ * voters, because every majority of so few would need the new, untested voter. */
 function* allowedSets({ candidates, sizes, sizeKept }: Choice): Generator<Voters> {
   const voters = candidates.filter(({ votes }) => votes);
   for (const size of sizes) {
@@ -185,8 +190,8 @@ function* allowedSets({ candidates, sizes, sizeKept }: Choice): Generator<Voters
   }
 }
 
-/** The last searches, by their input. The leader asks ten times a second, during a drain for up to
- * three choices, and the answers seldom change. */
+/** A cache of the best sets of voters, by the JSON of their input. The leader asks ten times a
+ * second, during a drain for up to three inputs, and the answers seldom change. */
 const searches = new Map<string, Voters>();
 const searchesMax = 8;
 
@@ -204,8 +209,8 @@ function bestSet(choice: Choice): Voters {
   return best;
 }
 
-/** The sets with the leader that lie between the present voters and the best ones. A dead voter may
- * go even if it is one of those: the step may need the others for its quorum. */
+/** The sets of voters that contain the leader and lie between the present voters and `best`. A dead
+ * voter may be left out even if it is in `best`: the step may need other voters for its quorum. */
 function* stepsTowards(best: readonly MemberId[], choice: Choice): Generator<Voters> {
   const { candidates, votersNow, sizes } = choice;
   const isKept = (one: Candidate): boolean =>
@@ -243,7 +248,8 @@ function stepError(input: PlannerInput, step: Voters, choice: Choice): string | 
   return isLower ? 'the votes move when all voters respond: now it would be less safe' : null;
 }
 
-/** Each voter that goes is followed by its successor, if it has one. Failed voters come first. */
+/** The changes that lead from the present voters to `step`. Each demotion or removal is followed by
+ * the promotion of a successor, if there is any. Failed voters come first. */
 function changesTo(input: PlannerInput, step: Voters): readonly MemberChange[] {
   const coming = step.filter(({ votes }) => !votes).map(({ id }) => id);
   const isDeadNow = (id: MemberId): boolean => isDead(input, id) && whyPaused(input) === null;

@@ -21,7 +21,10 @@ import {
 import { type MemberView, nameOf, type PlannerInput } from './plan.js';
 import { plan } from './planner.js';
 
-/** Explains the state of a member. @param leaving it is being removed. */
+/**
+ * Explains the state of a member to an operator.
+ * @param leaving whether the member is being removed
+ */
 export function explainMember(input: PlannerInput, id: MemberId, leaving: boolean): WhyReport {
   const { configuration } = input;
   const { voters, votersOutgoing, members } = configuration;
@@ -70,7 +73,8 @@ function voterLines(input: PlannerInput, id: MemberId): readonly string[] {
   return [`it has a vote, but does not respond; after ${after} a standby replaces it`];
 }
 
-/** What a learner lacks, or why a learner that lacks nothing has no vote. */
+/** Lines that say what a learner lacks for a vote, or why a learner that lacks nothing has no
+ * vote. */
 function learnerLines(input: PlannerInput, id: MemberId): readonly string[] {
   const view = input.members.get(id);
   if (view === undefined) return ['there is no information about it yet'];
@@ -98,7 +102,8 @@ function learnerLines(input: PlannerInput, id: MemberId): readonly string[] {
   return lines;
 }
 
-/** Only learners are evicted for being stuck. Less than a second without progress is normal. */
+/** A line on a learner that makes no progress, and will be evicted for it. Less than a second
+ * without progress is normal, and gives no line. */
 function stuckLines(input: PlannerInput, view: MemberView): readonly string[] {
   const stalled = Math.floor(view.stalledForMillis / 1000);
   if (stalled === 0) return [];
@@ -106,7 +111,7 @@ function stuckLines(input: PlannerInput, view: MemberView): readonly string[] {
   return [`no progress for ${stalled} s; it is evicted after ${after}`];
 }
 
-/** The planner's next change, or what prevents it. */
+/** A line on the planner's next change, or on the rule that prevents a change. */
 function nextStep(input: PlannerInput): string {
   const made = plan(input);
   return made.kind === 'rest' ? `no change is planned: ${made.rule}` : `next: ${made.reason}`;
