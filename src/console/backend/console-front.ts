@@ -1,6 +1,6 @@
 /**
  * Serves the web console: its page at `/`, and under `/console/` its files and the methods that it
- * calls. Those go through the JSON gateway. Source: docs/adr/0033.
+ * calls. The calls go through the JSON gateway. Source: docs/adr/0033.
  *
  * Invariants: the page and its files contain nothing about the cluster, so anyone gets them. All
  * else needs a request from the page's own origin, and an admitted user. Nothing changes unless
@@ -36,12 +36,16 @@ import { type PageFile, securityHeaders, sendFile } from './responses.js';
 import { Tickets } from './tickets.js';
 import type { Timeline } from './timeline.js';
 
-/** How long a link and a download can be used, and how long a session lasts, milliseconds. */
+/** How long a sign-in link and a backup's download link are valid, milliseconds. `sessionMillis` is
+ * how long a session lasts. */
 const linkMillis = 5 * 60_000;
 const sessionMillis = 12 * 3_600_000;
 
-/** The methods that the page may call: before its user is admitted, afterwards, and only if the
- * console is set to `write`. They are the console's own, or else those of quorate.v1. */
+/**
+ * The methods that the page may call. `anyone`: before its user is admitted. `read`: afterwards.
+ * `write`: only if the console is set to `write`. Each name is a method of the console's own
+ * service, or else of quorate.v1.
+ */
 export const calls = {
   anyone: ['SignIn', 'SignOut', 'Authenticate'],
   read: ['Subscribe', 'Get', 'GetZnode', 'Search'],
@@ -53,7 +57,8 @@ export const calls = {
   ],
 };
 
-/** A finished backup. Its file has no name any more, so it ends with its stream. */
+/** A finished backup, ready for download. Its temporary file is already unlinked, so the data is
+ * gone when `content` closes. */
 export interface BackupFile {
   readonly name: string;
   readonly bytes: number;
@@ -69,7 +74,7 @@ export interface ConsoleFrontDeps {
   readonly mode: string;
   readonly hasSecret: boolean;
   readonly hasTls: boolean;
-  /** Null: no client is served now. */
+  /** Returns the authorizer of the running replica; null: the server serves no clients now. */
   readonly authorizer: () => Authorizer | null;
   /** The files of the page, by path. */
   readonly files: () => Promise<ReadonlyMap<string, PageFile>>;
@@ -77,7 +82,7 @@ export interface ConsoleFrontDeps {
 }
 
 export class ConsoleFront implements Front {
-  /** The front for gRPC and JSON counts its connections. */
+  /** Always 0: the front end for gRPC and JSON already counts the console's connections. */
   readonly clients = 0;
   readonly #deps: ConsoleFrontDeps;
   readonly #load: LoadHistory;
@@ -85,11 +90,12 @@ export class ConsoleFront implements Front {
   readonly #links: Tickets<true>;
   readonly #sessions: Tickets<true>;
   readonly #downloads: Tickets<BackupFile>;
-  /** The console's own methods, from the first call of a run to its end. */
+  /** The console's own methods. Built at the first call, and dropped when the replica stops. */
   #service: Service | null = null;
   #ask: MemberCalls | null = null;
   #timer: Timer | null = null;
-  /** Ends the backup that is being made, or waits to be fetched; null: there is none. */
+  /** Discards the backup that is being made, or waits to be downloaded; null: there is no such
+   * backup. */
   #dropBackup: (() => void) | null = null;
 
   constructor(deps: ConsoleFrontDeps) {
@@ -107,7 +113,8 @@ export class ConsoleFront implements Front {
     this.leave();
     const { timeline } = this.#deps;
     const { getLoad, getTimeline } = ConsoleDefinition.methods;
-    // Also if this console is off: those of the other servers show the load and the events of all.
+    // These member calls are served even if this server's console is off, because the consoles of
+    // other servers show the load and the events of all members.
     this.#ask = {
       load: memberCall(replica, getLoad, ({ minutes, step }) => ({
         samples: this.#load.recent(minutes, step),
@@ -132,8 +139,12 @@ export class ConsoleFront implements Front {
     return [];
   }
 
-  /** See the request `consoleLink`; null: the console is off.
-   * @param hasToken the client has the secret, so the link signs it in */
+  /**
+   * The URL of the console, with `{address}` for the client to fill in (the request `consoleLink`);
+   * null: the console is off.
+   * @param hasToken whether the client has proved the cluster's secret, so that the link may sign
+   * it in
+   */
   link(hasToken: boolean): string | null {
     const { mode, hasSecret, hasTls } = this.#deps;
     if (mode === 'off') return null;
@@ -141,14 +152,17 @@ export class ConsoleFront implements Front {
     return `${hasTls ? 'https' : 'http'}://{address}/${token}`;
   }
 
-  /** Answers a request. @returns false: it is not for the console. */
+  /**
+   * Answers an HTTP request if its path belongs to the console.
+   * @returns false if the request is not for the console, and was not answered
+   */
   answers(exchange: Exchange, gateway: JsonGatewayDeps): boolean {
     const { request, response } = exchange;
     const [path = ''] = (request.url ?? '').split('?', 1);
     if (path !== '/' && !path.startsWith('/console/')) return false;
     for (const [name, value] of Object.entries(securityHeaders)) response.setHeader(name, value);
     this.#answer(path, exchange, gateway).catch((error: unknown) => {
-      // A client may leave before it has sent its whole request.
+      // A client may leave before it has sent its whole request, and then no error can be sent.
       if (request.socket.destroyed || response.headersSent) response.destroy();
       else sendError(response, errorOf(error, this.#deps.log));
     });
@@ -175,14 +189,16 @@ export class ConsoleFront implements Front {
     }
     const file = /^\/$|\./.test(path) ? (await this.#deps.files()).get(path) : undefined;
     if (file !== undefined) return sendFile(exchange.response, file);
-    // Images and links of other pages send no Origin.
+    // Requests for images and links from other sites have no Origin header, so the check of the
+    // origin alone would let them through.
     if (headers['sec-fetch-site']?.endsWith('-site')) {
       reject('PERMISSION_DENIED', 'other pages may not use this server');
     }
     const [, , name = '', ticket = ''] = path.split('/');
     if (name === 'download') return this.#download(exchange.response, ticket);
     if (!Object.values(calls).flat().includes(name)) reject('NOT_FOUND', noSuchPath);
-    // A form of another page cannot send this content type.
+    // A form on another site cannot send this content type, so the check prevents cross-site
+    // request forgery.
     if (exchange.request.method !== 'POST' || headers['content-type'] !== 'application/json') {
       throw badRequest('send JSON by POST');
     }
@@ -197,7 +213,8 @@ export class ConsoleFront implements Front {
     const client = {
       ...exchange.client,
       isConsole: true as const,
-      /** A session stands for the secret, until it ends. */
+      /** A console session gives the same rights as the cluster's secret, until the session
+       * ends. */
       get isRoot(): boolean {
         return sessions.find(ticket) === true;
       },
@@ -227,7 +244,8 @@ export class ConsoleFront implements Front {
    * Why a principal may not use the console; null: it may.
    *  - A session from a link of `quorate console` may. Only a server with a secret makes links.
    *  - While authentication is on, a user with the role root may.
-   *  - While it is off, anyone may if the cluster has no secret. Its other APIs are open then, too.
+   *  - While authentication is off, anyone may if the cluster has no secret. Its other APIs are
+   *    open then, too.
    * The message tells the page what is needed: a `link`, a `login`, or the role `root`.
    */
   #denial({ hasUsers }: Authorizer, principal: Principal): ErrorInfo | null {
@@ -242,7 +260,8 @@ export class ConsoleFront implements Front {
     return method as UnaryMethod;
   }
 
-  /** Only this front serves these methods, so no other client reaches them. */
+  /** Builds the console's own gRPC service. Only the console serves these methods, so no other
+   * client reaches them. */
   #serviceOf(authorizer: Authorizer, gateway: JsonGatewayDeps): Service {
     const { clock, log, mode } = this.#deps;
     const deps = { authorizer, clock, log, load: this.#load, mayWrite: mode === 'write' };
@@ -268,7 +287,8 @@ export class ConsoleFront implements Front {
       subscribe: {
         rule: 'user',
         handle: ({ queries }, call) => {
-          // A new principal each time, because a token lasts only while it is used.
+          // Each check makes a new principal, which counts as a use of the login token. A token
+          // that is not used expires.
           const isAdmitted = () =>
             this.#denial(authorizer, new Principal(authorizer, 'console', call)) === null;
           const methodOf = (name: string) => this.#methodOf(name, gateway);
@@ -278,7 +298,10 @@ export class ConsoleFront implements Front {
     })[ConsoleDefinition.fullName] as Service;
   }
 
-  /** @returns the ticket of the download */
+  /**
+   * Makes a backup for download. Only one backup exists at a time.
+   * @returns the ticket for the download's path
+   */
   async #backup(): Promise<string> {
     if (this.#dropBackup !== null) {
       reject('OVERLOADED', 'another backup is in progress: try again later');
@@ -301,7 +324,8 @@ export class ConsoleFront implements Front {
     }
   }
 
-  /** A browser sends no headers of the page with a download, so the path itself is the proof. */
+  /** Sends a backup file. A browser adds none of the page's headers to a download, so the one-time
+   * ticket in the path is the authorisation. */
   async #download(response: ServerResponse, ticket: string): Promise<void> {
     const file = this.#downloads.redeem(ticket) ?? reject('NOT_FOUND', noSuchPath);
     response.writeHead(200, {

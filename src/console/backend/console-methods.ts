@@ -19,28 +19,31 @@ import { authReport } from '../../state/commands/auth-commands.js';
 import { clusterLoad, type LoadHistory } from './load-history.js';
 import { clusterEvents } from './timeline.js';
 
-/** Some of the console's methods. */
+/** Handlers for a subset of the methods of the console's gRPC service. */
 export type ConsoleMethods = Partial<Handlers<ConsoleDefinition>>;
 
-/** What the queries work with. */
+/** The dependencies of the handlers of the console's queries. */
 export interface QueryDeps extends BrowsingDeps {
   readonly load: LoadHistory;
   readonly mayWrite: boolean;
 }
 
-/** The calls that ask all members. */
+/** The calls that ask every member of the cluster, and collect the answers. */
 export interface MemberCalls {
   load(request: LoadRequest): Promise<MemberAnswers<LoadResponse>>;
   timeline(request: TimelineRequest): Promise<MemberAnswers<TimelineResponse>>;
 }
 
-/** The size of the stored data; null: it has no limit, and is not measured. */
+/** The size of the stored data, bytes; null: the size has no limit, and so is not measured. */
 export function dataBytesOf(replica: ReplicaApi): number | null {
   return replica.usages().find(({ name }) => name === 'state')?.used ?? null;
 }
 
-/** The methods by their names. Only root gets past the front. The rule `user` is for those that
- * show no data, and so need not wait until the server has caught up. */
+/**
+ * The handlers of the console's queries, by method name. The console admits only root in any case.
+ * The permission rule `user` marks methods that show no stored data, and so need not wait until the
+ * server has caught up.
+ */
 export function consoleMethods(deps: QueryDeps, ask: MemberCalls) {
   const { load, mayWrite } = deps;
   return {

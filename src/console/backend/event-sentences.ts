@@ -1,19 +1,23 @@
 /**
- * Turns an event of the log into sentences for the timeline. Most messages of the log are sentences
- * already, and some of their fields are prose. The tables here have the rest.
+ * Turns an event of the server's log into sentences for the console's timeline. Most log messages
+ * are sentences already, and some of their fields are prose. The tables here have the rest.
  *
- * Invariant: no field is shown with its name. test/integration/console/timeline.test.ts finds each event that
- * the source logs, and fails if it has no sentence.
+ * Invariant: no field is shown with its name. test/integration/console/timeline.test.ts finds each
+ * event that the source logs, and fails if the event has no sentence.
  */
 
 import type { LogFields } from '../../base/log.js';
 import { formatDuration, formatSize, mebibyte } from '../../base/text/units.js';
 
-/** Fields that are shown as sentences of their own, unless a template has them. */
+/** The log fields that are shown as sentences of their own, unless the event's template uses
+ * them. */
 const proseFields = ['reason', 'finding', 'rule', 'error', 'errors', 'used', 'todo'];
 
-/** Sentences in place of a message. `{name}` stands for a field. The first sentence is the heading,
- * by which repeats are counted, so it must have no field that a stranger can choose. */
+/**
+ * The sentences that the timeline shows in place of a log message. `{name}` stands for a field of
+ * the event. The first sentence is the heading, by which repeats are counted, so it must have no
+ * field that an outsider can choose.
+ */
 export const rewordings: Readonly<Record<string, string>> = {
   // Members
   'a member is suspected to be dead': '{server} is suspected. It did not answer {by}.',
@@ -154,7 +158,7 @@ export const rewordings: Readonly<Record<string, string>> = {
   'certificates renewed': 'The certificates were renewed. They are valid until {validTo}.',
 };
 
-/** Further sentences for messages that are shown as they are. */
+/** Sentences that the timeline adds to log messages which are shown unchanged, by message. */
 export const details: Readonly<Record<string, string>> = {
   'there is a leader again': '{leader} leads, after {afterMillis} without one.',
   'another server suspected this one, which reported that it is alive': 'That was {by}.',
@@ -173,7 +177,7 @@ export const details: Readonly<Record<string, string>> = {
   'an operator uses the console': 'They ask to {action}. Their address is {from}.',
 };
 
-/** What an operator asks for, by the methods that the console needs `write` for. */
+/** A phrase for each console method that changes something, for the timeline's "They ask to …". */
 export const actions: Readonly<Record<string, string>> = {
   Txn: 'change keys',
   EditZnodes: 'change znodes',
@@ -213,7 +217,8 @@ export function fieldsIn(template: string): readonly string[] {
   return template.match(/(?<=\{)\w+(?=\})/g) ?? [];
 }
 
-/** A field in words; empty: the event lacks it. The end of its name is its unit. */
+/** Formats a field of a log event as text; empty: the event lacks the field. The end of the field's
+ * name gives its unit, as in `forMillis`. */
 function formatField(name: string, value: unknown): string {
   if (value === null || value === undefined) return '';
   if (name === 'action') return actions[String(value)] ?? '';
@@ -224,14 +229,14 @@ function formatField(name: string, value: unknown): string {
     const unit = [mebibyte, 1024].find((one) => value >= 10 * one) ?? 1;
     return formatSize(Math.round(value / unit) * unit);
   }
-  // An error may come with its stack, which is only for the log.
+  // An error may come with its stack trace, which is cut off because it is only for the log.
   return [value]
     .flat()
     .join(', ')
     .replace(/\n +at .*/s, '');
 }
 
-/** A name at the beginning stays as it is. */
+/** Capitalises the first letter, unless the text begins with a name, a path or an address. */
 function capital(text: string): string {
   return /^\S*[\d_.=/A-Z-]/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -1,9 +1,11 @@
 /**
- * Keeps the open pages up to date. A page names the queries whose answers it shows. Their methods
- * are called again and again, and the page gets the responses that have changed.
+ * Keeps the open console pages up to date. A page names the queries whose answers it shows. The
+ * server polls the methods of these queries, and streams the responses that have changed to the
+ * page, which is called a reader here.
  *
- * Invariants: without a reader nothing runs. A reader gets a response only if it may see it at that
- * moment. Little is queued for a slow reader: it gets the newest response when it reads again.
+ * Invariants: without a reader nothing runs. A reader gets a response only if it may see the
+ * response at that moment. Little is queued for a slow reader: it gets the newest response when it
+ * reads again.
  */
 
 import { createHash } from 'node:crypto';
@@ -21,27 +23,32 @@ import { encode, type Writable } from '../../proto/protobuf.js';
 const readersMax = 32;
 const queriesMax = 100;
 
-/** A reader for whom this many bytes wait gets no further responses for now. */
+/** A page for which this many bytes are queued gets no further responses until it has read some. */
 const queuedBytesMax = 1024 * 1024;
 
-/** The time between two looks at the responses, milliseconds. It grows with the work of the last
- * look, so that the console takes about one part in `restFactor` of the server's time. */
+/**
+ * The shortest and the longest time between two polls of the queries, milliseconds. The time is
+ * `pauseFactor` times the work of the last poll, so that the console takes only a small share of
+ * the server's time.
+ */
 const pauseMillisMin = 500;
 const pauseMillisMax = 2500;
 const pauseFactor = 200;
 
-/** The search for locks is long, so it rests this many times as long, up to a limit. */
+/** The search for locks is slow, so the query pauses for this many times as long as it took, up to
+ * `locksPauseMillisMax`. */
 const locksPauseFactor = 100;
 const locksPauseMillisMax = 10_000;
 
-/** These ask all servers, so they rest this long, milliseconds. */
+/** The pause after each of the queries that ask all servers, milliseconds. */
 const pauseMillis: Readonly<Record<string, number>> = {
   top: 2000,
   getTimeline: 2000,
   getLoad: 4000,
 };
 
-/** The responses of these may change at any time. All others change only with the stamp. */
+/** The queries whose responses may change at any time. All other queries are repeated only when the
+ * applied state or the load has changed (`EventStreamsDeps.stamp`). */
 const timed: ReadonlySet<string> = new Set([
   'getOverview',
   'getTimeline',
@@ -54,30 +61,30 @@ const timed: ReadonlySet<string> = new Set([
 export interface EventStreamsDeps {
   readonly clock: Clock;
   readonly log: Log;
-  /** Changes with the applied state and the load. */
+  /** Returns a text that changes whenever a log entry is applied or the load is sampled. */
   readonly stamp: () => string;
 }
 
-/** The reader of a stream. */
+/** A console page that has subscribed to queries, and reads their stream of updates. */
 export interface Reader {
   readonly call: Call<Update>;
-  /** Whether it may still use the console. Otherwise its stream ends. */
+  /** Whether the page's user may still use the console. If not, the stream ends. */
   isAdmitted(): boolean;
-  /** @param name such as `GetPolicy` */
+  /** Finds the method that answers a query. @param name such as `GetPolicy` */
   methodOf(name: string): UnaryMethod;
 }
 
 type Result = Writable<Update['result']>;
 
-/** The state of one query of a reader. */
+/** The state of one query to which a page has subscribed. */
 interface LiveQuery {
   readonly reader: Reader;
   readonly at: number;
   readonly query: NonNullable<Query['query']>;
   stamp: string | null;
-  /** The hash of the last update. */
+  /** The hash of the last update that was sent, so that an unchanged response is not sent again. */
   sent: string;
-  /** It is not renewed before this time, monotonic milliseconds. Infinite while it is busy. */
+  /** The query is not repeated before this time, monotonic milliseconds. Infinite while it runs. */
   pausedUntil: number;
 }
 
@@ -91,7 +98,10 @@ export class EventStreams {
     this.#deps = deps;
   }
 
-  /** Sends all responses, and then their changes until the call ends. @throws GrpcFailure */
+  /**
+   * Subscribes a page to queries: sends all responses, and then their changes until the call ends.
+   * @throws GrpcFailure
+   */
   add(reader: Reader, queries: readonly Query[]): void {
     if (queries.length > queriesMax) throw badRequest(`there may be ${queriesMax} queries at most`);
     if (this.#readers.size >= readersMax) {
@@ -107,7 +117,7 @@ export class EventStreams {
     void this.#poll([reader]).then(() => this.#pollLater());
   }
 
-  /** Shows the result of an action without delay. */
+  /** Polls all queries now, so that pages show the result of an operator's action without delay. */
   refresh(): void {
     void this.#poll([...this.#readers.keys()]);
   }
@@ -138,7 +148,7 @@ export class EventStreams {
   async #poll(readers: readonly Reader[]): Promise<void> {
     const slices = new Slices(this.#deps.clock);
     for (const reader of readers) {
-      // By this the page knows that the server runs.
+      // An empty update is a heartbeat, by which the page knows that the server runs.
       if (this.#isReady(reader)) reader.call.send({});
       for (const live of this.#readers.get(reader) ?? []) {
         this.#renew(live);
@@ -147,7 +157,7 @@ export class EventStreams {
     }
   }
 
-  /** Whether a reader gets something now. Ends its stream if its access has ended. */
+  /** Whether a page can be sent an update now. Ends the page's stream if its access has ended. */
   #isReady(reader: Reader): boolean {
     if (!this.#readers.has(reader)) return false;
     if (!reader.call.isClosed && reader.isAdmitted()) return !isFull(reader.call, queuedBytesMax);
@@ -156,7 +166,8 @@ export class EventStreams {
     return false;
   }
 
-  /** Calls the method of a query, with the rule of that method and the login of the reader. */
+  /** Repeats a query if it is due. The method runs with its usual permission check and the page's
+   * login. */
   #renew(live: LiveQuery): void {
     const { clock, log } = this.#deps;
     const { reader, query } = live;
@@ -173,7 +184,7 @@ export class EventStreams {
       if (!call.isClosed && this.#send(live, result)) live.stamp = itsStamp;
       call.isClosed = true;
     };
-    // A method with one response uses no more of its call.
+    // A unary method uses only these fields of its call, so the partial object is enough.
     const call = {
       client: reader.call.client,
       token: reader.call.token,
@@ -192,10 +203,13 @@ export class EventStreams {
     this.#workMillis += clock.monotonicMillis() - begunAt;
   }
 
-  /** @returns whether the reader has this result now */
+  /**
+   * Sends a query's result, unless it is unchanged.
+   * @returns whether the page has this result now
+   */
   #send(live: LiveQuery, result: Result): boolean {
     const { clock } = this.#deps;
-    // The access may have ended during the wait.
+    // The page's access may have ended while the query ran.
     if (!this.#isReady(live.reader)) return false;
     const [begunAt, update] = [clock.monotonicMillis(), { at: live.at, result }];
     const hash = createHash('sha256').update(encode(Update, update)).digest('base64');

@@ -14,21 +14,28 @@ import type {
 import type { ConsoleMethods, QueryDeps } from './console-methods.js';
 import type { LoadHistory } from './load-history.js';
 
-/** Most leases in one part of the list, and most keys that are named for each. */
+/** The most leases in one page of the list. `keysListedMax` is the most keys that are named for
+ * each lease. */
 const leasesListedMax = 100;
 const keysListedMax = 3;
 
-/** Most leases and keys that are searched for queues. Long keys count as several. */
+/** The most leases and keys that are searched for the queues of locks and elections. Long keys
+ * count as several. */
 const searchedMax = 100_000;
 
-/** Most queues in an answer, and most waiters that are shown of each. */
+/** The most locks and elections in an answer. `waitersMax` is the most waiters that are shown for
+ * each. */
 const queuesMax = 200;
 const waitersMax = 20;
 
-/** The keys of api/quorate/lock-methods.ts. */
+/**
+ * Matches the key of a holder or a waiter of Quorate's own locks and elections, as
+ * api/quorate/lock-methods.ts writes it. The groups are the kind, the name, and the number of
+ * holders.
+ */
 const ownWaiter = /^(lock|election)\/(.*)\/\/(?:of-(\d+)\/)?\d{16}$/s;
 
-/** The methods by their names. */
+/** The handlers of the console's queries about leases and locks, by method name. */
 export function leaseQueries(deps: QueryDeps) {
   return {
     getLeases: browsing(deps, 'root', ({ lease: after }, view) => {
@@ -57,7 +64,7 @@ function leaseRow(view: View, lease: LeaseId): Leases_Lease {
   const first: string[] = [];
   for (const key of all) if (first.push(key) > keysListedMax) break;
   let remainingMillis = 0;
-  // A stale read is answered within the call.
+  // A stale read calls back synchronously, so `remainingMillis` is set before it is used.
   view.replica.lease({ lease, withKeys: false }, 'stale', (outcome) => {
     if (outcome.ok) remainingMillis = Math.ceil(outcome.value.remainingMillis / 1000) * 1000;
   });
@@ -93,7 +100,10 @@ async function findQueues(view: View, slices: Slices) {
   }
 }
 
-/** @param suffix etcd's clients end the key of a waiter with it */
+/**
+ * Adds a key to the queue of its lock or election, if the key has the form of a waiter's key.
+ * @param suffix the ending that etcd's clients give a waiter's key, derived from its lease
+ */
 function addWaiter(queues: Map<string, Queue>, key: string, suffix: string): void {
   const own = ownWaiter.exec(key);
   if (own === null && !key.endsWith(suffix)) return;

@@ -13,15 +13,15 @@ import type { LoadSample, RevisionTime } from '../../proto/generated/quorate/con
 /** The time between two samples, milliseconds. */
 export const sampleMillis = 5000;
 
-/** Six hours. */
+/** The most samples of the load that are kept: six hours. */
 const samplesMax = 4320;
 
 /** Most samples in an answer: about one for each three pixels of a plot. */
 const shownMax = 360;
 
-/** What a server has at one moment, besides its meters. */
+/** The state of a server at the moment of a sample, apart from its request metrics. */
 export interface Reading {
-  /** Milliseconds since 1970, and monotonic ones. */
+  /** The wall clock at the sample, milliseconds since 1970. */
   readonly time: number;
   readonly monotonicMillis: number;
   readonly revision: number;
@@ -29,7 +29,7 @@ export interface Reading {
   readonly dataBytes: number | null;
 }
 
-/** The sums since the start of the server. */
+/** The counters of a server, summed since its start. */
 interface Totals extends Reading {
   readonly requests: number;
   readonly errors: number;
@@ -46,7 +46,8 @@ export class LoadHistory {
     this.#meters = meters;
   }
 
-  /** Changes with each sample. */
+  /** A number that changes with each new sample, so that callers can tell whether the load has
+   * changed. */
   get stamp(): number {
     return this.#last?.monotonicMillis ?? 0;
   }
@@ -61,11 +62,11 @@ export class LoadHistory {
     const latencies = now.latencies.map((count, at) => count - (last.latencies[at] as number));
     const syncs = now.syncs.map((count, at) => count - (last.syncs[at] as number));
     this.#samples.push({
-      // A plot needs rising times, also after the clock was set back.
+      // A plot needs rising times, even after the wall clock was set back.
       time: Math.max(now.time, (this.#samples.at(-1)?.time ?? 0) + 1),
       requests: rate('requests'),
       errors: rate('errors'),
-      // The first entries after a start are old ones.
+      // The entries that are applied first after a start are old, and would show as a false peak.
       entries: last.appliedIndex === 0 ? 0 : rate('appliedIndex'),
       latency50: quantile(latencies, 0.5),
       latency99: quantile(latencies, 0.99),
@@ -77,13 +78,14 @@ export class LoadHistory {
     if (this.#samples.length > samplesMax) this.#samples.shift();
   }
 
-  /** How many samples of the last minutes must become one, so that a plot can show them. */
+  /** How many neighbouring samples of the last `minutes` must be merged into one point, so that a
+   * plot can show them. */
   stepFor(minutes: number): number {
     return Math.ceil(this.#since(minutes).length / shownMax);
   }
 
-  /** The samples of the last minutes. Each `step` neighbours are joined: to the highest 99th
-   * percentile, and to the mean of the rest. */
+  /** The samples of the last `minutes`. Every `step` neighbours are merged into one sample, which
+   * has the highest of their 99th percentiles, and the mean of their other rates and times. */
   recent(minutes: number, step = this.stepFor(minutes)): readonly LoadSample[] {
     const all = step === 0 ? [] : this.#since(minutes).slice(-step * shownMax);
     const shown: LoadSample[] = [];
@@ -93,11 +95,14 @@ export class LoadHistory {
     return shown.reverse();
   }
 
-  /** When this server first had a revision. @param now milliseconds since 1970 */
+  /**
+   * Estimates when this server first had a revision, from the samples.
+   * @param now milliseconds since 1970
+   */
   timeOf(revision: number, now: number): RevisionTime {
     const samples = this.#samples;
     const low = firstIndex(samples.length, (at) => (samples[at]?.revision as number) >= revision);
-    // Whole seconds, so that an answer does not change with each look.
+    // The current time is cut to whole seconds, so that the answer does not change with each poll.
     return { time: this.#samples[low]?.time ?? now - (now % 1000), isBefore: low === 0 };
   }
 
@@ -122,8 +127,11 @@ export class LoadHistory {
   }
 }
 
-/** Adds the requests of the other servers to the samples of the first one, and takes the highest
- * latency. Samples are matched by their distance from the newest, because clocks may differ. */
+/**
+ * Combines the load of all servers: adds the requests of the others to the samples of the first
+ * server, and takes the highest latency. Samples are matched by their distance from the newest
+ * sample, because clocks may differ.
+ */
 export function clusterLoad(servers: readonly (readonly LoadSample[])[]): readonly LoadSample[] {
   const [own = []] = servers;
   return own.map((sample, at) => {
@@ -138,7 +146,8 @@ export function clusterLoad(servers: readonly (readonly LoadSample[])[]): readon
   });
 }
 
-/** Estimates a quantile from the counts of buckets, as Prometheus does. Null: they are empty. */
+/** Estimates a quantile from the counts of a histogram's buckets, as Prometheus does. Null: all
+ * buckets are empty. */
 function quantile(counts: readonly number[], share: number): number | null {
   let left = share * counts.reduce((sum, count) => sum + count, 0);
   if (left === 0) return null;

@@ -5,15 +5,16 @@
 import type { ServerResponse } from 'node:http';
 import { gunzipSync } from 'node:zlib';
 
-/** A file of the page. */
+/** A static file of the console's page, such as its script. */
 export interface PageFile {
   readonly type: string;
   readonly gzip: Uint8Array;
-  /** Changes with its content. */
+  /** A hash of the file's content, used as its ETag. */
   readonly hash: string;
 }
 
-/** The console lets no text become markup or code, and browsers enforce that (Trusted Types). */
+/** The Content Security Policy. The console lets no text become markup or code, and browsers
+ * enforce that (Trusted Types). */
 const policy = [
   "default-src 'none'",
   "script-src 'self'",
@@ -27,8 +28,8 @@ const policy = [
   "trusted-types 'none'",
 ].join('; ');
 
-/** Every response tells the browser to run only the console's own script, to send nothing to other
- * hosts, and to show it in no frame. */
+/** The headers of every console response. They tell the browser to run only the console's own
+ * script, to send nothing to other hosts, and to show the page in no frame. */
 export const securityHeaders = {
   'content-security-policy': policy,
   'cross-origin-opener-policy': 'same-origin',
@@ -38,10 +39,11 @@ export const securityHeaders = {
   'cache-control': 'no-store',
 };
 
-/** All responses share these, however many wait for their readers. */
+/** The decompressed files, by their gzip bytes. All responses share one copy, so that slow clients
+ * cannot each hold their own. */
 const unpacked = new WeakMap<Uint8Array, Uint8Array>();
 
-/** Sends a file of the page, unless the browser has it. */
+/** Sends a file of the page, or 304 Not Modified if the browser has it cached. */
 export function sendFile(response: ServerResponse, { type, gzip, hash }: PageFile): void {
   const { headers } = response.req;
   const known = { etag: `W/"${hash}"`, 'cache-control': 'no-cache', vary: 'accept-encoding' };

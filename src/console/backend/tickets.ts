@@ -1,9 +1,9 @@
 /**
- * Random texts that each stand for something, for a limited time: links, sessions and downloads.
- * They exist only in the memory of one server.
+ * Tickets: random tokens that each stand for a value for a limited time. The console uses them for
+ * sign-in links, sessions and downloads. Tickets exist only in the memory of one server.
  *
  * Invariants: only hashes are compared, so the time of a look-up tells nothing about a ticket. At
- * the limit, the oldest ticket ends.
+ * the limit of tickets, the oldest becomes invalid.
  */
 
 import { createHash, randomBytes } from 'node:crypto';
@@ -30,13 +30,13 @@ export class Tickets<T> {
     return ticket;
   }
 
-  /** What a ticket stands for; undefined: it is not valid. */
+  /** The value that a ticket stands for; undefined: the ticket is unknown or has expired. */
   find(ticket: string): T | undefined {
     const found = this.#all.get(hashOf(ticket));
     return found && found.endsAt > this.#clock.monotonicMillis() ? found.value : undefined;
   }
 
-  /** As `find`, and the ticket ends. */
+  /** Returns the value that a ticket stands for, as `find` does, and makes the ticket invalid. */
   redeem(ticket: string): T | undefined {
     const value = this.find(ticket);
     this.#all.delete(hashOf(ticket));

@@ -1,10 +1,11 @@
 /**
- * Remembers what has happened, as far as this server has seen it. Its source is the server's log,
- * whatever level is set for it, so the two never disagree. The log contains no keys or values.
- * The console merges the timelines of all members, because a server cannot see its own death.
+ * The timeline remembers what has happened, as far as this server has seen it. The source is the
+ * server's log, whatever log level is set, so the two never disagree. The log contains no keys or
+ * values. The console merges the timelines of all members, because a server cannot see its own
+ * death.
  *
- * Invariant: it keeps at most `eventsMax` events of limited length. An event that repeats is
- * counted, so a flood of it does not push out the others.
+ * Invariant: the timeline keeps at most `eventsMax` events of limited length. An event that repeats
+ * is counted, so a flood of one event does not push out the others.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -14,24 +15,25 @@ import { TimelineEvent } from '../../proto/generated/quorate/console/v1/console.
 import { encode } from '../../proto/protobuf.js';
 import { describeEvent } from './event-sentences.js';
 
-/** Most events that are kept. */
+/** The most events that the timeline keeps. Beyond the limit, the oldest is dropped. */
 const eventsMax = 1000;
 
 const charsMax = 400;
 
-/** An event repeats if it is among this many of the newest. */
+/** A new event counts as a repeat if an equal event is among this many of the newest. */
 const repeatsWithin = 4;
 
-/** Most bytes of events in the answer of one member, and in those of all members together.
- * A message between servers holds 256 KiB, and merging blocks the event loop. */
+/** The most bytes of events in the answer of one member. `answersBytesMax` is the limit for all
+ * members together. A message between servers holds 256 KiB, and merging blocks the event loop. */
 const answerBytesMax = 128 * 1024;
 const answersBytesMax = 512 * 1024;
 
-/** Reports of different servers are one event if they are this close, milliseconds. Gossip takes a
- * few seconds to reach all, and their clocks differ. */
+/** Equal reports of different servers are one event if their times are this close, milliseconds.
+ * Gossip takes a few seconds to reach all servers, and their clocks differ. */
 const sameWithinMillis = 10_000;
 
-/** Changes that every busy server makes often, and those that the console shows in another way. */
+/** The log messages that the timeline leaves out: routine events, and events that the console shows
+ * in another way. */
 const routine: ReadonlySet<string> = new Set([
   'membership',
   'leader elected',
@@ -51,27 +53,31 @@ const levels: ReadonlyMap<string, Level> = new Map([
 ]);
 
 export class Timeline {
-  /** Null until the server has a replica. */
+  /** Returns the cluster's status, to explain a change of leader; null until the server has a
+   * replica. */
   status: (() => ClusterStatus) | null = null;
   readonly #clock: Clock;
   #events: TimelineEvent[] = [];
-  /** The texts of the events about a missing leader, until this server knows its first one. */
+  /** The texts of the events about a missing leader since this server's start. These events are
+   * removed when the server learns of its first leader. */
   readonly #startTexts = new Set<string>();
   #leader = { name: '', term: 0 };
-  /** By member id, as last seen. */
+  /** The status of each member at the last call of `observe`, by member id. */
   #members = new Map<number, MemberStatus>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** The oldest first. */
+  /** The events that are kept, the oldest first. */
   get events(): readonly TimelineEvent[] {
     return this.#events;
   }
 
-  /** The newest events, as this server reports them to the console of any member.
-   * @param limit 0: as many as fit */
+  /**
+   * The newest events, as this server reports them to the console of any member.
+   * @param limit the most events; 0: as many as fit into the answer
+   */
   report(limit: number, server: string, members: number): readonly TimelineEvent[] {
     const named = (text: string): string => text.replace(/\bthis server\b/gi, () => server);
     const events: TimelineEvent[] = [];
@@ -99,7 +105,8 @@ export class Timeline {
     };
   }
 
-  /** Notes what other members report about themselves. Only their own logs have that. */
+  /** Adds events for what other members report by gossip: a stop, a restart, or a change of their
+   * disk. This server's own log has no lines about these. */
   observe({ members, self }: ClusterStatus): void {
     for (const { memberId, name, disk, health } of members) {
       const before = this.#members.get(memberId);
@@ -137,7 +144,8 @@ export class Timeline {
     // none, the members that were running report that.
     this.#events = this.#events.filter(({ text }) => !this.#startTexts.has(text));
     this.#startTexts.clear();
-    // The replica is in the middle of a step.
+    // The status is read after this turn of the event loop, because the replica logs in the middle
+    // of a step.
     this.#clock.afterTurn(() => {
       const member = this.status?.().members.find((one) => one.name === former.name);
       const why = former.term === 0 ? '' : ` ${whyReplaced(former.name, member, name)}`;
@@ -154,7 +162,8 @@ export class Timeline {
     const [text, detail] = [whole.slice(0, charsMax), wholeDetail.slice(0, charsMax)];
     const events = this.#events;
     const at = events.findLastIndex((event) => event.text === text);
-    // Rejected connections differ only in their details. Elections must not be joined.
+    // Warnings and errors repeat even if their details differ, as those of rejected connections do.
+    // Info events need equal details, so that separate elections are not merged.
     const isRepeat =
       at >= Math.max(0, events.length - repeatsWithin) &&
       (level !== 'info' || events[at]?.detail === detail);
@@ -164,19 +173,21 @@ export class Timeline {
   }
 }
 
-/** Merges the reports of the members, the oldest event first. An event that several have reported
- * appears once, with the time and the details of the first report. */
+/** Merges the timelines of the members, the oldest event first. An event that several members have
+ * reported appears once, with the time and the details of the first report. */
 export function clusterEvents(reports: readonly TimelineEvent[]): readonly TimelineEvent[] {
   const events: TimelineEvent[] = [];
   /** The position of the newest event of each kind. */
   const newest = new Map<string, number>();
   for (const report of reports.toSorted((a, b) => a.time - b.time)) {
     const { time, level, text, detail, count, servers, term } = report;
-    // The details of an election or a failure depend on who saw it.
+    // The details of an election or a failure depend on which server saw it, so they are not
+    // compared.
     const kind = `${text}\n${term}\n${level === 'info' && term === 0 ? detail : ''}`;
     const at = newest.get(kind) ?? -1;
     const first = events[at];
-    // A server that starts learns of the last election, however long ago that was.
+    // Reports of the same election match at any distance in time, because a server that starts
+    // learns of the last election, however long ago that was.
     const isSame =
       first !== undefined &&
       (term > 0 || time - first.time <= sameWithinMillis) &&

@@ -26,7 +26,8 @@ import {
 import { call, type ResponseOf, useLive } from './server.js';
 import { counted } from './text.js';
 
-/** Source: docs/guides/operating.md. */
+/** What each setting of the membership policy means, by its name. Source:
+ * docs/guides/operating.md. */
 const meanings: Readonly<Record<string, string>> = {
   voters: 'The maximum number of voters: 1, 3, 5 or 7',
   least: 'The minimum number of voters that changes leave',
@@ -43,7 +44,7 @@ const meanings: Readonly<Record<string, string>> = {
   'container-ms': 'How long an empty container znode stays, in milliseconds',
 };
 
-/** The view. */
+/** The console's view with the operator's actions: on members, on the policy, and for a backup. */
 export function ActionsView(): VNode {
   const members = ({ status }: { readonly status: ClusterStatus }): VNode => (
     <Table label="List of members" heads={['Name', 'Role', 'Health', 'Actions>']}>
@@ -134,7 +135,8 @@ function Drain(props: MemberProps): VNode {
   );
 }
 
-/** While a server replaces its former self, two members have one name. */
+/** Names a member in a request. Its id is used if the name is ambiguous: while a server replaces
+ * its former self, two members have one name. */
 function named({ member: { name, memberId }, status }: MemberProps): { readonly name: string } {
   const isShared = status.members.some((one) => one.memberId !== memberId && one.name === name);
   return { name: isShared || /^\d+$/.test(name) ? `id:${memberId}` : name };
@@ -148,7 +150,8 @@ function removalVerb({ member, status }: MemberProps): string {
   return member.role === 'voter' && standbyOf(status) !== undefined ? 'Replace' : 'Remove';
 }
 
-/** Its explanation follows the cluster while it is open. */
+/** The dialog that removes a member. Its explanation follows changes of the cluster while it is
+ * open. */
 function Removal(opened: MemberProps): VNode {
   const { status } = useLive('getOverview').value ?? opened;
   const { memberId, name } = opened.member;
@@ -164,7 +167,8 @@ function Removal(opened: MemberProps): VNode {
   );
 }
 
-/** What the leader will do. Source: cluster/membership/planner/leaving.ts. */
+/** Sentences that predict what the leader will do to remove a member. They must agree with
+ * cluster/membership/planner/leaving.ts. */
 function removalEffects(member: MemberStatus, status: ClusterStatus): readonly string[] {
   const standby = standbyOf(status);
   const { name, memberId, role } = member;
@@ -183,7 +187,7 @@ function removalEffects(member: MemberStatus, status: ClusterStatus): readonly s
     [voters, working] = [voters + 1, working + 1];
     lines.push(`A standby, such as ${standby.name}, takes its vote in the same step.`);
   } else if (voters % 2 === 0) {
-    // Two voters may stay.
+    // An even number of voters is reduced by one, except that two voters may stay.
     if (voters > 2) voters -= 1;
     const fewer = voters > 2 ? ', so one more voter loses its vote: their number must be odd' : '';
     lines.push(

@@ -16,18 +16,21 @@ import type { Live } from './server.js';
 import { type Change, type Pair, read, type Space, search, write } from './stored.js';
 import { counted, nounOf, number, shown, size, textOf } from './text.js';
 
-/** What a browser can hold without trouble. */
+/** The most keys that one bulk action loads, as `bytesMax` is the most bytes: what a browser can
+ * hold without trouble. */
 const keysMax = 200_000;
 const bytesMax = 128 * 1024 * 1024;
 
-/** Limits of one transaction, and how many single keys are read at once. */
+/** `changesMax` and `batchBytesMax` limit one transaction of a bulk write. `askedKeysMax` is how
+ * many single keys are read in parallel. */
 const changesMax = 128;
 const batchBytesMax = 1024 * 1024;
 const askedKeysMax = 16;
 
 type Job = 'Export' | 'Copy' | 'Delete' | 'Import';
 
-/** The buttons for a selection, and their dialogs. */
+/** The buttons that export, copy or delete the selected keys, or import a file, with their
+ * dialogs. */
 export function BulkActions(props: { space: Space; selection: Selection; clear: () => void }) {
   const { space, selection, clear } = props;
   const mayWrite = useMayWrite();
@@ -75,7 +78,7 @@ function Task({ space, job, load, done }: { space: Space; job: Job; load: Load; 
     );
     return () => stop.abort();
   }, []);
-  // The znodes below /zookeeper describe their own cluster.
+  // The znodes below /zookeeper describe their own cluster, so they are exported but never changed.
   const isReserved = (key: string) => space === 'znodes' && `${key}/`.startsWith('/zookeeper/');
   const pairs = (loaded.value ?? []).filter(({ key }) => job === 'Export' || !isReserved(key));
   const source = job === 'Copy' ? commonDirectory(pairs) : '';
@@ -137,7 +140,8 @@ function effectOf(job: Job, space: Space): string {
   }[job];
 }
 
-/** The longest prefix of all these sorted keys that ends in a slash. */
+/** The longest prefix that ends in a slash and is common to all keys. `pairs` must be sorted by
+ * key. */
 function commonDirectory(pairs: readonly Pair[]): string {
   const [first, last] = [pairs[0]?.key ?? '', pairs.at(-1)?.key ?? ''];
   let end = 0;
@@ -194,7 +198,8 @@ async function pairsInFile(file: File): Promise<readonly Pair[]> {
   return pairsOfEtcdctl(text) ?? text.split('\n').flatMap(pairsInLine);
 }
 
-/** Null: the text is not from `etcdctl get -w json`. */
+/** Parses the output of `etcdctl get -w json`, without the keys that have leases. Null: the text is
+ * not such output. */
 function pairsOfEtcdctl(text: string): readonly Pair[] | null {
   try {
     const { kvs }: { kvs: { key: string; value?: string; lease?: number }[] } = JSON.parse(text);
@@ -206,7 +211,8 @@ function pairsOfEtcdctl(text: string): readonly Pair[] | null {
   }
 }
 
-/** Leaves out a key that had a lease: without it, a lock would be held for ever. */
+/** Parses one line of an export file. A key that had a lease is left out, because without its lease
+ * a lock would be held for ever. */
 function pairsInLine(line: string, position: number): readonly Pair[] {
   try {
     const pair = parseKeyLine(line, base64);
@@ -217,7 +223,8 @@ function pairsInLine(line: string, position: number): readonly Pair[] {
   }
 }
 
-/** Rejects with an error that says how far it came. */
+/** Writes the changes in several transactions. After a failure it rejects with an error that says
+ * how many changes are done. */
 async function writeAll(space: Space, all: readonly Change[]): Promise<void> {
   for (let at = 0; at < all.length; ) {
     let bytes = 0;

@@ -1,6 +1,6 @@
 /**
- * Draws the members on a circle, and a band behind those of each zone. Lines lead from the leader
- * to the others, and arrows from a member to one that it suspects.
+ * Draws the members of the cluster on a circle, with a band behind the members of each zone. Lines
+ * lead from the leader to the other members, and arrows from a member to a member that it suspects.
  */
 
 import type { VNode } from 'preact';
@@ -10,13 +10,14 @@ import type { Overview } from './server.js';
 /** The status of the cluster. */
 export type ClusterStatus = Overview['status'];
 
-/** One of its members. */
+/** The status of one member of the cluster. */
 export type MemberStatus = ClusterStatus['members'][number];
 
-/** The members that share one symbol. It shows the state of the first. */
+/** The members that share one symbol in the picture. The symbol shows the state of the first
+ * member. */
 type Group = readonly [MemberStatus, ...MemberStatus[]];
 
-/** Beyond this number of symbols there is no space for their names. */
+/** Beyond this number of symbols, the picture has no space for their names. */
 const namedMax = 13;
 
 const [width, height, circle] = [520, 384, 118];
@@ -41,12 +42,13 @@ export function isWorking(member: MemberStatus): boolean {
   return healthOf(member).tone === 'good';
 }
 
-/** `leader`, or the role in the configuration. */
+/** A member's role as shown: `leader`, or else its role in the configuration. */
 export function roleOf({ memberId, role }: MemberStatus, { leader }: ClusterStatus): string {
   return memberId === leader?.memberId ? 'leader' : role;
 }
 
-/** The symbols, sorted by zone. If there are too many, the read replicas of a zone share one. */
+/** Groups the members into the symbols of the picture, sorted by zone. If there are too many
+ * members, the read replicas of a zone share one symbol. */
 function groupsOf(members: readonly MemberStatus[]): readonly Group[] {
   const groups = new Map<unknown, Group>();
   for (const member of members) {
@@ -57,14 +59,18 @@ function groupsOf(members: readonly MemberStatus[]): readonly Group[] {
   return [...groups.values()].sort(([a], [b]) => (a.zone ?? '').localeCompare(b.zone ?? ''));
 }
 
-/** A place on the circle. @param at need not be whole @param share of the circle's radius */
+/**
+ * The coordinates of a position on the circle of `count` symbols.
+ * @param at the index of the symbol; a fraction lies between two symbols
+ * @param share the distance from the centre, as a share of the circle's radius
+ */
 function pointOf(at: number, count: number, share = 1): Point {
   const angle = (2 * Math.PI * at) / count - (count === 2 ? Math.PI : Math.PI / 2);
   const distance = count === 1 ? circle * (share - 1) : circle * share;
   return { x: 1.2 * distance * Math.cos(angle), y: distance * Math.sin(angle) };
 }
 
-/** The picture. The table of members has the same facts as text. */
+/** The SVG picture of the cluster's members. The table of members has the same facts as text. */
 export function ClusterPicture({ view: { status, peers } }: { readonly view: Overview }): VNode {
   const groups = groupsOf(status.members);
   const radius = Math.max(3, Math.min(22, 260 / Math.max(1, groups.length)));
@@ -134,7 +140,10 @@ export function ClusterPicture({ view: { status, peers } }: { readonly view: Ove
   );
 }
 
-/** The band of a zone, with its name along the inner side. @param zones that of each symbol */
+/**
+ * The band behind the members of a zone, with the zone's name along its inner side.
+ * @param props.zones the zone of each symbol, in the order of the circle
+ */
 function Zone(props: { zone: string; zones: readonly (string | null)[]; radius: number }) {
   const { zone, zones, radius } = props;
   const [first, last] = [zones.indexOf(zone), zones.lastIndexOf(zone)];
@@ -142,7 +151,7 @@ function Zone(props: { zone: string; zones: readonly (string | null)[]; radius: 
   const arcs = points.map(({ x, y }) => `${x} ${y}`).join(`A${1.2 * circle} ${circle} 0 0 1 `);
   const { x, y } = pointOf((first + last) / 2, zones.length, 0.66);
   const degrees = (Math.atan(-x / 1.2 ** 2 / y) * 180) / Math.PI;
-  // About 66 letters fit around the inner side.
+  // About 66 letters fit around the inner side of the circle, and each zone gets its share.
   const letters = Math.min(13, Math.floor((66 * points.length) / zones.length));
   return (
     <g class="zone">
@@ -210,7 +219,7 @@ function Server({ group, status, at, radius, isNamed }: ServerProps) {
   );
 }
 
-/** By role or by state. */
+/** The SVG path of the icon in a member's symbol, by the member's role or health. */
 const signs: Readonly<Record<string, string>> = {
   leader: 'M-8 6-9-5-4 0 0-7 4 0 9-5 8 6z',
   replica: 'M-9 0Q0-11 9 0 0 11-9 0zM0 0h.1',
@@ -221,7 +230,8 @@ const signs: Readonly<Record<string, string>> = {
   suspect: 'M-7 0h.1M0 0h.1M7 0h.1',
 };
 
-/** A line between two servers that leaves a gap at each, and bends to one side. */
+/** The SVG path of a line between two servers, which leaves a `gap` at each end, and curves to one
+ * side by `bend`. */
 function pathOf(from: Point, to: Point, gap: number, bend: number): string {
   const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
   const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length];

@@ -19,7 +19,8 @@ import { type Overview, type ResponseOf, useLive } from './server.js';
 import { duration, number, sentence, size } from './text.js';
 import { Events } from './timeline-view.js';
 
-/** Undefined: there is no leader, or it has not answered yet. */
+/** The leader's plan for the membership; undefined: there is no leader, or it has not answered
+ * yet. */
 type Plan = ResponseOf<'plan'> | undefined;
 
 const heads = [
@@ -34,14 +35,15 @@ const heads = [
   'Address',
 ];
 
-/** Why the leader does not count on a member. */
+/** A phrase for each reason why the leader does not count on a member. */
 const problems: Readonly<Record<string, string>> = {
   full: 'has a full disk',
   behind: 'does not keep up',
   crashing: 'keeps crashing',
 };
 
-/** If a zone with many read replicas fails, only so many are named. */
+/** The most names or findings that are listed. Without a limit, the failure of a zone with many
+ * read replicas would fill the page. */
 const listedMax = 5;
 
 function listed(lines: readonly string[], more: string): readonly string[] {
@@ -82,7 +84,8 @@ function activityOf({ self, leader, members }: ClusterStatus, plan: Plan): strin
   const unfit = names((member) => !isWorking(member));
   const learners = names(({ role }) => role === 'learner');
   const standbys = names(({ role, health }) => role === 'standby' && health === 'alive');
-  // That the number of voters is as wanted explains no wait.
+  // Rules that only say that the number of voters is as wanted are left out, because they explain
+  // no wait.
   const rules = plan.reason
     .split('; ')
     .filter(
@@ -104,7 +107,8 @@ function activityOf({ self, leader, members }: ClusterStatus, plan: Plan): strin
   return `${leader.name} leads. All servers answer, so there is nothing to repair.`;
 }
 
-/** The view. */
+/** The console's main view: a summary of the cluster's health, its picture, recent events and
+ * members. */
 export function ClusterPage(): VNode {
   const cluster = useLive('getOverview');
   const plan = useLive('plan').value;
@@ -141,7 +145,8 @@ function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
     status.self.alarm,
     status.self.open === null ? null : `this server is open: ${status.self.open}`,
     ...(status.leader === null ? [] : listed(plan?.evidence ?? [], 'more findings')).map(
-      // The page calls a member dead when gossip does. The leader waits longer.
+      // The page calls a member dead as soon as gossip does, but the leader waits longer. Its
+      // wording would contradict the page.
       (line) =>
         `the leader reports: ${line.replace('is not declared dead yet', 'may still come back')}`,
     ),

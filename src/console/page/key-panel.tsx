@@ -24,16 +24,18 @@ import { duration, nounOf, roughly, shown, size } from './text.js';
 import { ValueEditor } from './value-editor.js';
 import { Difference, Value } from './value-view.js';
 
-/** The versions of a key. */
+/** The history of a key: its name, and its versions, the newest first. */
 type Past = ResponseOf<'getVersions'> & { readonly name: string };
 
 const absent = { value: '', modRevision: 0, createRevision: 0, version: 0, lease: '0' };
 
-/** One of these versions; `absent` if it is none. While another one loads, the last one stays. */
+/** Loads the version at index `at` of a key's history; the value is `absent` if there is no such
+ * version, or it is a deletion. While another version loads, the previous value stays. */
 function useVersion({ name, versions, compactedRevision }: Past, at: number) {
   const [loaded, setLoaded] = useState<Live<typeof absent>>({});
   const version = versions[at];
-  // The newest one is read as it is now, so a compaction does not matter.
+  // The newest version is read at revision 0, which means now, so that a compaction cannot fail the
+  // read.
   const revision = at === 0 ? 0 : Math.max(version?.revision ?? 0, compactedRevision);
   useEffect(() => {
     if (version?.bytes == null) return setLoaded({ value: absent });
@@ -47,7 +49,7 @@ function useVersion({ name, versions, compactedRevision }: Past, at: number) {
   return loaded;
 }
 
-/** The panel of a key. */
+/** The panel that shows one key: its value, its details and its history. */
 export function KeyPanel({ name }: { readonly name: string }): VNode {
   const past = useLive('getVersions', { key: textBytes(name) });
   return <Answer to={past}>{(value) => <Key {...value} name={name} />}</Answer>;
@@ -61,7 +63,8 @@ function Key(past: Past): VNode {
     version,
     lease,
   }: typeof absent) => {
-    // The revision whose value the operator sees, which may be a moment old.
+    // Edits are conditional on the revision whose value the operator sees, which may be a moment
+    // old.
     const now = { key: past.name, value, revision };
     const facts = { Revision: revision, 'Created in revision': createRevision, Writes: version };
     const hasPast = past.versions.length > 0;
@@ -75,7 +78,8 @@ function Key(past: Past): VNode {
     );
   };
   const { value, error } = useVersion(past, 0);
-  // An error must not end an edit.
+  // An error is shown beside the panel, not instead of it, because removing the panel would discard
+  // an edit in progress.
   return (
     <>
       {error && <Problem error={error} />}
@@ -84,7 +88,7 @@ function Key(past: Past): VNode {
   );
 }
 
-/** The panel of a znode. It has no history. */
+/** The panel that shows one ZooKeeper znode. Unlike a key, a znode has no history. */
 export function ZnodePanel({ name }: { readonly name: string }): VNode {
   const panel = ({ exists, data, zxid, lease, ...znode }: ResponseOf<'getZnode'>): VNode => {
     const facts = {
@@ -104,7 +108,11 @@ export function ZnodePanel({ name }: { readonly name: string }): VNode {
   return <Answer to={useLive('getZnode', { path: textBytes(name) })}>{panel}</Answer>;
 }
 
-/** @param props.facts null: it does not exist, and the children say so */
+/**
+ * Shows the value of a key or a znode, with buttons to edit and delete it.
+ * @param props.facts details by their labels; null: the key does not exist, and `props.children` is
+ * shown instead
+ */
 function Stored(props: {
   space: Space;
   now: Pair;
@@ -172,7 +180,7 @@ function History({ past, now }: { past: Past; now: Pair }): VNode {
   );
 }
 
-/** What a write has changed. */
+/** Shows how one version of a key differs from the version before, with a button to restore it. */
 function Version({ past, now, at }: { past: Past; now: Pair; at: number }): VNode {
   const [after, before] = [useVersion(past, at), useVersion(past, at + 1)];
   const mayRestore = useMayWrite() && at > 0;

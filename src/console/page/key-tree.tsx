@@ -17,19 +17,19 @@ type Hit = ResponseOf<'search'>['hits'][number];
 /** A search ends at this number of results. */
 const hitsMax = 1000;
 
-/** Chosen keys and prefixes, by their kind and name. */
+/** The keys and prefixes that the user has ticked. The map's key is `${isPrefix} ${name}`. */
 export type Selection = ReadonlyMap<string, { readonly name: string; readonly isPrefix: boolean }>;
 
 interface ListProps {
   readonly space: Space;
-  /** The key that is shown. */
+  /** The key that is open in the panel beside the list; empty: none. */
   readonly current: string;
   readonly search: string;
   readonly selection: Selection;
   readonly select: (selection: Selection) => void;
 }
 
-/** The tree, or the results if there is a search. */
+/** The tree of keys, or the results of the search if there is a search text. */
 export function KeyList(props: ListProps): VNode {
   return (
     <nav class="card tree" aria-label="Keys" onKeyDown={moveByArrows}>
@@ -44,7 +44,8 @@ export function KeyList(props: ListProps): VNode {
   );
 }
 
-/** Up and down go from row to row, right and left open and close a directory, space selects. */
+/** Handles the keyboard in the tree: up and down go from row to row, right and left open and close
+ * a directory, and space selects. */
 function moveByArrows(event: KeyboardEvent): void {
   const line = (event.target as Element).closest('.line');
   const lines = [...(event.currentTarget as Element).querySelectorAll('.line')];
@@ -61,7 +62,7 @@ function moveByArrows(event: KeyboardEvent): void {
   event.preventDefault();
 }
 
-/** One part of a directory, and the next one if the user asks for it. */
+/** One page of a directory's entries, followed by the next page if the user asks for more. */
 function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: string }): VNode {
   const request = { prefix: textBytes(prefix), from: textBytes(from) };
   const directory = useLive('listDirectory', { ...request, znodes: list.space === 'znodes' });
@@ -158,7 +159,7 @@ function Check({ list, name, isPrefix }: { list: ListProps; name: string; isPref
   );
 }
 
-/** Asks for one part of a search after the other. */
+/** Searches keys or znodes for a text, page by page, and returns the hits found so far. */
 function useSearch(space: Space, text: string) {
   const [found, setFound] = useState({ hits: [] as Hit[], scanned: 0, state: 'Searching…' });
   const [error, setError] = useState<Failure | null>(null);
@@ -173,7 +174,7 @@ function useSearch(space: Space, text: string) {
         if (hits.length >= hitsMax) return;
       }
     };
-    // Waits for the next letter.
+    // The search starts after a short delay, so that typing another letter cancels it first.
     const timer = setTimeout(() => void run().catch(setError), 150);
     return () => {
       clearTimeout(timer);

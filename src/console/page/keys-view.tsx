@@ -16,7 +16,7 @@ import { NewKey } from './value-editor.js';
 
 const titles = { keys: 'Keys', znodes: 'Znodes' };
 
-/** The view. */
+/** The console's view of keys and znodes: the tree or a search, and the panel of the chosen key. */
 export function KeysView(): VNode {
   const { key = '', q = '', space: named } = useRoute().params;
   const space: Space = named === 'znodes' ? named : 'keys';

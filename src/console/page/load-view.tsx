@@ -30,12 +30,12 @@ const plots: readonly PlotKind[] = [
   { title: 'Stored data', format: size, lines: { dataBytes: 'Size' } },
 ];
 
-/** Those of the first, second and third line of a plot. */
+/** The CSS variables with the colours of the first, second and third line of a plot. */
 const colours = ['accent', 'second', 'bad'];
 
 const ranges: Readonly<Record<string, string>> = { 15: '15 min', 60: '1 hour', 360: '6 hours' };
 
-/** The view. */
+/** The console's view with the plots of throughput, latency, log syncs and stored data. */
 export function LoadView(): VNode {
   const { minutes: given = '' } = useRoute().params;
   const minutes = Object.hasOwn(ranges, given) ? given : '15';
@@ -96,7 +96,8 @@ function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[
 const height = 200;
 
 function optionsOf({ lines, format }: PlotKind, element: HTMLElement): Plotter.Options {
-  // A canvas needs the colour itself, and only a property resolves a variable for the theme.
+  // A canvas cannot use CSS variables. So the variable is assigned to an element's colour, and the
+  // computed value for the current theme is read back.
   const colour = (name: string): string => {
     element.style.color = `var(--${name})`;
     const { color } = getComputedStyle(element);
@@ -157,7 +158,8 @@ function optionsOf({ lines, format }: PlotKind, element: HTMLElement): Plotter.O
   };
 }
 
-/** A value between two gaps has no line, so it gets a point. */
+/** The indexes of the values that have a gap on both sides. No line shows such a value, so it is
+ * drawn as a point. */
 function lonePoints({ data }: Plotter, series: number): number[] {
   const values = [...(data[series] ?? [])];
   return values.flatMap((value, at) =>

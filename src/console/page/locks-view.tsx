@@ -16,7 +16,7 @@ type Leases = ResponseOf<'getLeases'>;
 
 const idOf = (lease: string): string => formatLeaseId(BigInt(lease));
 
-/** The view. */
+/** The console's view of locks, elections and leases. */
 export function LocksView(): VNode {
   const [after = 0] = leaseIdsMeantBy(useRoute().params.from ?? '');
   const leases = useLive('getLeases', { lease: String(after) });
@@ -90,12 +90,14 @@ function Queue({ kind, name, holders, length, waiters }: Locks['queues'][number]
   );
 }
 
-/** etcd's clients give a lock no value. */
+/** Describes the holder or waiter of a lock by its value, or by its lease, because etcd's clients
+ * give a lock no value. */
 function whoOf({ value, lease }: Waiter): string {
   return value === '' ? `the owner of lease ${idOf(lease)}` : shown(value);
 }
 
-/** It releases the holder that was shown when the dialog opened, never a later one. */
+/** The button and the dialog that release a lock. Only the holder that was shown when the dialog
+ * opened is released, never a later holder. */
 function Release({ name, holder }: { readonly name: string; readonly holder: Waiter }): VNode {
   const run = async (): Promise<string> => {
     await call('releaseLock', { key: textBytes(holder.key), token: holder.token });

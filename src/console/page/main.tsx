@@ -1,5 +1,6 @@
 /**
- * The web console: its frame, its navigation and its keys. The views are in files of their own.
+ * The web console: its frame, its navigation, its sign-in page and its keyboard shortcuts. The
+ * views are in files of their own.
  *
  * Invariant: stored data only ever becomes text in the page, never markup.
  */
@@ -32,7 +33,8 @@ import { TimelineView } from './timeline-view.js';
 import { TopView } from './top-view.js';
 import { UsersView } from './users-view.js';
 
-/** Each with its title, which is also its address, its component and the path of its icon. */
+/** The console's views. Each has its title, which in lower case is also its address, its component,
+ * and the SVG path of its icon. */
 const views = [
   [
     'Cluster',
@@ -78,7 +80,11 @@ function Console(): VNode {
   );
 }
 
-/** `needed` is what the server asks for: `link`, `login` or `root`. */
+/**
+ * The page for a user who must sign in.
+ * @param props.needed what the server asks for: a `link` from `quorate console`, a `login`, or the
+ * role `root`
+ */
 function SignIn({ needed }: { readonly needed: string }): VNode {
   const [error, setError] = useState<Failure | null>(null);
   const submit = (event: Event): void => {
@@ -120,13 +126,13 @@ function SignIn({ needed }: { readonly needed: string }): VNode {
   );
 }
 
-/** An error in one view leaves the others usable. */
+/** An error boundary, so that an error in one view leaves the other views usable. */
 function Guard({ children }: { readonly children: VNode }): VNode {
   const [error] = useErrorBoundary(reportError);
   return error ? <Problem error={{ message: `this view has failed: ${error}` }} /> : children;
 }
 
-/** A dialog ends with its view. */
+/** Shows the open dialog, if any, and closes it when the user leaves the view. */
 function Dialog(): VNode | null {
   useLayoutEffect(() => () => dialog.set(null), []);
   return useShown(dialog);
@@ -206,7 +212,8 @@ function Notice(): VNode {
   return <output class="notice">{last !== hidden && last && <span>{last.text}</span>}</output>;
 }
 
-/** A digit opens a view, and a slash goes to its search field. */
+/** Handles keyboard shortcuts: a digit opens a view, and a slash focuses the view's search
+ * field. */
 function pressed(event: KeyboardEvent): void {
   const isTyping = (event.target as Element).matches(
     'input:not([type=checkbox]), textarea, select',
@@ -220,12 +227,13 @@ function pressed(event: KeyboardEvent): void {
   document.querySelector<HTMLElement>('input[type=search]')?.focus();
 }
 
-/** Takes the token out of the address, so that it is not in the browser's history. */
+/** Signs in with the token of a link, if the URL has a token. The token is taken out of the URL, so
+ * that it is not in the browser's history. */
 async function redeemLink(): Promise<void> {
   const [, token] = /^#token=([\w-]+)$/.exec(location.hash) ?? [];
   if (token === undefined) return;
   history.replaceState(null, '', '/');
-  // The page then says that it needs a new link.
+  // A failure is ignored here, because the page then says that it needs a new link.
   await signInByLink(token).catch(() => undefined);
 }
 
@@ -233,5 +241,6 @@ addEventListener('keydown', pressed);
 addEventListener('hashchange', () => void redeemLink());
 await redeemLink();
 render(<Console />, document.body.appendChild(document.createElement('div')));
-// The server can answer while the browser draws the frame.
+// The event stream is opened at once, so that the server can answer while the browser draws the
+// page.
 void follow();

@@ -10,17 +10,19 @@ import { go, hrefWith, type Params, useRoute } from './route.js';
 import { type Failure, type Live, Shown, useLive } from './server.js';
 import { sentence, textOf } from './text.js';
 
-/** What a colour says. */
+/** The meaning that the colour of a badge or a dot conveys. */
 export type Tone = 'good' | 'warn' | 'bad' | 'plain' | 'accent';
 
 interface Parent {
   readonly children?: ComponentChildren;
 }
 
-/** The result of the last action. */
+/** The message about the result of the last action, which is shown for a few seconds; null:
+ * none. */
 export const notice = new Shown<{ readonly text: string } | null>(null);
 
-/** The open dialog. It keeps what the operator saw when it was opened. */
+/** The open dialog; null: none. The dialog keeps the data that the operator saw when it was
+ * opened. */
 export const dialog = new Shown<VNode | null>(null);
 
 /** Whether this console may change anything. */
@@ -54,13 +56,14 @@ export function Button(props: ComponentProps<'button'>): VNode {
   return <button type="button" {...props} />;
 }
 
-/** A button that opens the dialog of a change. */
+/** A button that opens the dialog of a change. The button is disabled if the console is
+ * read-only. */
 export function Opens({ dialog: its, ...props }: ComponentProps<'button'> & { dialog: VNode }) {
   const isDisabled = !useMayWrite() || props.disabled === true;
   return <Button {...props} disabled={isDisabled} onClick={() => dialog.set(its)} />;
 }
 
-/** A word for a state. */
+/** A small coloured label for a state, such as "alive". */
 export function Badge({ tone = 'plain', children }: Parent & { readonly tone?: Tone }): VNode {
   return <span class={`badge ${tone}`}>{children}</span>;
 }
@@ -80,12 +83,12 @@ export function Card(
   );
 }
 
-/** Stands in for a list without rows. */
+/** A message that is shown in place of a list without rows. */
 export function Empty({ children }: Parent): VNode {
   return <p class="empty">{children}</p>;
 }
 
-/** An error. */
+/** Shows the message of an error as an alert. */
 export function Problem({ error }: { readonly error: Pick<Failure, 'message'> }): VNode {
   return (
     <p class="note bad" role="alert">
@@ -101,7 +104,8 @@ export function MissingServers(props: { readonly of: readonly MissingServer[] })
   return <p class="note">Not included: {names.join(', ')}.</p>;
 }
 
-/** Shows an answer when it has arrived, or its error. */
+/** Renders a query's response with `children` once it has arrived. Until then it shows "Loading…",
+ * or the query's error. */
 export function Answer<T>(props: { to: Live<T>; children: (value: T) => ComponentChildren }) {
   const { value, error } = props.to;
   if (error !== undefined) return <Problem error={error} />;
@@ -136,7 +140,7 @@ export function Table(props: {
   );
 }
 
-/** Values by their labels. Those that are null are left out. */
+/** Shows a list of labelled values. Entries whose value is null are left out. */
 export function Facts({ of }: { readonly of: Readonly<Record<string, ComponentChildren>> }) {
   const facts = Object.entries(of).filter(([, value]) => value !== null);
   return (
@@ -151,7 +155,10 @@ export function Facts({ of }: { readonly of: Readonly<Record<string, ComponentCh
   );
 }
 
-/** A choice among a few options. @param props.options their labels, by their values */
+/**
+ * A row of buttons to choose one of a few options.
+ * @param props.options the label of each option, by its value
+ */
 export function Choice<T extends string>(props: {
   readonly label: string;
   readonly options: Readonly<Record<T, string>>;
@@ -170,7 +177,8 @@ export function Choice<T extends string>(props: {
   );
 }
 
-/** The search field of a view. Its text is the parameter `q`, and a list begins again with it. */
+/** The search field of a view. Its text is kept in the URL parameter `q`, and typing returns the
+ * list to its first page. */
 export function SearchField({ label, maxLength }: { label: string; maxLength?: number }): VNode {
   return (
     <input
@@ -184,8 +192,10 @@ export function SearchField({ label, maxLength }: { label: string; maxLength?: n
   );
 }
 
-/** A list, and the item that is chosen in it. A narrow screen shows only one of the two.
- * @param props.none the parameters with which nothing is chosen */
+/**
+ * Shows a list, and beside it the item that is chosen. A narrow screen shows only one of the two.
+ * @param props.none the URL parameters with which no item is chosen
+ */
 export function Split(props: Parent & { noun: string; list: VNode; none: Params }): VNode {
   const { noun, children: chosen } = props;
   return (
@@ -224,19 +234,20 @@ export function Accordion<Row>(props: {
   return <ol class="history">{props.rows.map(item)}</ol>;
 }
 
-/** What a dialog asks for. */
+/** The action that a confirmation dialog asks the operator to agree to. */
 interface ConfirmProps extends Parent {
   readonly title: string;
-  /** The label of the button that does it. */
+  /** The label of the button that runs the action. */
   readonly verb: string;
   readonly isDangerous?: boolean;
-  /** @default true */
+  /** Whether the action can run yet. If false, its button is disabled. @default true */
   readonly isReady?: boolean;
-  /** Does it. Resolves with a line about the result, or rejects with a `Failure`. */
+  /** Runs the action. Resolves with a line about the result, or rejects with a `Failure`. */
   readonly run: () => Promise<string>;
 }
 
-/** Explains an action, and runs it when the operator agrees. It stays open after an error. */
+/** A dialog that explains an action, and runs the action when the operator agrees. The dialog stays
+ * open after an error. */
 export function Confirm(props: ConfirmProps): VNode {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
@@ -279,7 +290,10 @@ export function Confirm(props: ConfirmProps): VNode {
   );
 }
 
-/** A text field with its label. @param props.rows makes it a text area */
+/**
+ * A text field with its label.
+ * @param props.rows if set, the field is a text area of this height
+ */
 export function Field(props: {
   readonly label: string;
   readonly value: string;

@@ -1,6 +1,6 @@
 /**
- * The address of a view, such as `#/keys?key=config/a`. Its parameters are bytes, one character
- * each, because a key need not be text.
+ * The URL fragment that selects a view of the console, such as `#/keys?key=config/a`. Parameters
+ * are strings with one character per byte, because a key need not be text.
  */
 
 import { Shown, useShown } from './server.js';
@@ -11,7 +11,7 @@ export interface Route {
   readonly params: Params;
 }
 
-/** An empty parameter is the same as none. */
+/** The URL parameters of a view. An empty parameter is the same as none. */
 export type Params = Readonly<Partial<Record<ParamName, string>>>;
 
 type ParamName = 'key' | 'space' | 'q' | 'stream' | 'seq' | 'time' | 'from' | 'show' | 'minutes';
@@ -36,29 +36,32 @@ function encoded(bytes: string): string {
 const route = new Shown(read());
 addEventListener('hashchange', () => route.set(read()));
 
-/** The view that the address shows. */
+/** A hook that returns the view and the parameters in the current URL. */
 export function useRoute(): Route {
   return useShown(route);
 }
 
-/** The whole number in a parameter; 0: it has none. */
+/** Parses a URL parameter as a whole number; 0 if the parameter is missing or no such number. */
 export function wholeOf(param = ''): number {
   return /^\d{1,15}$/.test(param) ? Number(param) : 0;
 }
 
-/** The address of a view. */
+/** The URL fragment of a view with these parameters. */
 export function href(view: string, params: Params = {}): string {
   const pairs = Object.entries(params).filter(([name, value]) => name && value);
   const query = pairs.map(([name, value]) => `${name}=${encoded(value)}`).join('&');
   return `#/${view}${query && `?${query}`}`;
 }
 
-/** The address of this view with some other parameters. */
+/** The URL fragment of the current view, with some parameters replaced. */
 export function hrefWith(params: Params): string {
   return href(route.value.view, { ...route.value.params, ...params });
 }
 
-/** Changes parameters of this view. @param isStep whether the browser's Back returns from it */
+/**
+ * Changes URL parameters of the current view.
+ * @param isStep whether the change adds an entry to the browser's history, so that Back undoes it
+ */
 export function go(params: Params, isStep = true): void {
   history[isStep ? 'pushState' : 'replaceState'](null, '', hrefWith(params));
   route.set(read());

@@ -1,6 +1,7 @@
 /**
  * Calls the methods of the server that has served this page. Components say which responses they
- * show (`useLive`), and one stream brings all of them. It is opened again when these change.
+ * show (`useLive`), and one stream brings all these responses. The stream is opened again when the
+ * set of queries changes.
  */
 
 import { useLayoutEffect, useReducer } from 'preact/hooks';
@@ -24,8 +25,11 @@ export type RequestOf<N extends Name> = Writable<MessageOf<(typeof methods)[N]['
 /** The response of a method. */
 export type ResponseOf<N extends Name> = Received<MessageOf<(typeof methods)[N]['responseType']>>;
 
-/** A message as the page has it. Its bytes are strings with one character for each, which can be
- * compared and searched. The server always sets the fields that are named here. */
+/**
+ * A protobuf message as the page holds it. Byte fields become strings with one character per byte,
+ * which can be compared and searched. The fields named in this type are never null, because the
+ * server always sets them.
+ */
 type Received<T> = T extends Uint8Array
   ? string
   : {
@@ -39,26 +43,28 @@ type Received<T> = T extends Uint8Array
 /** The cluster, as this server sees it. */
 export type Overview = ResponseOf<'getOverview'>;
 
-/** Why a call failed. */
+/** The error of a call to the server, or of the connection. */
 export interface Failure {
   readonly code: string;
   readonly message: string;
 }
 
-/** The server writes at least every few seconds. After this time it counts as gone. */
+/** After this time without data on the event stream, the server counts as gone, milliseconds. A
+ * running server writes at least every few seconds. */
 const silentMillisMax = 6000;
 const retryMillis = 1000;
 
 /** The server's limit of queries in a stream. */
 const followedMax = 100;
 
-/** An answer, or why there is none. Both are missing while it is on its way. */
+/** The response to a query, or its error. Both are missing while the response is on its way. */
 export interface Live<T> {
   readonly value?: T;
   readonly error?: Failure;
 }
 
-/** A value that components can show. */
+/** An observable value. Components that read it with `useShown` are rendered again when it
+ * changes. */
 export class Shown<T> {
   readonly listeners = new Set<() => void>();
   value: T;
@@ -74,7 +80,11 @@ export class Shown<T> {
   }
 }
 
-/** Returns a value, and draws the component again when it changes. */
+/**
+ * A hook that returns an observable's value, and renders the component again when the value
+ * changes.
+ * @param onUse called when the component starts and stops using the value
+ */
 export function useShown<T>(shown: Shown<T>, onUse?: () => void): T {
   const [, draw] = useReducer((count: number, _: undefined) => count + 1, 0);
   useLayoutEffect(() => {
@@ -89,15 +99,16 @@ export function useShown<T>(shown: Shown<T>, onUse?: () => void): T {
   return shown.value;
 }
 
-/** Why there is no event stream; null: there is one, or the first is being opened. */
+/** Why the event stream from the server is down; null: the stream is open, or is being opened for
+ * the first time. */
 export const outage = new Shown<Failure | null>(null);
 
-/** By the JSON of the query. */
+/** The latest response to each live query, by the JSON of the query. */
 const answers = new Map<string, Shown<Live<unknown>>>();
 let stream = new AbortController();
 let timer = 0;
 
-/** The newest response to a query. */
+/** A hook that subscribes to a query, and returns its newest response. */
 export function useLive<N extends NonNullable<Query['query']>['$case']>(
   name: N,
   request?: RequestOf<N>,
@@ -118,7 +129,7 @@ export async function call<N extends Name>(
   return received(methods[name].responseType.fromJSON(await response.json())) as ResponseOf<N>;
 }
 
-/** All reads are stale, so that they work without a leader. */
+/** Encodes a request as JSON. Reads are marked as stale, so that they work without a leader. */
 function jsonOf(name: Name, request: unknown): unknown {
   const { fromPartial, toJSON } = methods[name].requestType;
   return toJSON(fromPartial({ stale: true, ...(request as object) } as never) as never);
@@ -131,7 +142,8 @@ function received(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, received(one)]));
 }
 
-/** Exchanges the token of a link for a session. Cookies would go to all ports of the host. */
+/** Exchanges the token of a sign-in link for a session. The session is kept in local storage,
+ * because a cookie would be sent to all ports of the host. */
 export async function signInByLink(ticket: string): Promise<void> {
   localStorage.setItem('session', (await call('signIn', { ticket })).ticket);
   followSoon();
@@ -175,10 +187,12 @@ function followSoon(millis = 0): void {
   timer = window.setTimeout(() => void follow(), millis);
 }
 
-// A hidden page costs the server nothing, and leaves the browser's few connections to others.
+// A hidden page closes its stream, so that it costs the server nothing, and leaves the browser's
+// few connections to other pages.
 document.addEventListener('visibilitychange', () => followSoon());
 
-/** Opens the event stream now, for all answers that are shown. */
+/** Opens the event stream anew, for all queries whose responses are shown. Reconnects after a
+ * failure. */
 export async function follow(): Promise<void> {
   clearTimeout(timer);
   stream.abort();
@@ -186,7 +200,8 @@ export async function follow(): Promise<void> {
   stream = own;
   for (const [id, { listeners }] of answers) if (listeners.size === 0) answers.delete(id);
   if (document.hidden) return;
-  // Beyond the limit, the directories that were opened first keep what they show.
+  // Beyond the server's limit, only the first six and the newest queries are subscribed. The
+  // directories that were opened first keep their last response.
   const all = [...answers].filter((_, at) => at < 6 || at >= answers.size + 6 - followedMax);
   let silence = 0;
   const keepWaiting = (): void => {
@@ -210,7 +225,8 @@ export async function follow(): Promise<void> {
   if (stream === own && outage.value?.code !== 'UNAUTHENTICATED') followSoon(retryMillis);
 }
 
-/** An error at the end of a stream counts as an empty update: the next request tells its reason. */
+/** Yields the updates of the event stream, one per line of JSON. An error at the end of the stream
+ * counts as an empty update: the next request tells its reason. */
 async function* updatesOf({ body }: Response, keepWaiting: () => void): AsyncGenerator<Update> {
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';

@@ -7,10 +7,11 @@
 import { textBytes } from '../../base/text/byte-text.js';
 import { call, type RequestOf } from './server.js';
 
-/** The two trees of a cluster. */
+/** The two namespaces of a cluster: the key-value store, and ZooKeeper's znodes. */
 export type Space = 'keys' | 'znodes';
 
-/** A key with its value, and the revision or zxid of its last write. 0: it does not exist. */
+/** A key or a znode with its value. `revision` is the revision or zxid of its last write; 0: the
+ * key does not exist. */
 export interface Pair {
   readonly key: string;
   readonly value: string;
@@ -20,13 +21,14 @@ export interface Pair {
 /** Sets or deletes a key or a znode. */
 export interface Change {
   readonly key: string;
-  /** Null: deletes it. */
+  /** The new value; null: delete the key. */
   readonly value: string | null;
-  /** The revision that it must have; null: any. */
+  /** The revision or zxid that the key must have for the change to succeed. 0: the key must not
+   * exist. Null: any. */
   readonly expected: number | null;
 }
 
-/** Reads one key; null: it does not exist. */
+/** Reads one key or znode; null: it does not exist. */
 export async function read(space: Space, key: string, signal: AbortSignal): Promise<Pair | null> {
   if (space === 'znodes') {
     const { exists, data, zxid } = await call('getZnode', { path: textBytes(key) }, signal);
@@ -36,7 +38,7 @@ export async function read(space: Space, key: string, signal: AbortSignal): Prom
   return found ? { key, value: found.value, revision: found.modRevision } : null;
 }
 
-/** Yields one part of a search after the other. */
+/** Searches keys or znodes, and yields the results page by page. */
 export async function* search(space: Space, request: RequestOf<'search'>, signal: AbortSignal) {
   for (let from = ''; ; ) {
     const own = { ...request, znodes: space === 'znodes', from: textBytes(from) };
@@ -47,7 +49,7 @@ export async function* search(space: Space, request: RequestOf<'search'>, signal
   }
 }
 
-/** Makes all changes or none. Resolves with a line for the operator. */
+/** Makes all changes atomically, or none. Resolves with a line for the operator. */
 export async function write(space: Space, ...changes: readonly Change[]): Promise<string> {
   if (space === 'znodes') {
     const edits = changes.map(({ key, value, expected: expectZxid }) => {

@@ -23,17 +23,17 @@ import { call, type ResponseOf, useLive } from './server.js';
 import { counted, moment, number, shown, size, textOf } from './text.js';
 import { Value } from './value-view.js';
 
-/** How much is read at once. */
+/** The size of one page: how many streams are listed, and how many records and bytes are read. */
 const pageStreams = 100;
 const pageRecords = 50;
 const pageBytes = 512 * 1024;
 
-/** The parameters with which no stream is chosen. */
+/** The URL parameters with which no stream is chosen. */
 const none = { stream: '', seq: '', time: '' };
 
 type Records = ResponseOf<'read'>;
 
-/** The view. */
+/** The console's view of streams: their list, and the records of the chosen stream. */
 export function StreamsView(): VNode {
   const { stream = '' } = useRoute().params;
   const count = useLive('getOverview').value?.streams ?? 0;
@@ -93,7 +93,7 @@ function Stream({ stream }: { readonly stream: string }): VNode {
   const [seq, time] = [wholeOf(params.seq), wholeOf(params.time)];
   const isTail = seq === 0 && time === 0;
   const { value: state, error } = useLive('getStream', { stream });
-  // A number that was trimmed stands for the first record.
+  // If the record with the wanted sequence number was trimmed, reading starts at the first record.
   const fromSeq = seq < (state?.firstSeq ?? 0) ? 0 : seq;
   const from = seq === 0 && time > 0 ? { sinceMillis: time } : { fromSeq, backwards: isTail };
   const records = useLive('read', { stream, ...from, limit: pageRecords, bytesMax: pageBytes });
@@ -121,7 +121,8 @@ function Stream({ stream }: { readonly stream: string }): VNode {
 function About(props: ResponseOf<'getStream'> & { readonly stream: string }): VNode {
   const { stream, id, firstSeq, nextSeq, bytes } = props;
   const range = nextSeq > firstSeq ? `${number(firstSeq)} to ${number(nextSeq - 1)}` : 'none';
-  // It deletes the stream that was shown when the dialog opened, never a later one of its name.
+  // The stream's id is sent too, so that only the stream that was shown when the dialog opened is
+  // deleted, never a later stream of the same name.
   const run = async (): Promise<string> => {
     await call('deleteStream', { stream, streamId: id });
     go(none);

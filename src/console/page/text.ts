@@ -7,13 +7,16 @@ import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { RevisionTime } from '../../proto/generated/json/quorate/console/v1/console.js';
 import type { Space } from './stored.js';
 
-/** The text in some bytes; null: they are not UTF-8. */
+/** Decodes a string with one character per byte as UTF-8; null: the bytes are not valid UTF-8. */
 export function textOf(bytes: string): string | null {
   return /[\x80-\xff]/.test(bytes) ? decodeUtf8(textBytes(bytes)) : bytes;
 }
 
-/** Bytes as text, with escapes for what is invisible or would reorder its neighbours.
- * @param keepsLines line breaks and tabs stay */
+/**
+ * Formats bytes as text, with escapes for characters that are invisible or would reorder their
+ * neighbours.
+ * @param keepsLines whether line breaks and tabs stay unescaped
+ */
 export function shown(bytes: string, keepsLines = false): string {
   const escaped = (char: string): string => {
     const code = char.codePointAt(0) as number;
@@ -24,7 +27,7 @@ export function shown(bytes: string, keepsLines = false): string {
   return text?.replace(/[\p{Cc}\p{Cf}]/gu, escaped) ?? bytes.replace(/[^ -~]/g, escaped);
 }
 
-/** Two digits for each byte, with spaces between them. */
+/** Formats bytes as two hexadecimal digits each, with spaces between them. */
 export function hexOf(bytes: string): string {
   return Array.from(bytes, (char) => char.charCodeAt(0).toString(16).padStart(2, '0')).join(' ');
 }
@@ -34,23 +37,23 @@ export function isPlainText(bytes: string): boolean {
   return !/[\0-\x08\x0b-\x1f]/.test(bytes) && textOf(bytes) !== null;
 }
 
-/** Such as `12,345`. */
+/** Formats a number with thousands separators, such as `12,345`. */
 export function number(value: number): string {
   return value.toLocaleString('en', { maximumFractionDigits: value < 10 ? 2 : 0 });
 }
 
-/** Such as `1 key` or `3 keys`. */
+/** Formats a count with its noun, such as `1 key` or `3 keys`. */
 export function counted(count: number, noun: string): string {
   return `${number(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
-/** Such as `1.5 MiB`. */
+/** Formats a number of bytes, such as `1.5 MiB`. */
 export function size(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
   return `${number(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
 }
 
-/** In its largest unit, such as `12 s`. */
+/** Formats a duration in a single unit that suits its length, such as `12 s`. */
 export function duration(millis: number): string {
   if (millis < 1000) return `${number(millis)} ms`;
   if (millis < 120_000) return `${number(Math.round(millis / 100) / 10)} s`;
@@ -59,7 +62,7 @@ export function duration(millis: number): string {
   return hours < 48 ? `${hours} h` : `${number(Math.floor(hours / 24))} days`;
 }
 
-/** The local time, with the date unless it is today. */
+/** Formats milliseconds since 1970 as local time, with the date unless it is today. */
 export function moment(time: number): string {
   const date = new Date(time);
   const clock = date.toLocaleTimeString('en-GB');
@@ -67,19 +70,20 @@ export function moment(time: number): string {
   return `${date.toLocaleDateString('en-GB', { dateStyle: 'medium' })}, ${clock}`;
 }
 
-/** The time of a revision, which is not exact. */
+/** Formats the estimated time of a revision, such as `about 12:00:05`. */
 export function roughly({ time, isBefore }: RevisionTime): string {
   return `${isBefore ? 'before' : 'about'} ${moment(time)}`;
 }
 
-/** A line of the server as a sentence. It may begin with a name, which must stay as it is. */
+/** Turns a message of the server into a sentence, with a capital letter and a full stop. A name at
+ * the beginning is not capitalised. */
 export function sentence(line: string): string {
   const isName = /^\S*[\d_.=-]/.test(line);
   const text = isName ? line : line.charAt(0).toUpperCase() + line.slice(1);
   return /[.?!]$/.test(text) ? text : `${text}.`;
 }
 
-/** What one entry of a tree is called. */
+/** What one entry of a namespace is called: `key` or `znode`. */
 export function nounOf(space: Space): string {
   return space.slice(0, -1);
 }

@@ -20,7 +20,7 @@ function apply(): void {
 system.addEventListener('change', apply);
 apply();
 
-/** Changes to the other theme. */
+/** A button that switches between the dark and the light theme. */
 export function ThemeButton(): VNode {
   const other = useShown(isDark) ? 'light' : 'dark';
   const change = (): void => {

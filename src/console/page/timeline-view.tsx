@@ -17,7 +17,7 @@ const filters: Readonly<Record<string, string>> = { '': 'All', problems: 'Proble
 
 const eventsMax = 1000;
 
-/** The view. */
+/** The console's view of the timeline, with a filter by text and by level. */
 export function TimelineView(): VNode {
   const { show = '', q = '' } = useRoute().params;
   const wanted = (textOf(q) ?? '').toLowerCase();
@@ -41,7 +41,7 @@ export function TimelineView(): VNode {
   );
 }
 
-/** The newest events. */
+/** Lists the newest events of the timeline, merged with the changes of the membership. */
 export function Events(props: { limit: number; isShown?: (event: TimelineEvent) => boolean }) {
   const { limit, isShown = () => true } = props;
   const changes = membershipEvents(useLive('history').value?.rows ?? []);
@@ -72,23 +72,25 @@ function List({ events }: { readonly events: readonly TimelineEvent[] }): VNode 
   );
 }
 
-/** Who has reported an event, unless it is about that server itself. */
+/** A sentence that names the servers which reported an event; empty if the event is about its only
+ * reporter. */
 function reporters(text: string, servers: readonly string[]): string {
   if (servers.every((server) => text.startsWith(`${server} `))) return '';
   return `Reported by ${servers.length > 3 ? `${servers.length} servers` : servers.join(', ')}.`;
 }
 
-/** The changes of members are in the replicated state, so they outlast a restart. */
+/** Turns the membership history into events of the timeline. The history is in the replicated
+ * state, so unlike other events these outlast a restart. */
 function membershipEvents(history: readonly HistoryRow[]): readonly TimelineEvent[] {
   const events: TimelineEvent[] = [];
   let before: HistoryRow | undefined;
   let reason: string | null = null;
   for (const row of history) {
-    // The first half of a joint change has the reason, and the second the result.
+    // A joint change has two entries: the first has the reason, and the second has the result.
     reason ??= row.reason;
     if (row.joint) continue;
     const difference = before === undefined ? null : differenceOf(before, row);
-    // A drain or a move of the leadership changes no vote, so it has only its reason.
+    // A drain or a move of the leadership changes no vote, so its reason is the event's text.
     const [text, detail] = difference === '' ? [reason, ''] : [difference, reason];
     if (text)
       events.push({
@@ -107,7 +109,8 @@ function membershipEvents(history: readonly HistoryRow[]): readonly TimelineEven
 
 function differenceOf(before: HistoryRow, now: HistoryRow): string {
   const all = ({ voters, learners }: HistoryRow) => [...voters, ...learners];
-  // A server that replaces its former self has the same name, so each name counts only once.
+  // A server that replaces its former self has the same name, so each name in `others` cancels only
+  // one equal name.
   const without = (names: readonly string[], others: readonly string[]): readonly string[] => {
     const left = [...others];
     return names.filter((name) => !left.includes(name) || !left.splice(left.indexOf(name), 1));
@@ -117,7 +120,8 @@ function differenceOf(before: HistoryRow, now: HistoryRow): string {
     joined: without(all(now), all(before)),
     'got a vote': without(now.voters, before.voters),
     'lost the vote': without(without(before.voters, now.voters), removed),
-    // As in `members --watch`, where "left" means that a server was stopped.
+    // The word "left" is avoided, because in `quorate members --watch` it means that a server was
+    // stopped.
     [removed.length > 1 ? 'are no longer members' : 'is no longer a member']: removed,
   };
   return Object.entries(changes)

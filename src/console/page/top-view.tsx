@@ -29,7 +29,7 @@ const sortOrders: Readonly<Record<string, string>> = {
   watches: 'Watches',
 };
 
-/** The view. */
+/** The console's view of the clients, prefixes and requests that cause the most load. */
 export function TopView(): VNode {
   const { show = '' } = useRoute().params;
   const sortBy = Object.hasOwn(sortOrders, show) ? show : 'requests';
@@ -63,7 +63,8 @@ export function TopView(): VNode {
 }
 
 function Clients({ clients, connections, requestsPerSecond }: Top): VNode {
-  // Not `Opens`: each new one opens the page's stream again, whose connection would be a new row.
+  // The rows use `Button`, not `Opens`. Each new `Opens` would open the page's event stream again,
+  // and that connection would show up as another new row.
   const mayWrite = useMayWrite();
   const rates = ['Requests/s>', 'Errors/s>', 'Bytes/s>'];
   const heads = ['Client', ...rates, 'Watches>', 'Protocol', 'Server', 'Action>'];

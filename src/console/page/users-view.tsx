@@ -38,7 +38,8 @@ const accesses: Readonly<Record<string, string>> = {
   readWrite: 'Read and write',
 };
 
-/** The changes that the view makes, each with the label of its button and its result. */
+/** The changes of users and roles that the view can make, each with the label of its button and the
+ * message after its success. */
 const changes = {
   addUser: ['Add', 'the user is added'],
   setPassword: ['Change', 'the password is changed'],
@@ -55,7 +56,7 @@ type Change = Extract<RequestOf<'changeAuth'>['change'], { $case: keyof typeof c
 
 const named = (name: string): string => shown(utf8Text(name));
 
-/** The view. */
+/** The console's view of users, roles and permissions. */
 export function UsersView(): VNode {
   return (
     <>
@@ -95,7 +96,10 @@ function Lists({ all }: { readonly all: Users }): VNode {
   );
 }
 
-/** A dialog that makes a change. @param props.error why the change would be wrong */
+/**
+ * A dialog that confirms and makes one change of users or roles.
+ * @param props.error why the input is invalid; if set, it is shown instead of making the change
+ */
 function Ask(
   props: Change & { title: string; error?: string | null; children: ComponentChildren },
 ) {
@@ -109,7 +113,7 @@ function Ask(
   return <Confirm {...props} verb={verb} isDangerous={/Delete|Revoke/.test(verb)} run={run} />;
 }
 
-/** A user or a role, with its buttons and what it was granted. */
+/** The entry of a user or a role in its list, with its buttons and its roles or permissions. */
 function Entry(props: {
   name: string;
   about: string;
@@ -244,7 +248,7 @@ function withBytes({ key, end, ...rest }: Permission) {
   return { ...rest, key: textBytes(key), end: end === null ? null : textBytes(end) };
 }
 
-/** Such as `Read keys that begin with “shop/”`. */
+/** Describes a permission in words, such as `Read keys that begin with “shop/”`. */
 function permissionText(permission: Permission): string {
   const { access, key, end } = permission;
   const space = (permission.space || undefined) as never;
@@ -260,7 +264,7 @@ function namesText({ on, name, isPrefix }: Names): string {
   return text === '' ? `all ${on}` : `${on} that begin with “${text}”`;
 }
 
-/** 128 random bits, as `quorate user` makes them. */
+/** Makes a password of 128 random bits in hex, as `quorate user` does. */
 function newPassword(): string {
   return toHex(crypto.getRandomValues(new Uint8Array(16)));
 }

@@ -1,7 +1,7 @@
 /**
  * Edits the value of a key or a znode, and creates them.
  *
- * Invariant: a value is saved only over the one that the operator has seen in the difference.
+ * Invariant: a value is saved only over the value that the operator has seen in the dialog's diff.
  */
 
 import type { VNode } from 'preact';
@@ -13,7 +13,8 @@ import { type Pair, type Space, write } from './stored.js';
 import { hexOf, isPlainText, nounOf, shown, textOf } from './text.js';
 import { Difference } from './value-view.js';
 
-/** The bytes that some hexadecimal digits stand for; null: they are not valid. */
+/** Decodes hexadecimal digits into a string with one character per byte; null: the digits are not
+ * valid. */
 function fromHex(text: string): string | null {
   const digits = text.replace(/\s/g, '');
   if (digits.length % 2 !== 0 || /[^\da-f]/i.test(digits)) return null;
@@ -70,7 +71,8 @@ export function ValueEditor({ space, now, close }: { space: Space; now: Pair; cl
   );
 }
 
-/** Creates a key. Its name begins with the directory of the key `near`. */
+/** The dialog that creates a key or a znode. The suggested name begins with the directory of the
+ * key `near`. */
 export function NewKey({ space, near }: { space: Space; near: string }): VNode {
   const directory = textOf(near.slice(0, near.lastIndexOf('/') + 1));
   const [name, setName] = useState(directory || (space === 'znodes' ? '/' : ''));

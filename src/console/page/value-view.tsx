@@ -8,7 +8,8 @@ import { useMemo, useState } from 'preact/hooks';
 import { Choice } from './parts.js';
 import { hexOf, isPlainText, shown, size } from './text.js';
 
-/** Larger values are cut off, and shown without colours, because the page would freeze. */
+/** Longer values are shown without syntax colours, and hex dumps are cut off at `hexBytesMax`,
+ * because the page would freeze. */
 const colouredCharsMax = 100_000;
 const hexBytesMax = 64 * 1024;
 
@@ -19,8 +20,11 @@ const formats = { text: 'Text', json: 'JSON', yaml: 'YAML', hex: 'Hex' };
 
 type Format = keyof typeof formats;
 
-/** The name of each group is the class of its colour. No part can take more than linear time from
- * one place, and each is limited in length. */
+/**
+ * The regular expressions for syntax colours. The name of each group is the CSS class of its
+ * colour. No part can take more than linear time from one position, and each is limited in length,
+ * so that a stored value cannot freeze the page.
+ */
 const quoted = String.raw`"(?:[^"\\\n]|\\.){0,5000}"`;
 const literal = String.raw`-?\d[\d.eE+-]{0,50}|true|false|null`;
 const tokens = {
@@ -47,7 +51,8 @@ function formatOf(bytes: string): Format {
   return /^[\w.-]{1,200}:(?: .*)?\n/m.test(bytes) ? 'yaml' : 'text';
 }
 
-/** Indents JSON without parsing it, which would round large numbers. Other text stays as it is. */
+/** Indents JSON as text, because parsing and printing it would round large numbers. Other text
+ * stays as it is. */
 function indented(json: string): string {
   if (json.length > colouredCharsMax || !isJson(json)) return json;
   let depth = 0;
@@ -86,7 +91,8 @@ function coloured(bytes: string, format: Format): readonly (string | VNode)[] {
   return [...parts, text.slice(end)];
 }
 
-/** A value, in the format that it seems to have until the user chooses one. */
+/** Shows a value as text, JSON, YAML or hex. The format is guessed until the user chooses a
+ * format. */
 export function Value({ bytes }: { readonly bytes: string }): VNode {
   const [chosen, choose] = useState<Format | null>(null);
   const guessed = useMemo(() => formatOf(bytes), [bytes]);
@@ -105,7 +111,7 @@ export function Value({ bytes }: { readonly bytes: string }): VNode {
 
 type Line = readonly [sign: string, text: string];
 
-/** The lines of a difference, each with its sign. */
+/** The lines of the diff between two values, each with its sign: `+`, `−` or a space. */
 function linesOf(before: string, after: string): readonly Line[] {
   if (before === after) return [[' ', 'The value is the same.']];
   const isText = isPlainText(before) && isPlainText(after);
@@ -113,7 +119,8 @@ function linesOf(before: string, after: string): readonly Line[] {
   let [a, b] = isText
     ? [plain(indented(before)), plain(indented(after))]
     : [plain(before), plain(after)];
-  // Only the layout of JSON has changed.
+  // If only the layout of JSON has changed, the indented texts are equal, so the originals are
+  // compared.
   if (a === b) [a, b] = [shown(before, true), shown(after, true)];
   const whole = [
     { removed: true, added: false, value: a },
