@@ -248,8 +248,6 @@ export interface ReplicaApi {
   /** Answers null once this server has applied entry `index`, or BEHIND when that takes too long.
    * So a read can be as new as one that the caller made elsewhere. */
   whenApplied(index: Index, answer: (error: ErrorInfo | null) => void): void;
-  /** The same for a revision of the key-value store. FUTURE_REVISION if no server has it yet. */
-  whenRevision(revision: number, answer: (error: ErrorInfo | null) => void): void;
   /** Calls `applied` for each command that this server applies, before anyone gets its reply. So a
    * front end can send events before answers. Commands that arrive in a snapshot are not reported.
    * @returns a function that ends this. */

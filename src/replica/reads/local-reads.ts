@@ -5,7 +5,6 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { Clock } from '../../base/clock.js';
 import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { leaseNotFound } from '../../base/lease-id.js';
@@ -16,6 +15,7 @@ import type { Machine } from '../../state/machine.js';
 import type { KeysRead, Outcome, ReplicaApi } from '../api.js';
 import type { Reads } from '../consensus/reads.js';
 import type { LeaseManager } from '../leases/lease-manager.js';
+import type { PartDeps } from '../part-deps.js';
 import type { MemberSnapshots } from '../snapshots/member-snapshots.js';
 import { type LongRead, type LongReadCaller, LongReads } from './long-read.js';
 import type { ReadHolds } from './read-holds.js';
@@ -42,8 +42,7 @@ const noDataYet: ErrorInfo = {
   message: 'this server does not have the data from before it joined yet: ask another one',
 };
 
-export interface LocalReadsDeps {
-  readonly clock: Clock;
+export interface LocalReadsDeps extends PartDeps<'clock'> {
   /** The member, or why it cannot answer now. */
   readonly serving: () => Outcome<Member>;
 }
@@ -61,26 +60,7 @@ export function localReads(deps: LocalReadsDeps) {
     stateReads: new LongReads(clock),
     logReads: new LongReads(clock),
   };
-  return { ...waits(deps), ...streamReads(paced), ...keyReads(paced), ...otherReads(paced) };
-}
-
-function waits(deps: LocalReadsDeps): Pick<ReplicaApi, 'whenApplied' | 'whenRevision'> {
-  return {
-    whenApplied: (index, answer) => {
-      const serving = deps.serving();
-      if (serving.ok) serving.value.reads.whenApplied(index, answer);
-      else answer(serving.error);
-    },
-    whenRevision: (revision, answer) => {
-      const serving = deps.serving();
-      if (serving.ok && revision <= serving.value.machine.revision) return answer(null);
-      const failed = (outcome: Outcome<never>): void => answer(outcome.ok ? null : outcome.error);
-      behindBarrier(deps, 'linearizable', failed, ({ machine: { revision: expected } }) => {
-        const message = `revision ${revision} does not exist yet: the newest is ${expected}`;
-        answer(revision <= expected ? null : { code: 'FUTURE_REVISION', message, expected });
-      });
-    },
-  };
+  return { ...streamReads(paced), ...keyReads(paced), ...otherReads(paced) };
 }
 
 function streamReads(
@@ -181,8 +161,13 @@ function outcomeOf(result: KeyResult | ErrorInfo, revision: number): Outcome<Key
 
 function otherReads(
   deps: PacedDeps,
-): Pick<ReplicaApi, 'readState' | 'lease' | 'leases' | 'backup' | 'readLog'> {
+): Pick<ReplicaApi, 'whenApplied' | 'readState' | 'lease' | 'leases' | 'backup' | 'readLog'> {
   return {
+    whenApplied: (index, answer) => {
+      const serving = deps.serving();
+      if (serving.ok) serving.value.reads.whenApplied(index, answer);
+      else answer(serving.error);
+    },
     readState: (answer, isWanted) =>
       pacedRead(deps, 'linearizable', { answer, isWanted }, ({ machine }) => ({
         ok: true,

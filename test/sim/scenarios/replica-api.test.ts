@@ -42,10 +42,6 @@ test('place, term and revision are known, and a stale read is answered at once',
     const read: Outcome<KeysRead>[] = [];
     replica.readKeys(range('a'), 'stale', (outcome) => read.push(outcome));
     assert.is(read[0]?.ok && read[0].value.revision, before + 1, 'within the call');
-    const codes: (string | undefined)[] = [];
-    for (const ahead of [1, 2]) replica.whenRevision(before + ahead, (e) => codes.push(e?.code));
-    world.runTo(world.scheduler.nowMillis + 5000, () => codes.length === 2);
-    assert.equal(codes, [undefined, 'FUTURE_REVISION']);
   });
 });
 

@@ -394,7 +394,6 @@ export class MemoryCluster implements ClientDialer {
           index <= appliedIndex() ? null : { code: 'BEHIND', message };
         this.clock.after(error === null ? 0 : 500, () => answer(error));
       },
-      whenRevision: () => assert.unreachable('the API does not ask for revisions'),
       auth: null,
       onAuthChanged: () => () => undefined,
       onApplied: () => {
