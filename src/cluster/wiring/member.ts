@@ -35,10 +35,10 @@ import {
   Applier,
   type ApplierDeps,
 } from '../../replica/consensus/applier.js';
-import { logNote } from '../../replica/consensus/core-notes.js';
 import {
   Driver,
   type DriverEvents,
+  logNote,
   type Refs,
   type RejectedRequest,
 } from '../../replica/consensus/driver.js';

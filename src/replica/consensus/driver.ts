@@ -9,6 +9,7 @@
 
 import { assert, unreachable } from '../../base/assert.js';
 import type { Clock, Timer } from '../../base/clock.js';
+import type { Log } from '../../base/log.js';
 import type { Tracer } from '../../base/metrics/tracer.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import type { Rng } from '../../base/rng.js';
@@ -16,8 +17,15 @@ import type { RaftCore } from '../../raft/core.js';
 import type { Effect, Role } from '../../raft/effects.js';
 import type { Input, Proposal } from '../../raft/inputs.js';
 import type { Message } from '../../raft/messages.js';
-import type { Configuration, Index, MemberId, Term } from '../../raft/types.js';
+import {
+  type Configuration,
+  type Index,
+  type MemberId,
+  noMember,
+  type Term,
+} from '../../raft/types.js';
 import type { LogStore } from '../../storage/log/log-store.js';
+import type { Peers } from '../links/peers.js';
 
 /**
  * The most messages that wait for the disk. A full disk can block them for hours while the core
@@ -36,7 +44,7 @@ const sleepMillisMax = 500;
 export type RejectedRequest = Extract<Effect, { type: 'rejected' }>;
 
 /** An event of the core that is worth a log line. */
-export type CoreNote = Extract<Effect, { type: 'note' }>;
+type CoreNote = Extract<Effect, { type: 'note' }>;
 
 /** Receives the core's effects, always within a turn of the driver, never within a call to it. */
 export interface DriverEvents {
@@ -364,4 +372,22 @@ export class Refs {
     this.#next += 1;
     return ref;
   }
+}
+
+/** Events logged at debug level: intermediate steps, and what every failover causes. */
+const routine: ReadonlySet<string> = new Set([
+  'campaign',
+  'configuration entered',
+  'log cut',
+  'snapshot needed',
+  'transfer begun',
+]);
+
+/** Logs an event of the core, with the name of the member concerned. */
+export function logNote({ event, fields }: CoreNote, log: Log, peers: Pick<Peers, 'member'>): void {
+  const id = fields['leader'] ?? fields['member'] ?? fields['to'] ?? fields['from'];
+  const server = typeof id === 'number' && id !== noMember ? peers.member(id)?.name : undefined;
+  const named = server === undefined ? fields : { ...fields, server };
+  if (routine.has(event)) log.debug(named, event);
+  else log.info(named, event);
 }

@@ -22,7 +22,7 @@ import { clusterEvents, Timeline } from '../../../src/console/backend/timeline.j
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { TimelineResponse } from '../../../src/proto/generated/quorate/console/v1/console.js';
 import { encode } from '../../../src/proto/protobuf.js';
-import { logNote } from '../../../src/replica/consensus/core-notes.js';
+import { logNote } from '../../../src/replica/consensus/driver.js';
 import { controlBytesMax } from '../../../src/transport/messages/control-codec.js';
 import { eventsIn, type LoggedEvent, loggedEvents } from './logged-events.js';
 
@@ -40,7 +40,7 @@ const madeElsewhere = {
   'base/progress-log.ts': 1,
   'api/zookeeper/connections.ts': 1,
   'console/backend/timeline.ts': 1,
-  'replica/consensus/core-notes.ts': 1,
+  'replica/consensus/driver.ts': 1,
   'replica/snapshots/snapshot-sender.ts': 1,
   'storage/log/log-cleaner.ts': 1,
   // Their messages are in `unfound`.
