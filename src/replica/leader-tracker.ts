@@ -4,12 +4,11 @@
  * intervals, and finally that there is a leader again.
  */
 
-import type { Clock } from '../base/clock.js';
-import type { Log } from '../base/log.js';
 import type { Meters } from '../base/metrics/meters.js';
 import type { ClusterStatus } from '../proto/client/client-messages.js';
 import { majority } from '../raft/configuration/quorum.js';
 import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
+import type { PartDeps } from './part-deps.js';
 
 /** How often the reason is checked, milliseconds. */
 const lookMillis = 500;
@@ -22,9 +21,7 @@ const minorityMillis = 1000;
 /** Time until the first summary, milliseconds. */
 const summaryMillisFirst = 60_000;
 
-export interface LeaderTrackerDeps {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface LeaderTrackerDeps extends PartDeps<'clock' | 'log'> {
   /** @default nothing is counted */
   readonly meters?: Meters | undefined;
 }

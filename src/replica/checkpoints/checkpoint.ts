@@ -63,7 +63,8 @@ export class Checkpoint {
     this.#count += 1;
     this.heapBytes += chunk.length;
     this.#digest.bytes(chunk);
-    if (!isEqual(this.#store.get(key), chunk)) this.#changes.push([key, chunk]);
+    const stored = this.#store.get(key);
+    if (stored === null || compareBytes(stored, chunk) !== 0) this.#changes.push([key, chunk]);
     return true;
   }
 
@@ -111,8 +112,4 @@ export function restoreCheckpoint(header: SnapshotHeader, store: ReadableStore):
     throw new StoreDamageError('the chunks of the checkpoint do not match their digest');
   }
   return restoring.finish();
-}
-
-function isEqual(stored: Uint8Array | null, chunk: Uint8Array): boolean {
-  return stored?.length === chunk.length && compareBytes(stored, chunk) === 0;
 }

@@ -19,6 +19,7 @@ import type { Machine } from '../../state/machine.js';
 import { isOutOfSpace } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { PartDeps } from '../part-deps.js';
+import { freeBytesOf } from '../reads/read-holds.js';
 import { Checkpoint } from './checkpoint.js';
 import type { GuardedStore } from './guarded-store.js';
 
@@ -175,8 +176,7 @@ export class Checkpointer {
   /** The share of the limit for unwritten rows that these take, in memory or on the disk. */
   #shareOf(bytes: number, count: number): number {
     const { unwrittenBytesMax, diskBytesMin } = this.#options;
-    const freeBytes = this.#deps.diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
-    const diskBytesMax = Math.max(diskBytesMin, diskShare * freeBytes);
+    const diskBytesMax = Math.max(diskBytesMin, diskShare * freeBytesOf(this.#deps));
     return Math.max(bytes / unwrittenBytesMax, (bytes + count * pageBytes) / diskBytesMax);
   }
 

@@ -9,7 +9,6 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { Clock } from '../../base/clock.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import { StoreDamageError } from '../../base/store.js';
 import type { RaftCore } from '../../raft/core.js';
@@ -19,6 +18,7 @@ import type { Reply } from '../../state/commands/commands.js';
 import type { Machine } from '../../state/machine.js';
 import { StateRowError } from '../../state/snapshots/state-rows.js';
 import type { LogStore } from '../../storage/log/log-store.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** How long a slice may block the event loop, milliseconds. */
 const sliceMillisMax = 8;
@@ -38,11 +38,10 @@ export interface AppliedListener {
   fatal(reason: string): void;
 }
 
-export interface ApplierDeps {
+export interface ApplierDeps extends PartDeps<'clock'> {
   readonly machine: Machine;
   readonly core: Pick<RaftCore, 'entriesInMemory'>;
   readonly store: Pick<LogStore, 'read'>;
-  readonly clock: Clock;
   /** The newest machine version that this program supports. */
   readonly newestVersion: number;
   readonly listener: AppliedListener;

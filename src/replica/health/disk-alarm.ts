@@ -17,11 +17,11 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import type { DiskFitness } from '../../proto/client/problems.js';
-import { isVoter } from '../../raft/configuration/quorum.js';
+import { isVoter, quorumIndex } from '../../raft/configuration/quorum.js';
 import type { Message } from '../../raft/messages.js';
 import { entryBytes } from '../../raft/replication/log.js';
 import type { CoreStatus } from '../../raft/status.js';
-import type { Configuration, Index, MemberId, MemberInfo } from '../../raft/types.js';
+import type { Index, MemberId, MemberInfo } from '../../raft/types.js';
 import type { Machine } from '../../state/machine.js';
 import type { LogStore, Shortage } from '../../storage/log/log-store.js';
 import type { Requests } from '../consensus/requests.js';
@@ -66,17 +66,6 @@ export interface DiskAlarmDeps extends PartDeps<'clock' | 'log' | 'core'> {
   readonly machine: Pick<Machine, 'stream'>;
   readonly store: Pick<LogStore, 'segmentLeft'>;
   readonly gossip: DiskNews;
-}
-
-/** Whether a set of voters, old or new, has no majority with disk space. */
-function isBlocked(
-  { voters, votersOutgoing }: Configuration,
-  full: readonly MemberInfo[],
-): boolean {
-  const hasSpace = (id: MemberId): boolean => !full.some((member) => member.id === id);
-  return [voters, votersOutgoing].some(
-    (set) => set.length > 0 && set.filter(hasSpace).length * 2 <= set.length,
-  );
 }
 
 /** Handles the full disk of one member. */
@@ -200,16 +189,14 @@ export class DiskAlarm {
     const now = clock.monotonicMillis();
     this.#lookAt = now + lookMillis;
     const status = core.status();
-    const full = this.#fullVoters(status);
-    if (!isBlocked(status.configuration, full)) this.#blockedAt = null;
+    const { configuration } = status;
+    const full = configuration.members.filter(
+      (member) => isVoter(configuration, member.id) && this.#isFull(member),
+    );
+    const hasSpace = (voter: MemberId): number => Number(!full.some(({ id }) => id === voter));
+    if (quorumIndex(configuration, { indexOf: hasSpace }) > 0) this.#blockedAt = null;
     else this.#blockedAt ??= now;
     if (this.#leads) this.#lead(status, full);
-  }
-
-  /** The voters whose disks are full. */
-  #fullVoters({ configuration }: CoreStatus): readonly MemberInfo[] {
-    const voters = configuration.members.filter(({ id }) => isVoter(configuration, id));
-    return voters.filter((member) => this.#isFull(member));
   }
 
   // ---- as a leader ----

@@ -10,10 +10,10 @@
  * continue from this log (docs/adr/0015).
  */
 
-import type { Log } from '../../base/log.js';
 import type { Index } from '../../raft/types.js';
 import { type DiskError, entriesText } from '../../storage/disk/disk.js';
 import type { Scrub, ScrubFinding, ScrubStatus } from '../../storage/log/log-store.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** What the operator should do, by kind of damage. */
 const todos: Readonly<Record<ScrubFinding['kind'], string>> = {
@@ -25,8 +25,7 @@ const todos: Readonly<Record<ScrubFinding['kind'], string>> = {
     'cluster and let it join again',
 };
 
-export interface ScrubReportDeps {
-  readonly log: Log;
+export interface ScrubReportDeps extends PartDeps<'log'> {
   /** Null when the files are not scrubbed. */
   readonly scrub: Scrub | null;
   /** Requests a checkpoint of the state applied so far. */

@@ -6,10 +6,10 @@
  * Invariant: only operations that may be interrupted at any step are repeated.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
+import type { Timer } from '../../base/clock.js';
 import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
 import type { DataDirectory } from '../data-directory.js';
+import type { PartDeps } from '../part-deps.js';
 
 /** The shortest pause between attempts, milliseconds. It is also as long as the last attempt took,
  * which may have written most of a large store. */
@@ -20,11 +20,11 @@ type Ended<T> = (error: DiskError | null, result: T | null) => void;
 /** Gives a data directory whose operations do not fail for lack of space. */
 export class SpaceWaiter {
   readonly directory: DataDirectory;
-  readonly #deps: { readonly clock: Clock; readonly log: Log };
+  readonly #deps: PartDeps<'clock' | 'log'>;
   #isStopped = false;
   #pause: Timer | null = null;
 
-  constructor(directory: DataDirectory, deps: { readonly clock: Clock; readonly log: Log }) {
+  constructor(directory: DataDirectory, deps: PartDeps<'clock' | 'log'>) {
     this.#deps = deps;
     this.directory = {
       openIncoming: (...parameters) => directory.openIncoming(...parameters),

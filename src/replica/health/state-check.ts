@@ -22,7 +22,7 @@ import type { FrozenState } from '../../state/snapshots/state-rows.js';
 import { logBaseToJson } from '../../storage/codecs/configuration-codec.js';
 import type { RecordSource, StateHash } from '../../transport/messages/member-record.js';
 import type { PartDeps } from '../part-deps.js';
-import { comparedMembersOf, compareStates, type StateVerdict } from './state-comparison.js';
+import { comparedMembersOf, compareStates } from './state-comparison.js';
 
 /** How often the hashes of the others are read, milliseconds. */
 const lookMillis = 1000;
@@ -143,12 +143,8 @@ export class StateCheck {
   }
 
   #note(index: Index, peerId: string, hash: string): void {
-    const known = this.#reported.get(index);
-    if (known !== undefined) {
-      known.set(peerId, hash);
-      return;
-    }
-    this.#reported.set(index, new Map([[peerId, hash]]));
+    const known = this.#reported.get(index) ?? new Map<string, string>();
+    this.#reported.set(index, known.set(peerId, hash));
     while (this.#reported.size > entriesMax) {
       const oldest = Math.min(...this.#reported.keys());
       this.#reported.delete(oldest);
@@ -157,7 +153,7 @@ export class StateCheck {
   }
 
   #validate(index: Index): void {
-    const { core, selfPeerId } = this.#deps;
+    const { core, selfPeerId, log, differs } = this.#deps;
     const reported = this.#reported.get(index);
     const own = reported?.get(selfPeerId);
     if (reported === undefined || own === undefined) return;
@@ -166,11 +162,7 @@ export class StateCheck {
         return { name, hash: reported.get(peerId) ?? null };
       },
     );
-    this.#act(index, compareStates(own, comparedMembers));
-  }
-
-  #act(index: Index, verdict: StateVerdict): void {
-    const { log, differs } = this.#deps;
+    const verdict = compareStates(own, comparedMembers);
     if (verdict.kind === 'open') return;
     this.#open.delete(index);
     if (verdict.kind === 'odd') return differs(index, verdict.majority);

@@ -40,10 +40,7 @@ export function comparedMembersOf({ members, voters }: Configuration): readonly 
 export function compareStates(own: string, comparedMembers: readonly StateWitness[]): StateVerdict {
   const byHash = new Map<string, string[]>();
   for (const { name, hash } of comparedMembers) {
-    if (hash === null) continue;
-    const names = byHash.get(hash);
-    if (names === undefined) byHash.set(hash, [name]);
-    else names.push(name);
+    if (hash !== null) byHash.set(hash, [...(byHash.get(hash) ?? []), name]);
   }
   for (const [hash, majority] of byHash) {
     if (majority.length * 2 <= comparedMembers.length) continue;

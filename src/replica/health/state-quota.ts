@@ -22,6 +22,7 @@ import type { Weight } from '../../state/state-part.js';
 import { heapGrowthOf, longBoundBytesOf } from '../../state/state-weight.js';
 import type { Outcome } from '../api.js';
 import type { PartDeps } from '../part-deps.js';
+import { freeBytesOf } from '../reads/read-holds.js';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';
 
 /** The warning begins at the first share of a limit and ends below the second. */
@@ -152,12 +153,11 @@ export class StateQuota {
   /** Once a tick. */
   ticked(): void {
     if (this.#bounds === null) return;
-    const { log, diskSpace } = this.#deps;
+    const { log } = this.#deps;
     const { total, heap } = this.#measure();
-    const freeBytes = diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
     const limits = this.#limits();
     this.#warnOfCap();
-    this.#history.check(total, Math.min(limits.total - total, freeBytes));
+    this.#history.check(total, Math.min(limits.total - total, freeBytesOf(this.#deps)));
     if (heap >= limits.heap) this.#history.heapFull(limits.heap);
     const isNear = this.#share >= (this.#isNear ? farShare : nearShare);
     const wasFull = this.isFull || (this.#wasFull && isNear);

@@ -11,7 +11,7 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Timer } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
@@ -27,6 +27,7 @@ import type { Machine } from '../../state/machine.js';
 import type { CommandOutcome } from '../api.js';
 import type { Requests } from '../consensus/requests.js';
 import type { DiskAlarm } from '../health/disk-alarm.js';
+import type { PartDeps } from '../part-deps.js';
 import { TimeCounter } from './time-counter.js';
 
 /** After an outage, owners get as long as it lasted to renew their leases, because clients retry
@@ -55,8 +56,7 @@ interface LeaseManagerOptions {
   readonly raft: { readonly idlePauseTicks: number };
 }
 
-export interface LeaseManagerDeps {
-  readonly clock: Clock;
+export interface LeaseManagerDeps extends PartDeps<'clock'> {
   readonly core: Pick<RaftCore, 'lastIndex' | 'electionTimeoutTicks'>;
   readonly machine: Pick<Machine, 'checkpointDueMillis'> & { readonly leases: LeaseView };
   readonly requests: Pick<Requests, 'executeHere'>;
@@ -219,9 +219,7 @@ interface Keepalive {
   readonly answer: Answer;
 }
 
-/** What `Keepalives` depends on. */
-export interface KeepalivesDeps {
-  readonly clock: Clock;
+interface KeepalivesDeps extends PartDeps<'clock'> {
   readonly requests: Pick<Requests, 'execute'>;
 }
 

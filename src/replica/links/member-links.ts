@@ -8,9 +8,7 @@
 
 import { trimBuffer } from '../../base/encoding/join-bytes.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
 import { errorForRemote } from '../../proto/client/remote-view.js';
-import type { RaftCore } from '../../raft/core.js';
 import type { Message } from '../../raft/messages.js';
 import { type MemberId, type Membership, noMember } from '../../raft/types.js';
 import { decodeForward, encodeForward } from '../../transport/messages/forward-codec.js';
@@ -20,6 +18,7 @@ import type { PeerId, Transport } from '../../transport/transport.js';
 import type { CommandOutcome } from '../api.js';
 import type { ForwardPort, Requests } from '../consensus/requests.js';
 import { type NoLeader, whyNoLeader } from '../leader-tracker.js';
+import type { PartDeps } from '../part-deps.js';
 import type { Peers } from './peers.js';
 
 /** When a client may retry after NO_LEADER, milliseconds. */
@@ -31,11 +30,9 @@ const replyNotSent: ErrorInfo = {
   message: 'too many replies wait at the leader: the write may or may not be applied',
 };
 
-export interface MemberLinksDeps {
-  readonly core: Pick<RaftCore, 'status'>;
+export interface MemberLinksDeps extends PartDeps<'core' | 'log'> {
   readonly peers: Peers;
   readonly transport: Pick<Transport, 'self' | 'send'>;
-  readonly log: Log;
 }
 
 /** The links of one member. */

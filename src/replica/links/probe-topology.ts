@@ -10,6 +10,7 @@
  * everyone. Both relations are symmetric.
  */
 
+import { isVoter } from '../../raft/configuration/quorum.js';
 import type { Configuration } from '../../raft/types.js';
 
 /** The neighbours of a server, by peer id. */
@@ -22,14 +23,13 @@ export interface ProbeTopology {
 
 /** The neighbours of `self`, which is a member of the configuration or about to be one. */
 export function probeTopology(configuration: Configuration, self: string): ProbeTopology {
-  const { members, voters, votersOutgoing } = configuration;
-  const deciding = new Set([...voters, ...votersOutgoing]);
+  const { members } = configuration;
   const others = members.map(({ peerId }) => peerId).filter((peerId) => peerId !== self);
-  const votes = members.filter(({ id }) => deciding.has(id)).map(({ peerId }) => peerId);
-  const isVoter = votes.includes(self);
+  const votes = members.filter(({ id }) => isVoter(configuration, id)).map(({ peerId }) => peerId);
+  const selfVotes = votes.includes(self);
   const watched = new Set(ringPeers([...others, self], self));
-  const links = new Set([...votes, ...watched, ...(isVoter ? others : [])]);
-  if (isVoter) for (const peerId of votes) watched.add(peerId);
+  const links = new Set([...votes, ...watched, ...(selfVotes ? others : [])]);
+  if (selfVotes) for (const peerId of votes) watched.add(peerId);
   links.delete(self);
   watched.delete(self);
   return { links, watched };

@@ -7,22 +7,19 @@
  * is woken.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Timer } from '../../base/clock.js';
 import type { GroupName } from '../../base/data.js';
 import type { PrefixPosition } from '../../proto/client/client-messages.js';
 import type { Machine } from '../../state/machine.js';
-import type { Outcome, PrefixCursor, ReplicaApi } from '../api.js';
+import type { PrefixCursor, ReplicaApi } from '../api.js';
+import type { PartDeps } from '../part-deps.js';
 import { LongReads } from './long-read.js';
-import { PrefixReader, type PrefixSource } from './prefix-reader.js';
+import { PrefixReader, type PrefixReaderDeps } from './prefix-reader.js';
 
 /** If woken consumers have not taken their records after this time, others are woken too. */
 const wakeAgainMillis = 50;
 
-export interface StreamChangesDeps {
-  readonly clock: Clock;
-  /** What to read from, or why this server cannot answer now. */
-  readonly serving: () => Outcome<PrefixSource>;
-}
+type StreamChangesDeps = PartDeps<'clock'> & Pick<PrefixReaderDeps, 'serving'>;
 
 /** The consumers of one group that wait at this server, the longest wait first. */
 interface Waiters {

@@ -7,7 +7,6 @@
  * that cannot be read is never skipped without an error.
  */
 
-import type { Clock } from '../../base/clock.js';
 import { ViewEndedError } from '../../base/store.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { onlyRecords } from '../../state/commands/command-codec.js';
@@ -15,6 +14,7 @@ import type { RetainedEntry, RetainedRecords } from '../../state/streams/retaine
 import { entryHeaderBytes } from '../../storage/codecs/entry-codec.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { IndexRange, LogStore } from '../../storage/log/log-store.js';
+import type { PartDeps } from '../part-deps.js';
 import { shortDisk } from '../reads/read-holds.js';
 
 /** Entries that are looked up in one turn of the event loop: about a millisecond. */
@@ -24,9 +24,8 @@ const entriesAtOnce = 1024;
 const readsMax = 64;
 
 /** What a reader needs. */
-export interface RetainedEntryDeps {
+export interface RetainedEntryDeps extends PartDeps<'clock'> {
   readonly store: Pick<LogStore, 'readRecords'>;
-  readonly clock: Clock;
 }
 
 /** Entries from `index` on could not be read. The next read continues after those affected. */

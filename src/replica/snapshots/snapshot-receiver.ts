@@ -44,7 +44,7 @@ const notAsked: Declined = { isNeedless: true, reason: 'another server was asked
 const hasAll: Declined = { isNeedless: true, reason: 'all of it has arrived' };
 
 export interface ReceiverDeps extends PartDeps<'clock' | 'log'> {
-  readonly directory: Pick<Required<DataDirectory>, 'openIncoming'>;
+  readonly directory: Pick<DataDirectory, 'openIncoming'>;
   readonly snapshots: Pick<SnapshotStore, 'dropIncoming'>;
   readonly send: (to: MemberId, message: TransferMessage) => void;
   /** The last index of the own log that is committed and on disk, if the offer is accepted; else

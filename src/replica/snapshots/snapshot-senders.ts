@@ -123,13 +123,11 @@ export class SnapshotSenders {
     const { peers, transport, refs, clock, log } = this.#deps;
     const name = peers.member(to)?.name ?? `member ${to}`;
     const send = (frame: Uint8Array): boolean => transport.send(peer, 'snapshot', [frame]);
-    const failed = (reason: string): void => {
-      log.warn({ to: name, reason }, 'snapshot not sent');
-      send(encodeTransfer({ type: 'failed' }));
-    };
     const ended = (reason: string | null): void => {
       this.#close(to);
-      if (reason !== null) failed(reason);
+      if (reason === null) return;
+      log.warn({ to: name, reason }, 'snapshot not sent');
+      send(encodeTransfer({ type: 'failed' }));
     };
     const roundTripMillis = (): number => transport.roundTripMillis(peer);
     const deps = { clock, log, refs, rate: this.#rate };

@@ -8,11 +8,11 @@
  * removes no change that the live group has not passed, unless the server ends its hold.
  */
 
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { WatchRequest } from '../../proto/client/client-messages.js';
 import { compactedAway, type KeyStoreView, validateHistory } from '../../state/keys/key-values.js';
 import type { ClientWatches, WatchListener } from '../api.js';
+import type { PartDeps } from '../part-deps.js';
 import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.js';
 
 /** How long each of the two groups may block the event loop at a time, milliseconds. */
@@ -26,8 +26,7 @@ const watchesTogether = 4096;
 const behindReportedMax = 1000;
 
 /** What `KeyWatches` depends on. */
-export interface KeyWatchesDeps {
-  readonly clock: Clock;
+export interface KeyWatchesDeps extends PartDeps<'clock'> {
   /** The changes that this server has applied; null while it has no open store. */
   readonly store: () => KeyStoreView | null;
   /** See `ReadHolds.renew`. */
@@ -244,9 +243,7 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
   }
 
   drained(): void {
-    for (const watch of this.behind) {
-      if (watch.state === 'waiting' && watch.mayBeReported) this.#all.goOn(watch);
-    }
+    for (const { id } of this.behind) this.resume(id);
   }
 
   progress(): { readonly revision: number; readonly behind: readonly number[] } {
