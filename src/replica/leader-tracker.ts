@@ -11,7 +11,7 @@ import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
 import type { PartDeps } from './part-deps.js';
 
 /** How often the reason is checked, milliseconds. */
-const lookMillis = 500;
+const checkMillis = 500;
 
 /** How long a reason must last before it is logged, milliseconds: elections are shorter, and links
  * may fail briefly. Without a majority no election can succeed, so that is logged early. */
@@ -41,7 +41,7 @@ export class LeaderTracker {
   #lastTerm = 0;
   /** Since when there is no leader, monotonic milliseconds; null while there is one. */
   #leaderlessSince: number | null;
-  #lookAt = 0;
+  #checkAt = 0;
   /** The last reason, and since when it has been the same. */
   #seen = { reason: '', at: 0 };
   #reported: Reported | null = null;
@@ -86,8 +86,8 @@ export class LeaderTracker {
   /** Once a tick. @param whyNow returns why there is no leader; called only when there is none */
   ticked(whyNow: () => NoLeader): void {
     const now = this.#deps.clock.monotonicMillis();
-    if (this.#leaderlessSince === null || now < this.#lookAt) return;
-    this.#lookAt = now + lookMillis;
+    if (this.#leaderlessSince === null || now < this.#checkAt) return;
+    this.#checkAt = now + checkMillis;
     const why = whyNow();
     if (why.message !== this.#seen.reason) this.#seen = { reason: why.message, at: now };
     const since = Math.max(this.#seen.at, this.#leaderlessSince);

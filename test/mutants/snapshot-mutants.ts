@@ -162,8 +162,8 @@ export const snapshotMutants: readonly Mutant[] = [
     name: 'taken-before-the-disk',
     traps: [44],
     file: 'src/replica/snapshots/snapshot-receiver.ts',
-    from: '  #sayTaken({ sender, taken }: Taking): void {',
-    to: '  #sayTaken({ sender, expected: taken }: Taking): void {',
+    from: '  #acknowledge({ sender, taken }: Receiving): void {',
+    to: '  #acknowledge({ sender, expected: taken }: Receiving): void {',
     killer: {
       file: 'unit/replica/snapshots/snapshot-senders.test.ts',
       test: 'trap 44: whichever frame is lost',

@@ -68,7 +68,7 @@ interface Work {
   readonly base: LogBase;
   readonly retainedRanges: RetainedRanges;
   /** What the machine had applied when it had counted the records; 0: it still counts. */
-  askedIndex: Index;
+  countedIndex: Index;
 }
 
 export class Compactor {
@@ -101,7 +101,7 @@ export class Compactor {
 
   /** Once a tick. */
   ticked(): void {
-    if (this.#work !== null) return this.#goOn(this.#work);
+    if (this.#work !== null) return this.#compactIfDurable(this.#work);
     const { clock, isHeld, hasSpace } = this.#deps;
     const now = clock.monotonicMillis();
     if (isHeld()) return;
@@ -121,7 +121,7 @@ export class Compactor {
     const files = this.#deps.store.rangesUpTo(base.index);
     if (files.length === 0) return;
     const retainedRanges = this.#deps.machine.countRecords(files);
-    this.#work = { base, retainedRanges, askedIndex: 0 };
+    this.#work = { base, retainedRanges, countedIndex: 0 };
     this.#count(this.#work);
   }
 
@@ -133,18 +133,19 @@ export class Compactor {
       this.#hasNewBase = true;
       return;
     }
-    if (work.retainedRanges.look(streamsAtOnce)) work.askedIndex = this.#deps.machine.appliedIndex;
+    if (work.retainedRanges.look(streamsAtOnce))
+      work.countedIndex = this.#deps.machine.appliedIndex;
     else this.#deps.clock.afterTurn(() => this.#count(work));
   }
 
   /** Compacts the log once this server's disk has all that the machine had applied. */
-  #goOn(work: Work): void {
+  #compactIfDurable(work: Work): void {
     const { core, store, log } = this.#deps;
-    const { base, retainedRanges, askedIndex } = work;
-    if (askedIndex === 0 || core.status().persisted < askedIndex) return;
-    assert(base.index <= askedIndex, 'the log drops only applied entries');
+    const { base, retainedRanges, countedIndex } = work;
+    if (countedIndex === 0 || core.status().persisted < countedIndex) return;
+    assert(base.index <= countedIndex, 'the log drops only applied entries');
     // Called only once: the log reports when it has finished.
-    work.askedIndex = Number.POSITIVE_INFINITY;
+    work.countedIndex = Number.POSITIVE_INFINITY;
     const [before] = this.#bases as [LogBase];
     const isFurther = base.index > before.index;
     if (isFurther) {

@@ -84,7 +84,7 @@ export class Driver {
   isThrifty = false;
   readonly #deps: DriverDeps;
   readonly #tickMillis: number;
-  #facts: Input[] = [];
+  #inputs: Input[] = [];
   #messages: Message[] = [];
   #proposals: Proposal[] = [];
   /** What the core was last told. */
@@ -146,7 +146,7 @@ export class Driver {
 
   /** Passes any other input to the core, in the next turn. */
   input(input: Exclude<Input, { type: 'tick' | 'message' | 'propose' }>): void {
-    this.#facts.push(input);
+    this.#inputs.push(input);
     this.#wake();
   }
 
@@ -225,15 +225,15 @@ export class Driver {
   #turn(): void {
     if (this.#stopped) return;
     const messages = this.#messages;
-    const facts = this.#facts;
+    const inputs = this.#inputs;
     if (messages.length > 0) {
       this.#messages = [];
       this.#reportListeners();
       for (const message of messages) this.#step({ type: 'message', message });
     }
-    if (facts.length > 0) {
-      this.#facts = [];
-      for (const fact of facts) this.#step(fact);
+    if (inputs.length > 0) {
+      this.#inputs = [];
+      for (const input of inputs) this.#step(input);
     }
     if (!(this.isThrifty && this.#deps.core.isCommitting)) this.#propose();
   }

@@ -51,29 +51,29 @@ export interface RestoreInput extends SnapshotContext {
 type RestoreDone = (error: DiskError | null, machine: Machine | null) => void;
 
 /** Restores the snapshot on which the log begins. */
-export function restoreMachine(order: RestoreInput, done: RestoreDone): void {
-  const { index, term } = order.recovered.base;
+export function restoreMachine(input: RestoreInput, done: RestoreDone): void {
+  const { index, term } = input.recovered.base;
   let restored: Machine | null = null;
   let isNewer = false;
   const admit = (header: SnapshotHeader): SnapshotSink | string => {
-    isNewer = header.version > order.newestVersion;
-    const problem = misfit(header, order);
+    isNewer = header.version > input.newestVersion;
+    const problem = misfit(header, input);
     if (problem !== null) return problem;
     const keep = (machine: Machine): void => {
       restored = machine;
     };
-    const sink = machineSink(header, keep, order.store);
+    const sink = machineSink(header, keep, input.store);
     let bytes = 0;
     const chunk = (piece: Uint8Array): number => {
       bytes += piece.length;
-      order.moved?.(index, bytes);
+      input.moved?.(index, bytes);
       return sink.chunk(piece);
     };
     return { ...sink, chunk };
   };
-  order.snapshots.load(index, admit, (error) => {
+  input.snapshots.load(index, admit, (error) => {
     if (error !== null) return done(withAdvice(error, isNewer), null);
-    order.log.debug({ index, term, lastIndex: order.recovered.lastIndex }, 'snapshot restored');
+    input.log.debug({ index, term, lastIndex: input.recovered.lastIndex }, 'snapshot restored');
     done(null, restored);
   });
 }
@@ -136,10 +136,10 @@ function withAdvice(error: DiskError, isNewer: boolean): DiskError {
 }
 
 /** Why a snapshot does not fit the log, in one line; null when it does. */
-export function misfit(header: SnapshotHeader, order: SnapshotContext): string | null {
+export function misfit(header: SnapshotHeader, input: SnapshotContext): string | null {
   const { clusterId, base, version } = header;
-  if (clusterId !== order.clusterId) return `it is of cluster ${clusterId}`;
-  const { recovered, newestVersion } = order;
+  if (clusterId !== input.clusterId) return `it is of cluster ${clusterId}`;
+  const { recovered, newestVersion } = input;
   if (version > newestVersion) {
     const known = `this program knows ${newestVersion}`;
     return `it is of version ${version} of the state machine, ${known}: install a newer version`;

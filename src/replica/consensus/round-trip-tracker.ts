@@ -19,7 +19,7 @@ const nearMemoryMillis = 120_000;
 const otherVotersMin = 3;
 
 /** How often that is checked, milliseconds. */
-const lookMillis = 250;
+const checkMillis = 250;
 
 export interface RoundTripTrackerDeps extends PartDeps<'clock'> {
   readonly driver: Pick<Driver, 'input' | 'isThrifty'>;
@@ -39,10 +39,10 @@ export class RoundTripTracker {
   readonly #tickMillis: number;
   readonly #deps: RoundTripTrackerDeps;
   #voters: readonly PeerId[] = [];
-  #votes = false;
+  #isVoter = false;
   #ticks = 0;
   /** Monotonic milliseconds. */
-  #lookedAt = Number.NEGATIVE_INFINITY;
+  #checkedAt = Number.NEGATIVE_INFINITY;
   #nearAt = Number.NEGATIVE_INFINITY;
 
   constructor(tickMillis: number, deps: RoundTripTrackerDeps) {
@@ -55,7 +55,7 @@ export class RoundTripTracker {
       .filter(({ id }) => voters.includes(id) || votersOutgoing.includes(id))
       .map(({ peerId }) => peerId);
     this.#voters = all.filter((peer) => peer !== this.#deps.transport.self);
-    this.#votes = all.length > this.#voters.length;
+    this.#isVoter = all.length > this.#voters.length;
   }
 
   /** The links as they are now. */
@@ -65,8 +65,8 @@ export class RoundTripTracker {
     const times = [0, ...linked.map((peer) => transport.roundTripMillis(peer))];
     const ofMajority = times.sort((a, b) => a - b)[majority(this.#voters.length + 1) - 1];
     return {
-      majorityMillis: this.#votes ? (ofMajority ?? null) : null,
-      unlinkedVoters: this.#votes ? this.#voters.length - linked.length : 0,
+      majorityMillis: this.#isVoter ? (ofMajority ?? null) : null,
+      unlinkedVoters: this.#isVoter ? this.#voters.length - linked.length : 0,
     };
   }
 
@@ -85,8 +85,8 @@ export class RoundTripTracker {
   #checkNearness(): void {
     const { driver, clock } = this.#deps;
     const now = clock.monotonicMillis();
-    if (now - this.#lookedAt < lookMillis) return;
-    this.#lookedAt = now;
+    if (now - this.#checkedAt < checkMillis) return;
+    this.#checkedAt = now;
     const { majorityMillis } = this.links();
     if (majorityMillis !== null && majorityMillis <= nearMillisMax) this.#nearAt = now;
     const hasManyVoters = this.#voters.length >= otherVotersMin;

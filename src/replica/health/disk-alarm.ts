@@ -29,7 +29,7 @@ import type { PartDeps } from '../part-deps.js';
 import { weigh } from './state-quota.js';
 
 /** How often the disks of all members are checked, milliseconds. */
-const lookMillis = 500;
+const checkMillis = 500;
 
 /** When a client may retry, milliseconds: an election and a leadership transfer take less. */
 const retryAfterMillis = 500;
@@ -74,7 +74,7 @@ export class DiskAlarm {
   #shortage: Shortage | null = null;
   #since = 0;
   #leads = false;
-  #lookAt = Number.NEGATIVE_INFINITY;
+  #checkAt = Number.NEGATIVE_INFINITY;
   /** Since when no majority of the voters has disk space (monotonic); null when one has. */
   #blockedAt: number | null = null;
   /** The commit index, and when it last moved or had reached the end of the log. */
@@ -126,21 +126,21 @@ export class DiskAlarm {
     }
     this.#shortage = shortage;
     gossip.disk(shortage === null ? 'well' : 'full');
-    this.#look();
+    this.#checkDisks();
   }
 
   roleChanged(leads: boolean): void {
     if (leads === this.#leads) return;
     this.#leads = leads;
     this.#committedAt = this.#deps.clock.monotonicMillis();
-    if (leads) this.#look();
+    if (leads) this.#checkDisks();
     else this.#deps.requests.rejectCommands(null);
   }
 
   /** Once a tick. */
   ticked(): void {
     this.#acceptedBytes = 0;
-    if (this.#deps.clock.monotonicMillis() >= this.#lookAt) this.#look();
+    if (this.#deps.clock.monotonicMillis() >= this.#checkAt) this.#checkDisks();
   }
 
   /**
@@ -153,12 +153,12 @@ export class DiskAlarm {
     if (this.#shortage === null || message.type !== 'append') return true;
     const { entries } = message;
     const isOwn = entries.length > 0 && entries.every(({ kind }) => kind !== 'command');
-    return isOwn || this.#listens(message);
+    return isOwn || this.#acceptsAppend(message);
   }
 
   /** Whether this full follower accepts an append. If it lacks more than its segment can hold, it
    * would fill that in vain. */
-  #listens({ entries, commit }: Extract<Message, { type: 'append' }>): boolean {
+  #acceptsAppend({ entries, commit }: Extract<Message, { type: 'append' }>): boolean {
     const { clock, core } = this.#deps;
     const now = clock.monotonicMillis();
     if (this.#blockedAt === null || now < this.#pausedUntil) return false;
@@ -184,10 +184,10 @@ export class DiskAlarm {
     return true;
   }
 
-  #look(): void {
+  #checkDisks(): void {
     const { clock, core } = this.#deps;
     const now = clock.monotonicMillis();
-    this.#lookAt = now + lookMillis;
+    this.#checkAt = now + checkMillis;
     const status = core.status();
     const { configuration } = status;
     const full = configuration.members.filter(
@@ -196,12 +196,12 @@ export class DiskAlarm {
     const hasSpace = (voter: MemberId): number => Number(!full.some(({ id }) => id === voter));
     if (quorumIndex(configuration, { indexOf: hasSpace }) > 0) this.#blockedAt = null;
     else this.#blockedAt ??= now;
-    if (this.#leads) this.#lead(status, full);
+    if (this.#leads) this.#limitCommands(status, full);
   }
 
   // ---- as a leader ----
 
-  #lead(status: CoreStatus, full: readonly MemberInfo[]): void {
+  #limitCommands(status: CoreStatus, full: readonly MemberInfo[]): void {
     const { clock, requests, machine } = this.#deps;
     const { commit, lastIndex } = status;
     if (commit > this.#commit || commit === lastIndex) {

@@ -38,7 +38,7 @@ export class ScrubReport {
   readonly #reported = new Set<string>();
   /** The findings of this scrub round, and of the last complete one. */
   #found: ScrubFinding[] = [];
-  #standing: readonly ScrubFinding[] = [];
+  #foundBefore: readonly ScrubFinding[] = [];
 
   constructor(deps: ScrubReportDeps) {
     this.#deps = deps;
@@ -46,7 +46,7 @@ export class ScrubReport {
 
   /** For operators: what is damaged and what to do; null when no damage is known. */
   get line(): string | null {
-    const [first] = [...this.#found, ...this.#standing];
+    const [first] = [...this.#found, ...this.#foundBefore];
     if (first === undefined) return null;
     const { kind, file, offset, entries } = first;
     return `${file} is damaged at byte ${offset}${entriesText(entries)}; ${todos[kind]}`;
@@ -59,7 +59,7 @@ export class ScrubReport {
 
   /** Number of known damaged places. */
   get ranges(): number {
-    return new Set([...this.#found, ...this.#standing].map(keyOf)).size;
+    return new Set([...this.#found, ...this.#foundBefore].map(keyOf)).size;
   }
 
   /** Null when the files are not scrubbed. */
@@ -99,10 +99,10 @@ export class ScrubReport {
 
   #roundEnded(): void {
     const { log } = this.#deps;
-    if (this.#standing.length > 0 && this.#found.length === 0) {
+    if (this.#foundBefore.length > 0 && this.#found.length === 0) {
       log.info({}, 'the damaged files are no longer in use');
     }
-    this.#standing = this.#found;
+    this.#foundBefore = this.#found;
     this.#found = [];
   }
 }

@@ -25,7 +25,7 @@ import type { PartDeps } from '../part-deps.js';
 import { comparedMembersOf, compareStates } from './state-comparison.js';
 
 /** How often the hashes of the others are read, milliseconds. */
-const lookMillis = 1000;
+const compareMillis = 1000;
 
 /** Number of entries whose hashes are kept: some members may be several checks behind. */
 const entriesMax = 8;
@@ -62,7 +62,7 @@ export class StateCheck {
   /** When the last `checkState` was applied, or this run began. */
   #lastAt: number;
   #restMillis = 0;
-  #lookAt = 0;
+  #compareAt = 0;
   #isProposed = false;
   #alikeAt: Index = 0;
   #splitAt: Index = 0;
@@ -105,7 +105,7 @@ export class StateCheck {
       this.#restMillis = (clock.monotonicMillis() - now) * restShare;
       if (hash === null) return this.#deps.log.info({ index }, 'the state check was given up');
       this.#open.add(index);
-      this.#note(index, this.#deps.selfPeerId, hash);
+      this.#addHash(index, this.#deps.selfPeerId, hash);
       this.#deps.gossip.stateHash({ index, hash });
     });
   }
@@ -113,11 +113,11 @@ export class StateCheck {
   /** Once a tick. */
   ticked(): void {
     const now = this.#deps.clock.monotonicMillis();
-    if (now < this.#lookAt) return;
-    this.#lookAt = now + lookMillis;
+    if (now < this.#compareAt) return;
+    this.#compareAt = now + compareMillis;
     this.#propose(now);
-    this.#listen();
-    for (const index of this.#open) this.#validate(index);
+    this.#collectHashes();
+    for (const index of this.#open) this.#compare(index);
   }
 
   #propose(now: number): void {
@@ -132,17 +132,17 @@ export class StateCheck {
     });
   }
 
-  #listen(): void {
+  #collectHashes(): void {
     const { core, gossip, selfPeerId } = this.#deps;
     const own = gossip.record(selfPeerId);
     for (const { peerId } of core.status().configuration.members) {
-      const said = gossip.record(peerId);
-      if (said?.stateHash == null || said.version !== own?.version) continue;
-      this.#note(said.stateHash.index, peerId, said.stateHash.hash);
+      const record = gossip.record(peerId);
+      if (record?.stateHash == null || record.version !== own?.version) continue;
+      this.#addHash(record.stateHash.index, peerId, record.stateHash.hash);
     }
   }
 
-  #note(index: Index, peerId: string, hash: string): void {
+  #addHash(index: Index, peerId: string, hash: string): void {
     const known = this.#reported.get(index) ?? new Map<string, string>();
     this.#reported.set(index, known.set(peerId, hash));
     while (this.#reported.size > entriesMax) {
@@ -152,7 +152,7 @@ export class StateCheck {
     }
   }
 
-  #validate(index: Index): void {
+  #compare(index: Index): void {
     const { core, selfPeerId, log, differs } = this.#deps;
     const reported = this.#reported.get(index);
     const own = reported?.get(selfPeerId);
@@ -172,7 +172,7 @@ export class StateCheck {
       return;
     }
     this.#alikeAt = Math.max(this.#alikeAt, index);
-    for (const server of verdict.strange) {
+    for (const server of verdict.differing) {
       log.error({ server, index }, 'the state of a member differs from the majority');
     }
   }
@@ -185,7 +185,7 @@ const pauseMillis = 8;
 /** The most bytes without a pause, even if the clock does not advance, and between two looks at
  * it. */
 const workBytesMax = 512 * 1024;
-const lookBytes = 32 * 1024;
+const clockCheckBytes = 32 * 1024;
 
 /**
  * Hashes the whole state of a machine at one entry, while the machine continues. It works on a
@@ -201,7 +201,7 @@ export class StateHashing {
   readonly #digest = new StateDigest();
   readonly #keys: FrozenKeys;
   readonly #done: (hash: string | null) => void;
-  readonly #letGo: () => void;
+  readonly #release: () => void;
   #timer: Timer | null = null;
 
   /** @param done receives the hash, 32 hexadecimal digits, in a later turn; null: the server has
@@ -219,7 +219,7 @@ export class StateHashing {
     this.#steps = this.#hash(frozen, keys);
     this.#keys = keys;
     this.#done = done;
-    this.#letGo = () => {
+    this.#release = () => {
       frozen.done();
       keys.done();
     };
@@ -232,7 +232,7 @@ export class StateHashing {
   /** Stops hashing; `done` is not called. */
   stop(): void {
     this.#timer?.cancel();
-    this.#letGo();
+    this.#release();
   }
 
   #later(): void {
@@ -260,19 +260,19 @@ export class StateHashing {
   #work(): void {
     if (this.#keys.isLost) return this.#finish(null);
     const until = this.#clock.monotonicMillis() + workMillis;
-    for (let bytes = 0, lookAt = lookBytes; bytes < workBytesMax; ) {
+    for (let bytes = 0, checkAt = clockCheckBytes; bytes < workBytesMax; ) {
       const step = this.#steps.next();
       if (step.done === true) return this.#finish(this.#digest.hex());
       bytes += step.value;
-      if (bytes < lookAt) continue;
+      if (bytes < checkAt) continue;
       if (this.#clock.monotonicMillis() >= until) break;
-      lookAt = bytes + lookBytes;
+      checkAt = bytes + clockCheckBytes;
     }
     this.#later();
   }
 
   #finish(hash: string | null): void {
-    this.#letGo();
+    this.#release();
     this.#done(hash);
   }
 }

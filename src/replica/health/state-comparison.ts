@@ -20,11 +20,11 @@ export interface StateWitness {
 }
 
 /**
- * `alike`: a majority has this state; `strange`: members that do not. `odd`: a majority has another
+ * `alike`: a majority has this state; `differing`: members that do not. `odd`: a majority has another
  * one. `split`: all have reported, and none has a majority. `open`: too few have reported.
  */
 export type StateVerdict =
-  | { readonly kind: 'alike'; readonly strange: readonly string[] }
+  | { readonly kind: 'alike'; readonly differing: readonly string[] }
   | { readonly kind: 'odd'; readonly majority: readonly string[] }
   | { readonly kind: 'split' }
   | { readonly kind: 'open' };
@@ -45,8 +45,8 @@ export function compareStates(own: string, comparedMembers: readonly StateWitnes
   for (const [hash, majority] of byHash) {
     if (majority.length * 2 <= comparedMembers.length) continue;
     if (hash !== own) return { kind: 'odd', majority };
-    const strange = comparedMembers.filter((one) => one.hash !== null && one.hash !== own);
-    return { kind: 'alike', strange: strange.map(({ name }) => name) };
+    const differing = comparedMembers.filter((one) => one.hash !== null && one.hash !== own);
+    return { kind: 'alike', differing: differing.map(({ name }) => name) };
   }
   const isSplit = byHash.size > 1 && comparedMembers.every(({ hash }) => hash !== null);
   return { kind: isSplit ? 'split' : 'open' };

@@ -97,7 +97,7 @@ export class StateQuota {
   #isNear = false;
   /** Whether a limit was reached since `#isNear` began. That is logged once. */
   #wasFull = false;
-  #errors = 0;
+  #rejections = 0;
   /** Whether the quota was lowered at the last tick. That is logged once. */
   #wasCapped = false;
 
@@ -138,7 +138,7 @@ export class StateQuota {
     if (error !== null) {
       // A repeat stores nothing, and its client must learn that the first write was applied.
       if (command.op === 'writeOnce' && this.#deps.machine.isRepeat(command)) return admitted;
-      this.#errors += 1;
+      this.#rejections += 1;
       return { ok: false, error };
     }
     if (bytes === 0) return admitted;
@@ -174,7 +174,13 @@ export class StateQuota {
     const { total, heap } = this.#deps.machine.weight;
     const limits = this.#limits();
     const usages: readonly Usage[] = [
-      { name: 'state', unit: 'bytes', used: total, limit: limits.total, overflows: this.#errors },
+      {
+        name: 'state',
+        unit: 'bytes',
+        used: total,
+        limit: limits.total,
+        overflows: this.#rejections,
+      },
       { name: 'state-heap', unit: 'bytes', used: heap, limit: limits.heap, overflows: null },
     ];
     return usages.filter(({ limit }) => Number.isFinite(limit));

@@ -108,7 +108,7 @@ export class ClusterClock implements Clock {
     if (!hasJumped || this.#medianMillis !== null) return;
     const how =
       byMillis > 0 ? 'ahead: it was set, or the machine was suspended' : 'back: it was set';
-    const text = `the clock of this server jumped ${farText(byMillis)} ${how}`;
+    const text = `the clock of this server jumped ${differenceText(byMillis)} ${how}`;
     this.#log.warn({ byMillis: Math.round(byMillis) }, text);
   }
 
@@ -135,17 +135,17 @@ export class ClusterClock implements Clock {
     const server = this.#names.get(peer);
     if (byMillis === null || server === undefined) return;
     const isWrong = this.#wrong.has(peer);
-    const farMillis = Math.abs(byMillis);
-    if (!isWrong && farMillis > offMillisMax) {
+    const differenceMillis = Math.abs(byMillis);
+    if (!isWrong && differenceMillis > offMillisMax) {
       this.#wrong.add(peer);
       const isAhead = byMillis > 0;
-      const off = `the clock of ${server} is ${farText(byMillis)}`;
+      const off = `the clock of ${server} is ${differenceText(byMillis)}`;
       const text =
         this.#medianMillis === null
           ? `${off} ${isAhead ? 'ahead of' : 'behind'} this server's: check NTP on both`
           : `${off} ${isAhead ? 'ahead' : 'behind'}: check NTP on its machine`;
       this.#log.warn({ server, byMillis }, text);
-    } else if (isWrong && farMillis < rightMillisMax) {
+    } else if (isWrong && differenceMillis < rightMillisMax) {
       this.#wrong.delete(peer);
       this.#log.info({ server, byMillis }, `the clock of ${server} is correct again`);
     }
@@ -153,6 +153,6 @@ export class ClusterClock implements Clock {
 }
 
 /** A difference between clocks in whole seconds: measurements are inexact by some milliseconds. */
-function farText(byMillis: number): string {
+function differenceText(byMillis: number): string {
   return durationText(Math.round(Math.abs(byMillis) / 1000) * 1000);
 }

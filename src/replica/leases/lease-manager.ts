@@ -44,7 +44,7 @@ const freshMillisMax = 250;
 /** Time since the last checkpoint is lost if the next leader has just restarted, and leases then
  * last longer. So there is one after a tenth of the time until the next lease expires, but at most
  * two a second. */
-const readingMillisMin = 500;
+const intervalMillisMin = 500;
 const endShare = 10;
 
 /** The most bytes of keys in an answer; each key counts this much more, for its memory. */
@@ -83,7 +83,7 @@ export class LeaseManager {
   /** The term of the last checkpoint that this server has proposed since its start. */
   #checkpointTerm: Term | null = null;
   /** A checkpoint has been proposed and is not applied yet. */
-  #isSaying = false;
+  #isProposing = false;
 
   constructor(options: LeaseManagerOptions, deps: LeaseManagerDeps) {
     this.#tickMillis = options.tickMillis;
@@ -133,7 +133,7 @@ export class LeaseManager {
     const isStalled = this.#checkStall();
     const isOutage = !this.#hasWorkingLeader || isStalled || this.#deps.alarm.blocksWrites;
     this.#time.setOutage(isOutage);
-    if (this.#leads && !isOutage && !this.#isSaying) this.#maybeWriteCheckpoint();
+    if (this.#leads && !isOutage && !this.#isProposing) this.#maybeWriteCheckpoint();
   }
 
   /** Whether there is a leader that has committed an entry of its term. */
@@ -164,16 +164,16 @@ export class LeaseManager {
     const ledMillis = now.uptimeMillis - this.#ledFromMillis;
     const dueMillis = machine.checkpointDueMillis ?? Number.POSITIVE_INFINITY;
     if (now.uptimeMillis < dueMillis && !isDue(leases, now, ledMillis)) return;
-    this.#isSaying = true;
+    this.#isProposing = true;
     this.#checkpointTerm = this.#term;
     const graceMillis = graceAfter(this.#time.takeOutageMillis());
     const command = encodeCommand({ op: 'expireLeases', term: this.#term, ...now, graceMillis });
     // After an error, the next tick writes a newer checkpoint.
     requests.executeHere(command, (outcome) => {
-      this.#isSaying = false;
+      this.#isProposing = false;
       // One entry expires a limited number of leases. If more are due, write the next one at once.
-      const isRead = outcome.ok && outcome.value.kind === 'leasesExpired';
-      if (isRead && leases.untilNextEnd(leases.time) < 0) this.ticked();
+      const isApplied = outcome.ok && outcome.value.kind === 'leasesExpired';
+      if (isApplied && leases.untilNextEnd(leases.time) < 0) this.ticked();
     });
   }
 }
@@ -203,7 +203,7 @@ function isDue(leases: LeaseView, now: LogTime, ledMillis: number): boolean {
   if (leases.hasFresh && sinceMillis >= freshMillisMax) return true;
   const leftMillis = leases.untilNextEnd(now);
   if (leftMillis === Number.POSITIVE_INFINITY) return false;
-  const intervalMillis = Math.max(readingMillisMin, leftMillis / endShare);
+  const intervalMillis = Math.max(intervalMillisMin, leftMillis / endShare);
   // What is not in the log may be lost with the leader. So a new one begins with short intervals,
   // and doubles them.
   return leftMillis < 0 || sinceMillis >= Math.min(intervalMillis, ledMillis / 2);

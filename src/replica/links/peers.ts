@@ -35,7 +35,7 @@ const peerHandshakesMax = 4096;
 const handshakeTimeoutMillisMax = 10_000;
 
 /** How long a removed member keeps its link, so that it learns of its removal, milliseconds. */
-const letGoMillis = 1000;
+const releaseDelayMillis = 1000;
 
 /** Version of the protocol between servers. Raise it with every change that an older server would
  * misread: servers with different versions do not connect, and say why. 1: development builds. */
@@ -188,7 +188,7 @@ export class Peers {
       peer,
       path.isOnThisHost ? handshake.addresses : addressesForRemote(handshake.addresses),
     );
-    this.#believeMembers();
+    this.#reportOwnAddresses();
     return null;
   }
 
@@ -202,10 +202,10 @@ export class Peers {
 
   /** Tells the transport where members reached this server, the most frequent address first. Other
    * peers could misdirect clients. */
-  #believeMembers(): void {
+  #reportOwnAddresses(): void {
     const votes = new Map<string, number>();
     for (const [peer, { reachedUsAt }] of this.#contacts) {
-      if (reachedUsAt === null || !this.#members.has(peer) || !leadsHere(reachedUsAt)) continue;
+      if (reachedUsAt === null || !this.#members.has(peer) || !isDialable(reachedUsAt)) continue;
       votes.set(reachedUsAt, (votes.get(reachedUsAt) ?? 0) + 1);
     }
     const sorted = [...votes].sort(
@@ -401,7 +401,7 @@ export class Peers {
     this.#wanted = this.#linksOf(configuration);
     this.#members = new Set(configuration.members.map(({ peerId }) => peerId));
     this.#claims = null;
-    this.#believeMembers();
+    this.#reportOwnAddresses();
     for (const member of configuration.members) this.#directory.set(member.id, member);
     for (const peer of this.#wanted) this.#keep(peer);
   }
@@ -422,7 +422,7 @@ export class Peers {
   /** This configuration is committed: soon releases the links that it does not need. */
   reconcile(configuration: Configuration): void {
     const staying = this.#linksOf(configuration);
-    this.#deps.clock.after(letGoMillis, () => {
+    this.#deps.clock.after(releaseDelayMillis, () => {
       for (const peer of [...this.#kept]) {
         if (staying.has(peer) || this.#wanted.has(peer)) continue;
         this.#kept.delete(peer);
@@ -540,7 +540,7 @@ export class Peers {
 }
 
 /** Whether others may reach this server at the address: it must not be loopback or a wildcard. */
-function leadsHere(address: string): boolean {
+function isDialable(address: string): boolean {
   const parsed = parseAddress(address);
   if (!parsed.ok) return false;
   const { host, port } = parsed.address;

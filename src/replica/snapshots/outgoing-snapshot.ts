@@ -152,7 +152,7 @@ export class OutgoingSnapshot {
     this.#isReading = true;
     reading.reader.read(bytesMax, (failure, entries) => {
       this.#isReading = false;
-      if (failure !== null && !this.#passesOver(failure)) return done(failure.error, null);
+      if (failure !== null && !this.#maySkip(failure)) return done(failure.error, null);
       const upTo = reading.reader.isEnded ? last : entries.at(-1)?.index;
       if (upTo === undefined) return done(null, null);
       reading.after = upTo;
@@ -162,7 +162,7 @@ export class OutgoingSnapshot {
   }
 
   /** Returns false if the entries are to be sent later, or by another server. */
-  #passesOver({ index, error }: ReadFailure): boolean {
+  #maySkip({ index, error }: ReadFailure): boolean {
     const { log, damageMet } = this.#sources;
     if (!lastingErrors.has(error.code) || damageMet?.(index, error) === true) return false;
     if (index <= this.#warnedTo) return true;

@@ -54,7 +54,7 @@ export class SenderChoice {
   }
 
   /** The sender has sent a frame, or has nothing more to send. */
-  heard(): void {
+  extendDeadline(): void {
     this.#nextAt = this.#now + silenceMillisMax;
   }
 

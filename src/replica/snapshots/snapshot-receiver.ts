@@ -55,7 +55,7 @@ export interface ReceiverDeps extends PartDeps<'clock' | 'log'> {
 }
 
 /** A snapshot that is being received. */
-interface Taking {
+interface Receiving {
   readonly offer: SnapshotOffer;
   readonly incoming: IncomingSnapshot;
   readonly progress: TransferProgress;
@@ -77,12 +77,12 @@ interface Taking {
 export class SnapshotReceiver {
   readonly #deps: ReceiverDeps;
   readonly #choice: SenderChoice;
-  #taking: Taking | null = null;
+  #receiving: Receiving | null = null;
   /** The latest offer that is not answered yet. */
   #offered: { readonly from: MemberId; readonly offer: Offer } | null = null;
-  /** A disk operation or an installation is in progress. */
-  #isBusy = false;
-  #isVerifying = false;
+  /** `busy`: a disk operation or an installation is in progress. `verifying`: the complete
+   * snapshot is being checked on disk. */
+  #phase: 'idle' | 'busy' | 'verifying' = 'idle';
   readonly #stopping = new AbortController();
   /** An unfinished snapshot may be on disk, also from before the start. */
   #mayHaveFiles = true;
@@ -103,7 +103,7 @@ export class SnapshotReceiver {
 
   /** The progress; null: no snapshot is being received. */
   get status(): SnapshotOnItsWay | null {
-    return this.#taking?.progress.status ?? null;
+    return this.#receiving?.progress.status ?? null;
   }
 
   /** The last index of the newest snapshot that this server has begun to receive; 0: none. */
@@ -118,7 +118,7 @@ export class SnapshotReceiver {
 
   /** How much data waits for the disk. */
   get usage(): Usage {
-    const used = this.#taking?.waitingBytes ?? 0;
+    const used = this.#receiving?.waitingBytes ?? 0;
     const overflows = this.#overflows;
     return { name: 'snapshot-intake', unit: 'bytes', used, limit: waitingBytesMax, overflows };
   }
@@ -127,12 +127,12 @@ export class SnapshotReceiver {
   needed(leader: MemberId, { index, senders }: MessageOf<'needed'>): void {
     const { send } = this.#deps;
     // The sender has finished, so its silence is no failure.
-    if (this.#isVerifying) this.#choice.heard();
+    if (this.#phase === 'verifying') this.#choice.extendDeadline();
     const asked = this.#choice.choose(index, senders);
     if (asked !== null) send(asked.sender, { type: 'wanted', index: asked.index });
-    const progress = asked === null ? undefined : this.#taking?.progress;
+    const progress = asked === null ? undefined : this.#receiving?.progress;
     const status = progress?.status ?? { index: asked?.index ?? 0, percent: 0 };
-    const percent = this.#isVerifying ? 100 : status.percent;
+    const percent = this.#phase === 'verifying' ? 100 : status.percent;
     send(leader, { type: 'receiving', ...status, percent, bytes: progress?.bytes ?? 0 });
   }
 
@@ -142,7 +142,7 @@ export class SnapshotReceiver {
       if (message.type === 'offer') this.#decline({ from, transfer: message.transfer }, notAsked);
       return;
     }
-    this.#choice.heard();
+    this.#choice.extendDeadline();
     if (message.type === 'failed') this.#choice.ended();
     else if (message.type === 'offer') this.#offered = { from, offer: message };
     else this.#queue(from, message, bytes);
@@ -152,12 +152,12 @@ export class SnapshotReceiver {
   linkDown(member: MemberId): void {
     if (this.#choice.sender === member) this.#choice.linkDown();
     if (this.#offered?.from === member) this.#offered = null;
-    if (this.#taking?.sender?.from === member) this.#taking.sender = null;
+    if (this.#receiving?.sender?.from === member) this.#receiving.sender = null;
   }
 
   /** The snapshot was installed, or is not needed any more. */
   installed(): void {
-    this.#isBusy = false;
+    this.#phase = 'idle';
     this.#next();
   }
 
@@ -165,13 +165,13 @@ export class SnapshotReceiver {
    * there or earlier, as after a new leader has sent entries instead. */
   checkpointed(index: Index): void {
     if (index >= this.#acceptedIndex) this.#lacksSpace = false;
-    const isNeeded = (this.#taking?.offer.header.base.index ?? 0) > index;
-    if (!this.#mayHaveFiles || isNeeded || this.#isBusy || this.#isStopped) return;
+    const isNeeded = (this.#receiving?.offer.header.base.index ?? 0) > index;
+    if (!this.#mayHaveFiles || isNeeded || this.#phase !== 'idle' || this.#isStopped) return;
     this.#close();
-    this.#isBusy = true;
+    this.#phase = 'busy';
     this.#deps.snapshots.dropIncoming(index, (isKept) => {
       this.#mayHaveFiles = isKept;
-      this.#isBusy = false;
+      this.#phase = 'idle';
       this.#next();
     });
   }
@@ -185,32 +185,32 @@ export class SnapshotReceiver {
   /** Accepts a part that begins where the last one ended. Any other is of an earlier attempt, or
    * comes after a loss: the sender notices the silence, and offers the snapshot again. */
   #queue(from: MemberId, part: TransferPart, bytes: number): void {
-    const taking = this.#taking;
-    if (taking === null || taking.sender?.from !== from) return;
-    if (taking.sender.transfer !== part.transfer) return;
-    const end = positionAfter(part, taking.expected, taking.offer.header.base.index);
+    const receiving = this.#receiving;
+    if (receiving === null || receiving.sender?.from !== from) return;
+    if (receiving.sender.transfer !== part.transfer) return;
+    const end = positionAfter(part, receiving.expected, receiving.offer.header.base.index);
     if (end === null) return;
-    if (taking.waitingBytes + bytes > waitingBytesMax) {
+    if (receiving.waitingBytes + bytes > waitingBytesMax) {
       this.#overflows += 1;
       return;
     }
-    taking.expected = end;
-    taking.waiting.push({ part, end, bytes });
-    taking.waitingBytes += bytes;
+    receiving.expected = end;
+    receiving.waiting.push({ part, end, bytes });
+    receiving.waitingBytes += bytes;
   }
 
   /** Starts the next disk operation. */
   #next(): void {
-    if (this.#isBusy) return;
+    if (this.#phase !== 'idle') return;
     if (this.#isStopped) return this.#close();
     const offered = this.#offered;
     this.#offered = null;
     if (offered !== null) return this.#answer(offered.from, offered.offer);
-    const taking = this.#taking;
-    const part = taking?.waiting[0]?.part;
-    if (taking === null || part === undefined) return;
-    if (isLastPart(part)) this.#complete(taking);
-    else this.#write(taking);
+    const receiving = this.#receiving;
+    const part = receiving?.waiting[0]?.part;
+    if (receiving === null || part === undefined) return;
+    if (isLastPart(part)) this.#complete(receiving);
+    else this.#write(receiving);
   }
 
   #answer(from: MemberId, message: Offer): void {
@@ -222,23 +222,23 @@ export class SnapshotReceiver {
       this.#decline(sender, verdict);
       return this.#next();
     }
-    const taking = this.#taking;
-    if (taking?.offer.id === id) {
-      Object.assign(taking, { sender, expected: taking.taken, waiting: [], waitingBytes: 0 });
-      this.#sayTaken(taking);
+    const receiving = this.#receiving;
+    if (receiving?.offer.id === id) {
+      Object.assign(receiving, { sender, expected: receiving.taken, waiting: [], waitingBytes: 0 });
+      this.#acknowledge(receiving);
       return this.#next();
     }
     this.#close();
     this.#open(sender, { header, id, estimatedBytes, committed: verdict });
   }
 
-  #open(sender: NonNullable<Taking['sender']>, offer: SnapshotOffer): void {
+  #open(sender: NonNullable<Receiving['sender']>, offer: SnapshotOffer): void {
     const { directory, log } = this.#deps;
-    this.#isBusy = true;
+    this.#phase = 'busy';
     this.#mayHaveFiles = true;
     this.#acceptedIndex = offer.header.base.index;
     directory.openIncoming(offer, this.#stopping.signal, (error, incoming) => {
-      this.#isBusy = false;
+      this.#phase = 'idle';
       if (incoming === null) {
         this.#lacksSpace = error !== null && isOutOfSpace(error);
         const reason = error?.message ?? 'it cannot be taken';
@@ -251,88 +251,86 @@ export class SnapshotReceiver {
       log.info({ index: header.base.index, estimatedBytes, ...taken }, 'receiving a snapshot');
       const progress = new TransferProgress(offer, taken, 'receiving a snapshot', this.#deps);
       const empty = { waiting: [], waitingBytes: 0 };
-      this.#taking = { offer, incoming, progress, sender, taken, expected: taken, ...empty };
-      this.#sayTaken(this.#taking);
+      this.#receiving = { offer, incoming, progress, sender, taken, expected: taken, ...empty };
+      this.#acknowledge(this.#receiving);
       this.#next();
     });
   }
 
   /** Writes the first part that waits, together with the parts of its kind that follow. Each write
    * waits for the disk, so a write for each part would limit the rate. */
-  #write(taking: Taking): void {
-    const { waiting, incoming } = taking;
+  #write(receiving: Receiving): void {
+    const { waiting, incoming } = receiving;
     const first = waiting[0]?.part;
     const next = waiting.findIndex(({ part }) => part.type !== first?.type || isLastPart(part));
     const written = waiting.splice(0, next < 0 ? waiting.length : next);
-    const end = written.at(-1)?.end ?? taking.taken;
+    const end = written.at(-1)?.end ?? receiving.taken;
     let bytes = 0;
     for (const one of written) bytes += one.bytes;
     const done = (error: DiskError | null): void => {
-      this.#isBusy = false;
-      taking.waitingBytes = Math.max(0, taking.waitingBytes - bytes);
-      if (error !== null) this.#fail(taking, error);
-      else this.#written(taking, end, bytes);
+      this.#phase = 'idle';
+      receiving.waitingBytes = Math.max(0, receiving.waitingBytes - bytes);
+      if (error !== null) this.#fail(receiving, error);
+      else this.#written(receiving, end, bytes);
       this.#next();
     };
     const entries = written.flatMap(({ part }) => (part.type === 'entries' ? part.entries : []));
     const pieces = written.flatMap(({ part }) => (part.type === 'piece' ? [part.bytes] : []));
-    this.#isBusy = true;
+    this.#phase = 'busy';
     if (pieces.length > 0) incoming.addBytes(pieces, done);
     else if (entries.length > 0) incoming.addEntries(entries, done);
     else done(null);
   }
 
-  #written(taking: Taking, end: TransferPosition, bytes: number): void {
-    taking.taken = end;
-    taking.progress.moved(end, bytes);
-    this.#sayTaken(taking);
+  #written(receiving: Receiving, end: TransferPosition, bytes: number): void {
+    receiving.taken = end;
+    receiving.progress.moved(end, bytes);
+    this.#acknowledge(receiving);
   }
 
-  #complete(taking: Taking): void {
-    this.#isBusy = true;
-    this.#isVerifying = true;
-    const { index } = taking.offer.header.base;
+  #complete(receiving: Receiving): void {
+    this.#phase = 'verifying';
+    const { index } = receiving.offer.header.base;
     const verifying = new ProgressLog('verifying the snapshot', this.#deps);
     const moved = (bytes: number): void => verifying.moved({ index, bytes });
-    taking.incoming.complete(moved, (error) => {
-      this.#isBusy = error === null;
-      this.#isVerifying = false;
+    receiving.incoming.complete(moved, (error) => {
+      this.#phase = error === null ? 'busy' : 'idle';
       if (error !== null) {
-        this.#fail(taking, error);
+        this.#fail(receiving, error);
         return this.#next();
       }
       this.#lacksSpace = false;
-      const { bytes, millis } = taking.progress;
+      const { bytes, millis } = receiving.progress;
       this.#deps.log.info({ index, bytes, millis }, 'snapshot received');
-      if (taking.sender !== null) this.#decline(taking.sender, hasAll);
+      if (receiving.sender !== null) this.#decline(receiving.sender, hasAll);
       this.#close();
-      this.#deps.arrived(taking.offer);
+      this.#deps.arrived(receiving.offer);
     });
   }
 
-  #fail(taking: Taking, { code, message }: DiskError): void {
+  #fail(receiving: Receiving, { code, message }: DiskError): void {
     if (this.#isStopped) return;
     this.#lacksSpace = isOutOfSpace({ code, message });
     const advice = this.#lacksSpace ? { todo: noSpace } : {};
     this.#deps.log.warn({ code, error: message, ...advice }, 'snapshot not received');
-    if (taking.sender !== null) {
-      this.#decline(taking.sender, { isNeedless: false, reason: message });
+    if (receiving.sender !== null) {
+      this.#decline(receiving.sender, { isNeedless: false, reason: message });
     }
     this.#close();
   }
 
-  #sayTaken({ sender, taken }: Taking): void {
+  #acknowledge({ sender, taken }: Receiving): void {
     if (sender === null) return;
     this.#deps.send(sender.from, { type: 'taken', transfer: sender.transfer, ...taken });
   }
 
-  #decline({ from, transfer }: NonNullable<Taking['sender']>, why: Declined): void {
+  #decline({ from, transfer }: NonNullable<Receiving['sender']>, why: Declined): void {
     if (from === this.#choice.sender) this.#choice.ended();
     this.#deps.send(from, { type: 'declined', transfer, ...why });
   }
 
   #close(): void {
-    this.#taking?.incoming.close();
-    this.#taking = null;
+    this.#receiving?.incoming.close();
+    this.#receiving = null;
   }
 }

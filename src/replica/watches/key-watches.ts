@@ -59,7 +59,7 @@ export class KeyWatches {
 
   /** Creates the watches of one client. */
   of(listener: WatchListener): ClientWatches {
-    return new WatchesOfOne(listener, this, this.#deps.error);
+    return new WatchesOfClient(listener, this, this.#deps.error);
   }
 
   /** Changes may have been applied. */
@@ -77,12 +77,12 @@ export class KeyWatches {
     const all = [...this.#live.disband(), ...(this.#catchingUp?.disband() ?? [])];
     this.#live = new WatcherGroup(1);
     this.#catchingUp = null;
-    for (const watch of all) this.goOn(watch);
+    for (const watch of all) this.enqueue(watch);
     if (this.#queue.length > 0) this.#wake();
   }
 
   /** Sends a watch all changes from its position on. */
-  goOn(watch: KeyWatch): void {
+  enqueue(watch: KeyWatch): void {
     watch.state = 'queued';
     watch.owner.behind.add(watch);
     this.#queue.push(watch);
@@ -102,7 +102,7 @@ export class KeyWatches {
     if (state instanceof WatcherGroup) state.remove(watch);
     watch.state = 'over';
     watch.owner.behind.delete(watch);
-    this.#keep();
+    this.#renewHold();
   }
 
   #wake(): void {
@@ -118,9 +118,9 @@ export class KeyWatches {
   #work(store: KeyStoreView): void {
     const { clock } = this.#deps;
     this.#dropLost(this.#live, store.sweptRevision);
-    const isLive = this.#live.go(store, new TimeSlice(clock, timeSliceMillis));
+    const isLive = this.#live.advance(store, new TimeSlice(clock, timeSliceMillis));
     const isCaughtUp = this.#catchUp(store, new TimeSlice(clock, timeSliceMillis));
-    this.#keep();
+    this.#renewHold();
     if (!isLive || !isCaughtUp) this.#wake();
   }
 
@@ -130,7 +130,7 @@ export class KeyWatches {
       const group = this.#catchingUp ?? this.#nextGroup(store);
       this.#catchingUp = group;
       this.#dropLost(group, Math.max(store.compactedRevision, store.sweptRevision));
-      if (!group.go(store, timeSlice)) return false;
+      if (!group.advance(store, timeSlice)) return false;
       this.#catchingUp = null;
       for (const watch of group.disband()) this.#join(watch, store);
       if (timeSlice.did(watchesTogether)) return this.#queue.length === 0;
@@ -148,13 +148,13 @@ export class KeyWatches {
     }
     const waiting = batch.filter(({ state }) => state === 'queued');
     let next = store.revision + 1;
-    let looked = 0;
+    let checkedCount = 0;
     for (const watch of waiting) {
       const own = watch.rest?.count ?? watch.skipped;
-      if (watch.next < next || (watch.next === next && own < looked))
-        [next, looked] = [watch.next, own];
+      if (watch.next < next || (watch.next === next && own < checkedCount))
+        [next, checkedCount] = [watch.next, own];
     }
-    const group = new WatcherGroup(next, looked);
+    const group = new WatcherGroup(next, checkedCount);
     for (const watch of waiting) group.add(watch);
     return group;
   }
@@ -180,7 +180,7 @@ export class KeyWatches {
   }
 
   /** Protects the changes that the live group still has to report from compaction. */
-  #keep(): void {
+  #renewHold(): void {
     this.#release?.();
     this.#release =
       this.#live.index.size === 0 ? undefined : this.#deps.store()?.hold(this.#live.next);
@@ -188,7 +188,7 @@ export class KeyWatches {
 }
 
 /** The watches of one client. */
-class WatchesOfOne implements ClientWatches, WatchOwner {
+class WatchesOfClient implements ClientWatches, WatchOwner {
   readonly listener: WatchListener;
   readonly behind = new Set<KeyWatch>();
   readonly #all: KeyWatches;
@@ -226,13 +226,13 @@ class WatchesOfOne implements ClientWatches, WatchOwner {
     const watch = new KeyWatch(id, this, request);
     this.#watches.set(id, watch);
     this.#all.count += 1;
-    this.#all.goOn(watch);
+    this.#all.enqueue(watch);
     return null;
   }
 
   resume(id: number): void {
     const watch = this.#watches.get(id);
-    if (watch?.state === 'waiting' && watch.mayBeReported) this.#all.goOn(watch);
+    if (watch?.state === 'waiting' && watch.mayBeReported) this.#all.enqueue(watch);
   }
 
   cancel(id: number): void {

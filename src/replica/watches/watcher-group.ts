@@ -30,7 +30,7 @@ const partBytesMax = 1024 * 1024;
 const changesAtOnce = 1024;
 
 /** Work between two checks of the clock: about 100 microseconds. */
-const workBetweenLooks = 32;
+const workBetweenClockChecks = 32;
 
 /** This many bytes to send count as much work as one message. */
 const bytesPerWork = 16 * 1024;
@@ -52,7 +52,7 @@ export class TimeSlice {
   /** Adds finished work. @returns true when the time has expired. */
   did(work: number): boolean {
     this.#work += work;
-    if (this.#work < workBetweenLooks) return false;
+    if (this.#work < workBetweenClockChecks) return false;
     this.#work = 0;
     return this.#clock.monotonicMillis() >= this.#endMillis;
   }
@@ -84,7 +84,7 @@ export class WatcherGroup {
   readonly index = new WatchIndex<KeyWatch>();
   #next: number;
   /** For the present revision: how many changes were checked, and the watches to notify. */
-  #looked: number;
+  #checkedCount: number;
   readonly #concerned = new Map<KeyWatch, Interval>();
   /** The last single change sent. Other watches of the same change get the same `rows` array, by
    * which the sender can reuse its message. */
@@ -97,10 +97,10 @@ export class WatcherGroup {
     owner: KeyWatch['owner'];
   } | null = null;
 
-  /** @param looked how many changes of revision `next` are already done for all watches. */
-  constructor(next: number, looked = 0) {
+  /** @param checkedCount how many changes of revision `next` are already done for all watches. */
+  constructor(next: number, checkedCount = 0) {
     this.#next = next;
-    this.#looked = looked;
+    this.#checkedCount = checkedCount;
   }
 
   /** The first revision that is not completely reported. */
@@ -128,7 +128,7 @@ export class WatcherGroup {
   skipTo(revision: number): void {
     if (revision <= this.#next) return;
     this.#next = revision;
-    this.#looked = 0;
+    this.#checkedCount = 0;
   }
 
   /** Removes all watches. Each keeps its position. */
@@ -144,12 +144,12 @@ export class WatcherGroup {
   }
 
   /** Continues along the history. @returns true at its end, false when the time slice has ended. */
-  go(keys: KeyStoreView, timeSlice: TimeSlice): boolean {
+  advance(keys: KeyStoreView, timeSlice: TimeSlice): boolean {
     const { history, reader } = keys;
     let first = this.index.size > 0 ? history.positionOf(this.#next) : history.end;
     while (first < history.end && this.index.size > 0) {
       this.skipTo(originOf(history.entryAt(first)).modRevision);
-      const end = this.#look(keys, first, timeSlice);
+      const end = this.#findWatches(keys, first, timeSlice);
       if (end === null || !this.#report({ reader, first }, timeSlice)) return false;
       this.#single = null;
       this.skipTo(this.#next + 1);
@@ -160,15 +160,19 @@ export class WatcherGroup {
   }
 
   /** Finds the watches of the revision. @returns the position behind it; null when not finished. */
-  #look({ history, reader }: KeyStoreView, first: number, timeSlice: TimeSlice): number | null {
+  #findWatches(
+    { history, reader }: KeyStoreView,
+    first: number,
+    timeSlice: TimeSlice,
+  ): number | null {
     for (;;) {
-      const offset = this.#looked;
+      const offset = this.#checkedCount;
       const position = first + offset;
       const entry = position < history.end ? history.entryAt(position) : null;
       if (entry === null || originOf(entry).modRevision > this.#next) return position;
       // The keys of a large deletion are read only if a watch may want one.
       if (!('now' in entry) && entry.position === position && !this.#watches(entry.span)) {
-        this.#looked += entry.count;
+        this.#checkedCount += entry.count;
         if (timeSlice.did(this.index.size / watchesPerWork)) return null;
         continue;
       }
@@ -179,7 +183,7 @@ export class WatcherGroup {
         if (interval === undefined) this.#concerned.set(watch, { first: offset, last: offset });
         else interval.last = offset;
       });
-      this.#looked += 1;
+      this.#checkedCount += 1;
       if (timeSlice.did(1)) return null;
     }
   }
@@ -208,7 +212,7 @@ export class WatcherGroup {
     if (!watch.mayBeReported) {
       this.remove(watch);
       watch.reached(this.#next, interval.first);
-      watch.rest = { last: interval.last, count: this.#looked };
+      watch.rest = { last: interval.last, count: this.#checkedCount };
       watch.state = 'waiting';
       watch.owner.paused(watch);
       return 0;

@@ -38,7 +38,7 @@ for (const [what, reported, kind, names] of rows) {
     });
     const verdict = compareStates('x', comparedMembers);
     assert.is(verdict.kind, kind);
-    if (verdict.kind === 'alike') assert.is(verdict.strange.join(), names);
+    if (verdict.kind === 'alike') assert.is(verdict.differing.join(), names);
     if (verdict.kind === 'odd') assert.is(verdict.majority.join(), names);
   });
 }
