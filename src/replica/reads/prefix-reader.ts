@@ -29,7 +29,7 @@ const streamsPerTurn = 250;
 const positionBytes = 200;
 
 /** What a prefix is read from. */
-interface PrefixSource {
+export interface PrefixSource {
   readonly machine: Machine;
   readonly records: Pick<RecordReader, 'readPositions'>;
 }
