@@ -107,7 +107,7 @@ export class RaftCore {
     return this.#state.log.termAt(index);
   }
 
-  /** The known leader; `noMember` when there is none. */
+  /** The leader that this server knows in its current term; `noMember` when there is none. */
   get leader(): MemberId {
     return this.#state.leader;
   }
@@ -120,12 +120,12 @@ export class RaftCore {
     return this.#state.log.lastIndex;
   }
 
-  /** The active configuration. */
+  /** The active configuration: the newest in the log, committed or not. */
   get configuration(): Configuration {
     return this.#state.log.configuration;
   }
 
-  /** The longest election timeout, with the present round trip (timeouts.ts). */
+  /** The longest election timeout in ticks, including the measured round trip (timeouts.ts). */
   get electionTimeoutTicks(): number {
     return this.#state.timeouts.resignTicks;
   }
@@ -136,12 +136,14 @@ export class RaftCore {
     return leading !== null && commit < log.lastIndex;
   }
 
-  /** Whether this server leads, and has announced a pause with its last heartbeat. */
+  /** Whether this server leads, and its last heartbeat told the followers that the cluster is idle,
+   * so that the next heartbeat comes later than usual. */
   get isPausing(): boolean {
     return (this.#state.leading?.pauseTicks ?? 0) > 0;
   }
 
-  /** See `idleTicks`. */
+  /** How many ticks the driver may sleep before the core has work, if only heartbeats arrive. At
+   * least 1. */
   get idleTicks(): number {
     return idleTicks(this.#state);
   }
@@ -257,7 +259,8 @@ export class RaftCore {
     }
   }
 
-  /** Rejects a leader of a lower term, so that it steps down. Follows one of a higher term. */
+  /** Handles a leader's message. A leader of a lower term gets a reply with the current term, so
+   * that it steps down. A leader of a higher term becomes this server's leader. */
   #fromLeader(message: Append | Heartbeat): void {
     const state = this.#state;
     if (message.term < state.term) {
@@ -285,8 +288,9 @@ export class RaftCore {
   }
 
   /**
-   * True when the message has this server's term, or a higher one that this server adopts. It
-   * adopts no terms of servers that are not members: a removed server cannot depose a leader.
+   * True when the message has this server's term, or a higher term, which this server then adopts.
+   * Terms of servers that are not members are never adopted, so a removed server cannot depose a
+   * leader.
    */
   #isOfThisTerm(message: Message): boolean {
     const state = this.#state;

@@ -28,12 +28,14 @@ export type Effect =
       readonly hardState: HardState | null;
       readonly truncateFrom: Index | null;
       readonly entries: readonly Entry[];
-      /** Last index and its term after this persist; `persisted` must repeat them. */
+      /**
+       * The log's last index and its term after this write. The `persisted` input must repeat both.
+       */
       readonly lastIndex: Index;
       readonly lastTerm: Term;
     }
   | { readonly type: 'send'; readonly message: Message; readonly after: 'now' | 'persisted' }
-  /** Everything up to here is committed: apply it in order, then report `applied`. */
+  /** All entries up to `upTo` are committed: apply them in order, then report `applied`. */
   | { readonly type: 'apply'; readonly upTo: Index }
   /** Read entries from disk that a follower needs and memory no longer has; report `fetched`. */
   | {
@@ -45,7 +47,7 @@ export type Effect =
     }
   /** The log no longer reaches back far enough for `to`: send it the newest snapshot. */
   | { readonly type: 'sendSnapshot'; readonly to: MemberId }
-  /** The reads behind `ref` may be answered once `index` is applied. */
+  /** The reads requested under `ref` may be answered once `index` is applied. */
   | { readonly type: 'answerRead'; readonly ref: number; readonly index: Index }
   /** Request `ref` was appended at (index, term); it is not committed yet. */
   | { readonly type: 'accepted'; readonly ref: number; readonly index: Index; readonly term: Term }

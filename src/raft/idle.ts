@@ -2,7 +2,8 @@
  * An idle cluster: when its leader pauses between heartbeats, and how long a server may sleep
  * (docs/adr/0006). All timeouts count from the end of a pause, so they tolerate the same delays
  * as in a busy cluster.
- * Invariant: no heartbeat, campaign or resignation is due before the tick at which it wakes.
+ * Invariant: no heartbeat, campaign or resignation is due before the tick at which a sleeping
+ * server wakes.
  */
 
 import { quorumIndex } from './configuration/quorum.js';
@@ -13,7 +14,8 @@ import { noMember } from './types.js';
 /** A cluster is idle when it had no entry and no read for this many times the length of a pause. */
 const pausesBeforeIdle = 10;
 
-/** Whether the leader may pause after the heartbeats that it sends now. */
+/** Whether the cluster is idle, so that the leader may wait longer than usual after the heartbeats
+ * that it sends now. */
 export function mayPause(state: CoreState, leading: Leading): boolean {
   const { idlePauseTicks } = state.options;
   if (idlePauseTicks === 0 || leading.transfer !== null || leading.reads.inFlight) return false;
@@ -25,7 +27,9 @@ export function mayPause(state: CoreState, leading: Leading): boolean {
   return true;
 }
 
-/** The ticks until the next one that has work, if only heartbeats are exchanged. At least 1. */
+/**
+ * The number of ticks until the core next has work, if only heartbeats are exchanged. At least 1.
+ */
 export function idleTicks(state: CoreState): number {
   return Math.max(1, dueTick(state) - state.now);
 }
@@ -35,7 +39,8 @@ function dueTick(state: CoreState): number {
   const { heartbeatTicks, electionTicksMin } = state.options;
   if (leading === null) {
     if (state.leader === noMember || state.turnTick !== null) return now;
-    // The next heartbeat wakes it before this tick, unless that one is late.
+    // The next heartbeat normally wakes the follower before this tick. If the heartbeat is late,
+    // the follower must wake by itself to run its election timer.
     return state.leaderContactTick + Math.min(Math.floor(1.5 * heartbeatTicks), electionTicksMin);
   }
   const lastContactTick = quorumIndex(state.log.configuration, leading.lastContact);

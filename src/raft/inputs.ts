@@ -11,7 +11,8 @@ export interface Proposal {
   readonly ref: number;
   readonly timeMillis: number;
   readonly data: Uint8Array;
-  /** The member that has forwarded it, and waits for its entry. @default this server */
+  /** The follower that forwarded the command to this leader, and waits for its entry. @default this
+   * server */
   readonly from?: MemberId | undefined;
 }
 

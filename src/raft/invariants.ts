@@ -1,6 +1,6 @@
 /**
  * Assertions of Raft's safety rules, which stay on in production. The handlers keep these rules by
- * their own logic. If one of them is wrong, the server stops before it carries out the effects of
+ * their own logic. If a handler is wrong, the server stops before it carries out the effects of
  * that step. Each check takes constant time, except that of a configuration.
  */
 
@@ -9,7 +9,7 @@ import { isJoint } from './configuration/quorum.js';
 import type { CoreState } from './state.js';
 import type { Configuration } from './types.js';
 
-/** What must hold after every step. */
+/** Asserts the invariants of the core's state that must hold after every step. */
 export function assertConsistent(state: CoreState): void {
   const { log, leading, role } = state;
   assert(state.applied <= state.commit, 'only what is committed is applied');
@@ -23,8 +23,8 @@ export function assertConsistent(state: CoreState): void {
   assert(log.lastTerm === state.term, "a leader's log ends in its own term");
 }
 
-/** What must hold when a leader appends a configuration: any quorum of the old one and any of the
- * new one have a member in common (thesis 4.3). */
+/** Asserts that a leader may append the configuration `next`: any quorum of the current
+ * configuration and any quorum of `next` have a member in common (thesis 4.3). */
 export function assertSafeChange(state: CoreState, next: Configuration): void {
   const { configuration, configurationIndex } = state.log;
   assert(configurationIndex <= state.commit, 'a change begins when the last one is committed');

@@ -1,9 +1,9 @@
 /**
- * The messages between Raft cores: a closed union of plain data, which wire/ encodes. `from` and
- * `to` are member ids. The transport has authenticated `from` before the core receives a message.
- * Every message carries the sender's `term`; a pre-vote request carries the term of the election
- * that would follow. Source: Raft thesis 3.3–3.5, 6.4, 9.6; etcd-io/raft for pre-vote and read
- * index.
+ * The messages between Raft cores: a closed union of plain data, which transport/messages/ encodes.
+ * `from` and `to` are member ids. The transport has authenticated `from` before the core receives a
+ * message. Every message carries the sender's `term`; a pre-vote request carries the term of the
+ * election that would follow. Source: Raft thesis 3.3–3.5, 6.4, 9.6; etcd-io/raft for pre-vote and
+ * read index.
  */
 
 import type { Entry, Index, MemberId, Term } from './types.js';
@@ -37,8 +37,9 @@ export interface VoteReply extends Envelope {
 /** The leader's entries after (prevIndex, prevTerm); may be empty. */
 export interface Append extends Envelope {
   readonly type: 'append';
-  /** Numbers the leader's appends to this follower. The reply repeats it, so that a duplicated or
-   * reordered reply starts no second chain of replication. */
+  /** The sequence number of this append among the leader's appends to this follower. The reply
+   * repeats the number, so that a duplicated or reordered reply does not make the leader send the
+   * same entries twice. */
   readonly sequence: number;
   readonly prevIndex: Index;
   readonly prevTerm: Term;
@@ -51,16 +52,24 @@ export interface AppendReply extends Envelope {
   readonly type: 'appendReply';
   readonly sequence: number;
   readonly ok: boolean;
-  /** ok: the last index known to match and to be on disk. Rejected: the rejected `prevIndex`. */
+  /**
+   * If `ok`: the last index that matches the leader's log and is on the follower's disk. Otherwise:
+   * the `prevIndex` of the rejected append.
+   */
   readonly index: Index;
-  /** Rejected: the follower's best guess of the last common index, and its term there. */
+  /** In a rejection: the follower's best guess of the last index that both logs share, and its term
+   * at that index. */
   readonly hintIndex: Index;
   readonly hintTerm: Term;
-  /** Clients of the follower wait for changes, so it wants a `commitNotice` without delay. */
+  /** True if clients of the follower wait for changes, so that the follower wants a `commitNotice`
+   * without delay. */
   readonly hasListeners: boolean;
 }
 
-/** The entry at `index` has the term of this message, and is committed. It gets no reply. */
+/**
+ * Tells a follower that the entry at `index`, which has the term of this message, is committed. The
+ * follower does not reply.
+ */
 export interface CommitNotice extends Envelope {
   readonly type: 'commitNotice';
   readonly index: Index;
@@ -70,7 +79,8 @@ export interface CommitNotice extends Envelope {
 export interface Heartbeat extends Envelope {
   readonly type: 'heartbeat';
   readonly commit: Index;
-  /** The newest read round to confirm; 0 when none waits. Never reused. */
+  /** The newest round of read-index confirmation, which the reply repeats; 0 when no read waits. A
+   * leader never reuses a number. */
   readonly round: number;
   /** The cluster is idle, so the next heartbeat comes `idlePauseTicks` later than usual. */
   readonly isIdle: boolean;
@@ -87,7 +97,9 @@ export interface HeartbeatReply extends Envelope {
 /** A follower asks the leader for a read index. */
 export interface ReadRequest extends Envelope {
   readonly type: 'readRequest';
-  /** The follower's number for the waiting reads; never reused by this process. */
+  /**
+   * Identifies the request; the reply repeats the number. The follower's process never reuses it.
+   */
   readonly ref: number;
 }
 
@@ -96,7 +108,8 @@ export interface ReadReply extends Envelope {
   readonly type: 'readReply';
   readonly ref: number;
   readonly ok: boolean;
-  /** ok: the read may be answered once this index is applied. It is also a `commitNotice`. */
+  /** If `ok`: the read index. The reads may be answered once this index is applied. The follower
+   * also learns from it that the index is committed. */
   readonly index: Index;
 }
 

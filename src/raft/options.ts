@@ -11,8 +11,8 @@ export interface RaftOptions {
   readonly electionTicksMax: number;
   /** Ticks between two heartbeats of a leader. @default 1 */
   readonly heartbeatTicks: number;
-  /** Further ticks between the heartbeats of an idle cluster (idle.ts). All servers must mean the
-   * same time by it. @default 0 */
+  /** Extra ticks between the heartbeats of an idle cluster (idle.ts). The value must stand for the
+   * same duration on all servers. @default 0 */
   readonly idlePauseTicks: number;
   /** Most bytes of entries in one append; a larger single entry is still sent. @default 512 KiB */
   readonly appendBytesMax: number;
@@ -26,7 +26,7 @@ export interface RaftOptions {
   readonly uncommittedBytesMax: number;
   /** Memory for applied and persisted entries, for followers slightly behind. @default 16 MiB */
   readonly tailBytesMax: number;
-  /** Ticks after which an unfinished transfer is given up. @default 12 */
+  /** Ticks after which an unfinished leadership transfer is given up. @default 12 */
   readonly transferTicksMax: number;
   /** For this long after its start, a server that knows no leader yet campaigns only with the
    * pre-votes of all voters (docs/adr/0005). @default 0 */

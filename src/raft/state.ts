@@ -29,13 +29,15 @@ import {
 /** The initial state of a core: its own membership, its hard state and its log. */
 export interface RaftInit extends LogInit {
   readonly self: MemberId;
-  /** Index of the entry that admitted this server; 0 for bootstrap members. While its configuration
-   * is older, it neither votes nor campaigns: its log does not show its membership yet. */
+  /** Index of the entry that admitted this server; 0 for bootstrap members. While the server's
+   * configuration is older than that entry, the server neither votes nor campaigns, because its log
+   * does not show its membership yet. */
   readonly joinIndex: Index;
   /** Seed for timeouts and request numbers; must differ between starts of one server. */
   readonly seed: number;
   readonly hardState: HardState;
-  /** Last index that the state machine has applied: base.index unless it kept more. */
+  /** The last index that the state machine has applied; `base.index` unless the stored state is
+   * newer than the log's base. */
   readonly applied: Index;
 }
 
@@ -55,18 +57,21 @@ export class CoreState {
   applied: Index;
   /** Ticks since the start. */
   now = 0;
-  /** Tick from which the silence of the leader counts: its last message, or the end of the pause
-   * that it has announced. Meaningless without a leader. */
+  /** The tick from which the leader counts as silent: that of its last message, or the end of the
+   * idle pause that the leader announced. Meaningless without a leader. */
   leaderContactTick = 0;
   /** The election timer started at this tick and expires after `electionTicks`. */
   timerTick = 0;
   electionTicks = 0;
-  /** Tick at which it is this server's turn to ask for a pre-vote; null when none is planned. */
+  /** The tick at which this server asks for a pre-vote without waiting for its election timeout, as
+   * after the link to the leader broke; null when no such pre-vote is planned. */
   turnTick: number | null = null;
-  /** A candidate with an older log wanted this server's vote while there was no leader. This server
-   * may be the only one that can win, even if it is no voter by its own log (docs/adr/0004). */
+  /** True if a candidate with an older log asked for this server's vote while there was no leader.
+   * This server may then be the only one that can win, so it may campaign even if it is no voter by
+   * its own log (docs/adr/0004). */
   isNeeded = false;
-  /** Before this tick, it campaigns only with the pre-votes of all voters. */
+  /** Before this tick, shortly after its start, the server becomes a candidate only with the
+   * pre-votes of all voters. */
   unanimousUntilTick: number;
   /** Votes of the current campaign. */
   readonly votes = new Map<MemberId, boolean>();
@@ -74,13 +79,14 @@ export class CoreState {
   readonly reads: FollowerReads;
   /** The last entry that another member reported as committed, while this log lacks it. */
   knownCommit: { readonly index: Index; readonly term: Term } | null = null;
-  /** See the input `listeners`. */
+  /** True while clients of this server wait for changes, as watches do. Append replies report this,
+   * so that the leader sends its commit index without delay. */
   hasListeners = false;
 
   #effects: Effect[] = [];
   #hardStateDirty = false;
   #reportedRole: Role = 'follower';
-  // No valid term, so that the first step reports the role.
+  // The initial value is no valid term, so that the first step always emits `roleChanged`.
   #reportedTerm: Term = -1;
   #reportedLeader: MemberId = noMember;
 
@@ -139,7 +145,8 @@ export class CoreState {
     this.#effects.push({ type: 'send', message, after: 'now' });
   }
 
-  /** Sends a promise: it leaves once everything written until now is on disk. */
+  /** Sends a message that vouches for this server's disk, such as a vote. The message leaves only
+   * when everything written so far is durable. */
   sendPersisted(message: Message): void {
     this.#flush();
     this.#effects.push({ type: 'send', message, after: 'persisted' });
@@ -177,7 +184,8 @@ export class CoreState {
     this.#hardStateDirty = true;
   }
 
-  /** Reports the active configuration, after the log gained or lost one. */
+  /** Emits the `configured` effect, after an append or a truncation has changed the active
+   * configuration. */
   configured(): void {
     const { configuration, configurationIndex } = this.log;
     this.emit({ type: 'configured', index: configurationIndex, configuration });
@@ -190,7 +198,7 @@ export class CoreState {
     });
   }
 
-  /** Commits up to `index`. Returns false when that was committed before. */
+  /** Advances the commit index to `index`. Returns false if `index` was already committed. */
   commitTo(index: Index): boolean {
     if (index <= this.commit) return false;
     assert(index <= this.log.lastIndex, 'nothing beyond the log is committed');
@@ -206,16 +214,19 @@ export class CoreState {
     this.electionTicks = this.timeouts.drawCampaignTicks(this.rng, this.#failedElections());
   }
 
-  /** While this server awaits the result of its vote: the elections that failed just before; else
-   * 0. Every leader appends an entry, so these are the earlier terms after that of the last one. */
+  /** The number of elections that failed in a row, while this server awaits the result of an
+   * election in which it voted; otherwise 0. Every leader appends an entry, so each term between
+   * the log's last term and the current term had no leader. */
   #failedElections(): number {
     const awaitsResult =
       this.vote !== noMember && this.leader === noMember && this.role !== 'preCandidate';
     return awaitsResult ? Math.max(0, this.term - 1 - this.log.lastTerm) : 0;
   }
 
-  /** Frees the memory of entries that are applied and on disk. The log does not wait for a slow
-   * state machine, so one that is far behind must read its entries from the disk. */
+  /**
+   * Frees the memory of entries that are applied and on disk. Committed entries are freed too if
+   * they take too much memory, so a state machine that is far behind must read them from the disk.
+   */
   trimTail(): void {
     const { log } = this;
     const { tailBytesMax, uncommittedBytesMax } = this.options;
@@ -225,10 +236,10 @@ export class CoreState {
 
   /**
    * True when this server may campaign: it is a voter by a configuration not older than its own
-   * admission. If an entry that is not known to be committed took its vote, it may still campaign,
-   * because it can be the only one whose log is complete enough (thesis 4.2.2). It needs the votes
-   * of others, and hands over once that entry is committed. After that it campaigns only if another
-   * candidate needs its vote.
+   * admission. A server that an uncommitted configuration has demoted or removed may still
+   * campaign, because it can be the only one whose log is complete enough (thesis 4.2.2). Once that
+   * configuration is committed, the server campaigns only if another candidate needs its vote
+   * (`isNeeded`).
    */
   get isPromotable(): boolean {
     const { log, self } = this;

@@ -15,9 +15,9 @@ interface FollowerStatus {
   readonly match: Index;
   readonly next: Index;
   readonly state: ProgressState;
-  /** It answered within an election timeout. */
+  /** True if the follower has answered within an election timeout. */
   readonly recentlyActive: boolean;
-  /** Ticks since this leader last heard it; Infinity when it never did. */
+  /** Ticks since the leader last heard from the follower; Infinity if it never has. */
   readonly ticksSinceContact: number;
   /** Index of the snapshot being sent; 0 when none is. */
   readonly pendingSnapshot: Index;
@@ -30,7 +30,7 @@ export interface CoreStatus {
   readonly leader: MemberId;
   readonly commit: Index;
   readonly applied: Index;
-  /** The log begins after this entry. */
+  /** The index just before the log's first entry. Entries up to here were compacted away. */
   readonly baseIndex: Index;
   readonly lastIndex: Index;
   /** Term of the entry at `lastIndex`. */
@@ -39,8 +39,9 @@ export interface CoreStatus {
   readonly persisted: Index;
   readonly configuration: Configuration;
   readonly configurationIndex: Index;
-  /** The old voters of a change, until its final configuration is committed; else empty. Servers
-   * that lack that entry still need a majority of them to elect a leader (thesis 4.3). */
+  /** The old voters of a membership change, until its final configuration is committed; otherwise
+   * empty. Servers that lack the final configuration still need a majority of the old voters to
+   * elect a leader (thesis 4.3). */
   readonly votersOutgoing: readonly MemberId[];
   /** This leader has committed an entry of its term: it may serve reads and change members. */
   readonly committedInTerm: boolean;

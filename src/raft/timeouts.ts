@@ -16,13 +16,15 @@
 import type { Rng } from '../base/rng.js';
 import type { RaftOptions } from './options.js';
 
-/** The longest round trip that counts, in multiples of `electionTicksMax`. A link slower than any
- * real distance must not keep the others from an election. */
+/** The cap on the measured round trip, in multiples of `electionTicksMax`. Without a cap, a single
+ * extremely slow link would lengthen the timeouts so much that no election is held. */
 const roundTripsMax = 2;
 
-/** A single failed election is most likely a split vote, which needs no longer timeout. */
+/** How many elections in a row may fail before the election timeout starts to double. A single
+ * failure is most likely a split vote, which needs no longer timeout. */
 const failuresWithoutBackoff = 1;
-/** More would delay the recovery too long after a fault has ended. */
+/** How often the election timeout may double after failed elections. More doublings would delay the
+ * recovery too long after a fault has ended. */
 const doublingsMax = 3;
 
 /** A late message of the leader is remembered for this many times `electionTicksMax`. */
@@ -39,7 +41,7 @@ export class Timeouts {
     this.#options = options;
   }
 
-  /** Round trip to the most distant voter. */
+  /** The round-trip time to the most distant voter, in ticks. */
   get roundTripTicks(): number {
     return this.#roundTripTicks;
   }
@@ -53,13 +55,14 @@ export class Timeouts {
     return this.#options.electionTicksMin + this.#roundTripTicks;
   }
 
-  /** A leader that no quorum has answered for this long resigns. A member that has not answered for
-   * this long does not count as active. */
+  /** The check-quorum timeout in ticks: a leader that no quorum has answered for this long steps
+   * down. A member that has not answered for this long does not count as active. */
   get resignTicks(): number {
     return this.#options.electionTicksMax + 2 * this.#roundTripTicks;
   }
 
-  /** A message of the leader has ended a silence of this length. */
+  /** Records that a message of the leader arrived after `silentTicks` without any. If the message
+   * was late, the follower waits longer for its leader for a while (`graceTicks`). */
   leaderHeard(silentTicks: number, nowTick: number): void {
     const { heartbeatTicks, electionTicksMax } = this.#options;
     const ticks = silentTicks - heartbeatTicks;
@@ -68,7 +71,8 @@ export class Timeouts {
     this.#lateness = { ticks, untilTick: nowTick + latenessMemory * electionTicksMax };
   }
 
-  /** How much longer a follower waits for its leader, because that has recently been late. */
+  /** Extra ticks that a follower waits before it campaigns, because its leader's messages have
+   * recently been late. */
   graceTicks(nowTick: number): number {
     const { ticks, untilTick } = this.#lateness;
     return nowTick < untilTick ? Math.min(2 * ticks, this.#options.electionTicksMax) : 0;
@@ -76,8 +80,9 @@ export class Timeouts {
 
   /**
    * How long a server waits for a leader before it campaigns: a new random time for each wait.
-   * @param failedElections in a row. The time doubles with them, until it is enough for slow disks
-   *   to write the candidate's vote and then the others' (docs/adr/0005).
+   * @param failedElections the number of failed elections in a row. The time doubles with each,
+   * until it is enough for slow disks to write the candidate's vote and then the others'
+   * (docs/adr/0005).
    */
   drawCampaignTicks(rng: Rng, failedElections = 0): number {
     const { electionTicksMin, electionTicksMax } = this.#options;

@@ -1,5 +1,5 @@
 /**
- * The data types of consensus, shared by all rings: entries, hard state, configurations.
+ * The data types of consensus, shared by all layers: entries, hard state, configurations.
  * Source: Ongaro's thesis, chapters 3 and 4; the configuration's four sets are those of etcd's
  * tracker.Config. A joint configuration is always left automatically.
  */
@@ -24,11 +24,13 @@ export interface MemberInfo {
   readonly id: MemberId;
   /** libp2p peer id, base58: the hash of the server's public key. */
   readonly peerId: string;
-  /** Random, created with the data directory, hex: a wiped directory makes another server. */
+  /** A random id in hex, created with the data directory. A server whose directory was wiped has a
+   * new incarnation, and counts as another server. */
   readonly incarnation: string;
-  /** SERVER_ID: a label for people. */
+  /** The server's name for people, from the setting SERVER_ID. */
   readonly name: string;
-  /** An operator prepares to stop it. Consensus ignores this. @default it is in service */
+  /** Set if an operator has prepared the member for maintenance. Consensus ignores this.
+   * @default the member is in service */
   readonly drained?: true;
 }
 
@@ -48,9 +50,9 @@ export interface Configuration {
   /** Why this change was made: one line for people, kept for `members history`. */
   readonly reason: string;
   /**
-   * The clusters that this one replaced, the latest first. Fixed when the cluster is created; no
-   * change touches it. It is kept here so that every member has it from the start, before it has
-   * applied anything. @default none
+   * The lost clusters from which this cluster was restored, the latest first. The list is fixed
+   * when the cluster is created. It is part of the configuration so that every member has it from
+   * the start, before it has applied anything. @default none
    */
   readonly replaces?: readonly ReplacedCluster[];
 }
@@ -58,7 +60,8 @@ export interface Configuration {
 /** A lost cluster that was restored from its backup or from one of its logs. */
 export interface ReplacedCluster {
   readonly clusterId: string;
-  /** Up to this entry both clusters certainly have the same log. */
+  /** The last index up to which the lost cluster and the restored cluster certainly have the same
+   * log. */
   readonly sharedIndex: Index;
 }
 
@@ -74,18 +77,22 @@ export interface Entry {
   readonly index: Index;
   readonly term: Term;
   readonly kind: EntryKind;
-  /** When it was proposed by the clocks of the cluster (replica/leases/cluster-clock), milliseconds
-   * since 1970. For people: no decision depends on it. */
+  /** When the entry was proposed, by the cluster's wall clock (replica/leases/cluster-clock.ts), in
+   * milliseconds since 1970. For people: no decision depends on it. */
   readonly timeMillis: number;
   /** The command's bytes for `command`; empty for the other kinds. */
   data: Uint8Array;
-  /** Present for `configuration` alone. */
+  /** The new configuration if `kind` is `configuration`; otherwise null. */
   readonly configuration: Configuration | null;
-  /** The entry's bytes on the wire and on disk (storage/codecs/entry-codec); null until it is encoded. */
+  /**
+   * The entry's bytes on the wire and on disk (storage/codecs/entry-codec.ts); null until the entry
+   * is encoded.
+   */
   encoded: Uint8Array | null;
 }
 
-/** What a server must never lose. It is in the same log as the entries. */
+/** The term and vote, which a server must never lose. They are written to the same log as the
+ * entries. */
 export interface HardState {
   readonly term: Term;
   /** The member that this server voted for in `term`, or `noMember`. */
@@ -123,7 +130,7 @@ export type MemberChange =
   | { readonly op: 'promote'; readonly id: MemberId }
   /** A voter becomes a learner (through `learnersNext`). */
   | { readonly op: 'demote'; readonly id: MemberId }
-  /** Sets or removes the mark `drained`. */
+  /** Sets or removes a member's `drained` mark, which prepares the member for maintenance. */
   | { readonly op: 'drain' | 'undrain'; readonly id: MemberId }
   /** A voter or a learner leaves. */
   | { readonly op: 'remove'; readonly id: MemberId };
@@ -134,6 +141,6 @@ export interface Membership {
   /** Hash of the bootstrap record, hex. */
   readonly clusterId: string;
   readonly memberId: MemberId;
-  /** Index of the entry that admitted it; 0 for bootstrap members. */
+  /** Index of the entry that admitted this server; 0 for bootstrap members. */
   readonly joinIndex: Index;
 }

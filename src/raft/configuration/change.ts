@@ -1,8 +1,9 @@
 /**
  * Decides when a requested membership change may enter the log. conf-change.ts computes the new
- * configuration, commit.ts leaves the joint phase, membership/ decides whether a change is wise.
- * Invariant: the log holds at most one change that is uncommitted or joint. None enters before an
- * entry of the leader's own term is committed (the single-server bug of 2015, thesis 4.1).
+ * configuration, commit.ts leaves the joint phase, cluster/membership/ decides whether a change is
+ * wise.
+ * Invariant: the log holds at most one change that is uncommitted or joint. No change enters before
+ * an entry of the leader's own term is committed (the single-server bug of 2015, thesis 4.1).
  */
 
 import type { ErrorCode } from '../../base/errors.js';
@@ -45,9 +46,9 @@ export function onChange(state: CoreState, request: Extract<Input, { type: 'chan
 }
 
 /**
- * Returns a learner that is to be promoted but does not have its own admission on disk; null if
- * there is none. Such a learner gives no vote yet. If the leader failed in the joint phase, a
- * quorum that needs this vote could elect no leader.
+ * Returns a learner that is to be promoted although the log entry that added it is not on its disk
+ * yet; null if there is none. Such a learner grants no vote. If the leader failed in the joint
+ * phase, a quorum that needs this vote could elect no leader.
  */
 function earlyPromotion(leading: Leading, changes: readonly MemberChange[]): MemberId | null {
   for (const change of changes) {

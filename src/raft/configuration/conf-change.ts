@@ -1,7 +1,7 @@
 /**
  * Computes the next configuration. Checks a requested change and returns the joint configuration
  * that leads to it, or the final one if the voters stay the same. change.ts decides when a change
- * may be proposed, membership/ whether it is wise.
+ * may be proposed, cluster/membership/ whether it is wise.
  * Invariant: every configuration that leaves this file satisfies `validateConfiguration`.
  * Source: Raft thesis 4.3; etcd's tracker.Config for the four sets.
  */
@@ -30,7 +30,9 @@ function isSortedSet(ids: readonly MemberId[]): boolean {
   return ids.every((id, i) => i === 0 || (ids[i - 1] as MemberId) < id);
 }
 
-/** Returns every rule of `Configuration` that this one breaks, one sentence each. */
+/**
+ * Returns every rule of the type `Configuration` that `configuration` breaks, one sentence each.
+ */
 export function validateConfiguration(configuration: Configuration): readonly string[] {
   const { voters, votersOutgoing, learners, learnersNext, members } = configuration;
   const errors: string[] = [];
@@ -65,7 +67,7 @@ function addLearner(wanted: Wanted, current: Configuration, learner: MemberInfo)
   return null;
 }
 
-/** Applies one change to `wanted`. Returns why it cannot, or null. */
+/** Applies one membership change to `wanted`. Returns why the change is impossible, or null. */
 function alter(wanted: Wanted, { op, id }: Extract<MemberChange, { id: MemberId }>): string | null {
   switch (op) {
     case 'drain':
@@ -91,8 +93,9 @@ function alter(wanted: Wanted, { op, id }: Extract<MemberChange, { id: MemberId 
 
 /**
  * Checks `changes` against `current`, which is not joint. Returns the configuration to append: a
- * joint one when the voters change, else the final one. `learnerId` is the index that its
- * entry will have. Without changes, the entry only puts its reason into the history.
+ * joint one when the voters change, else the final one. `learnerId` is the index that the new entry
+ * will have, and so the id of an added learner. Without changes, the entry only puts its reason
+ * into the history.
  */
 export function planChange(
   current: Configuration,
@@ -120,7 +123,7 @@ export function planChange(
   return { ok: true, configuration: inherit(current, enter(current, wanted, reason)) };
 }
 
-/** Copies the field that no change touches. */
+/** Carries `replaces`, which no membership change touches, over into the next configuration. */
 function inherit({ replaces }: Configuration, next: Configuration): Configuration {
   return replaces === undefined ? next : { ...next, replaces };
 }

@@ -16,15 +16,17 @@ export interface IndexSource {
 /** The result of an election so far. */
 export type VoteResult = 'won' | 'lost' | 'pending';
 
-// Used only within one call of `halfIndex`: saves an array for every append reply.
+// Scratch space for `halfIndex`, shared between calls so that an append reply allocates no
+// array.
 const sorted: number[] = [];
 
-/** True in the joint phase, in which two majorities decide. */
+/** True for a joint configuration, in which decisions need a majority of both the old and the new
+ * voters. */
 export function isJoint(configuration: Configuration): boolean {
   return configuration.votersOutgoing.length > 0;
 }
 
-/** True when `id` votes in either half. */
+/** True when `id` is a voter. In a joint configuration, both old and new voters count. */
 export function isVoter(configuration: Configuration, id: MemberId): boolean {
   return configuration.voters.includes(id) || configuration.votersOutgoing.includes(id);
 }
@@ -40,7 +42,8 @@ function halfIndex(voters: readonly MemberId[], source: IndexSource): number {
   for (let i = 0; i < count; i++) {
     const value = source.indexOf(voters[i] as MemberId);
     let at = i;
-    // Insertion sort, largest first: halves have seven members at most, mostly three.
+    // Insertion sort, largest first, is fast enough: a voter set has seven members at most, mostly
+    // three.
     for (; at > 0 && (sorted[at - 1] as number) < value; at--)
       sorted[at] = sorted[at - 1] as number;
     sorted[at] = value;
@@ -69,7 +72,8 @@ function halfVote(voters: readonly MemberId[], votes: ReadonlyMap<MemberId, bool
 }
 
 /**
- * The result of the votes: won in both halves, lost in either, or pending. Ignores other servers.
+ * The result of an election: won with a majority of both the old and the new voters, lost if either
+ * majority has become impossible, otherwise pending. Votes of non-voters are ignored.
  */
 export function voteResult(
   configuration: Configuration,

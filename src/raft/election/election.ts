@@ -15,8 +15,8 @@ import type { CoreState } from '../state.js';
 import { type MemberId, noMember } from '../types.js';
 import { becomeFollower, becomeLeader } from './roles.js';
 
-/** Handles a tick of a server that does not lead. It campaigns when its timer has expired, or at
- * its turn after the link to the leader broke. */
+/** Handles a tick of a server that does not lead. The server campaigns when its election timer has
+ * expired, or earlier at the tick that `takeTurn` has planned. */
 export function tickElection(state: CoreState): void {
   const isTurn = state.turnTick !== null && state.now >= state.turnTick;
   const graceTicks = state.leader === noMember ? 0 : state.timeouts.graceTicks(state.now);
@@ -30,10 +30,10 @@ export function tickElection(state: CoreState): void {
 }
 
 /**
- * The link to a member broke. If it is the leader, it may have died. Until this server hears it
- * again, it no longer rejects votes for its sake, and soon asks for a pre-vote itself. Voters that
- * still hear the leader reject as usual, so a broken link alone deposes no leader. Voters take
- * turns, a heartbeat apart, so that two do not campaign at once.
+ * Handles a broken link to a member. If that member is the leader, it may have died. Until this
+ * server hears from the leader again, it drops leader stickiness, and soon asks for a pre-vote
+ * itself. Voters that still hear the leader reject as usual, so a broken link alone deposes no
+ * leader. Voters take turns, a heartbeat apart, so that two do not campaign at once.
  */
 export function onLinkLost(state: CoreState, peer: MemberId): void {
   if (peer === noMember || peer !== state.leader || state.turnTick !== null) return;
@@ -44,12 +44,14 @@ export function onLinkLost(state: CoreState, peer: MemberId): void {
   takeTurn(state, peer);
 }
 
-/** Plans this server's pre-vote when there is no leader. Voters take turns, a heartbeat apart, so
- * that two do not campaign at once. @param gone the voter that takes no part; `noMember`: none. */
+/** Schedules this server's pre-vote when there is no leader. Voters take turns, a heartbeat apart,
+ * so that two do not campaign at once.
+ * @param gone the lost leader, which gets no turn; `noMember` if there is none */
 export function takeTurn(state: CoreState, gone: MemberId): void {
   const others = state.log.configuration.voters.filter((id) => id !== gone);
   const turn = others.indexOf(state.self);
-  // A whole tick at least: the others must notice the loss first, or they reject.
+  // The first voter waits at least a whole tick. The other voters must notice the loss of the
+  // leader first, or they would reject the pre-vote.
   const turnTicks = state.options.heartbeatTicks + state.timeouts.roundTripTicks;
   if (turn >= 0) state.turnTick = state.now + 2 + turn * turnTicks;
 }
@@ -63,7 +65,8 @@ export function campaign(state: CoreState): void {
   else askForVotes(state, true, false);
 }
 
-/** Campaigns in the next term. `transfer`: the old leader requested it. */
+/** Becomes a candidate in the next term and asks for votes. `transfer` is true if the old leader
+ * requested the election. */
 function stand(state: CoreState, transfer: boolean): void {
   state.role = 'candidate';
   state.setTerm(state.term + 1);
@@ -109,7 +112,8 @@ export function onVoteRequest(state: CoreState, request: VoteRequest): void {
   const upToDate = log.isUpToDate(request.lastIndex, request.lastTerm);
   if (!upToDate && state.leader === noMember) state.isNeeded = true;
   if (request.preVote) {
-    // Depends on the log and the term, not only on the silence of the leader.
+    // A silent leader is not enough for a pre-vote. A candidate with an old log or term could not
+    // win, and would only raise the term.
     reply(state, request, request.term > state.term && upToDate && !isAhead(state, request));
     return;
   }
@@ -125,7 +129,8 @@ export function onVoteRequest(state: CoreState, request: VoteRequest): void {
   reply(state, request, free && upToDate);
 }
 
-/** True while this server has a leader that it heard within the shortest election timeout. */
+/** Leader stickiness: true if a vote request must be rejected because this server leads, or has
+ * heard from its leader within the shortest election timeout. */
 function isSticky(state: CoreState, request: VoteRequest): boolean {
   if (request.transfer || state.leader === noMember || state.leader === request.from) return false;
   return (
@@ -135,15 +140,15 @@ function isSticky(state: CoreState, request: VoteRequest): boolean {
 }
 
 /**
- * True while this server's own pre-vote requests are in flight, and the other candidate has the
- * same log. Over a long distance both would get answers before they learn of each other, and split
- * the votes. So the lower id goes first. This lasts one round trip only, because this server may
- * not reach a quorum.
+ * True if this server should reject a rival's pre-vote: its own pre-vote requests are in flight,
+ * the rival has the same log, and this server has the lower id. Over a long distance both would get
+ * answers before they learn of each other, and split the votes. So the lower id goes first. This
+ * lasts one round trip only, because this server may not reach a quorum.
  */
 function isAhead(state: CoreState, request: VoteRequest): boolean {
   if (state.role !== 'preCandidate' || state.self > request.from) return false;
   const { roundTripTicks } = state.timeouts;
-  // One tick more, because round trips are rounded down.
+  // The wait is one tick longer than the round trip, because round trips are rounded down.
   if (roundTripTicks === 0 || state.now - state.timerTick > roundTripTicks + 1) return false;
   const { lastIndex, lastTerm } = state.log;
   return lastIndex === request.lastIndex && lastTerm === request.lastTerm;
@@ -184,9 +189,10 @@ export function onVoteReply(state: CoreState, message: VoteReply): void {
 }
 
 /**
- * True while a server that has just started lacks the pre-vote of a voter. If a disk was set back
- * to an old copy, a majority may lack committed entries. The missing voter may have them, so it
- * gets the first chance to win. Source: docs/adr/0005.
+ * True while a server that has just started must not become a candidate, because some voter has not
+ * granted its pre-vote. If a disk was set back to an old copy, a majority may lack committed
+ * entries. The missing voter may have those entries, so it gets the first chance to win. Source:
+ * docs/adr/0005.
  */
 function waitsForAll(state: CoreState): boolean {
   if (state.now >= state.unanimousUntilTick) return false;

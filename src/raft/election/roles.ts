@@ -15,8 +15,12 @@ import { type Entry, type MemberId, noMember, type Term } from '../types.js';
 
 const noData = new Uint8Array(0);
 
-/** Creates an entry of the leader without a command: its first, or a configuration.
- * @param timeMillis @default that of the last entry: the core has no clock */
+/**
+ * Creates an entry that the leader appends by itself: the no-op at the start of its term, or a
+ * configuration.
+ * @param timeMillis the entry's timestamp. @default that of the last entry, because the core has no
+ * clock
+ */
 export function ownEntry(
   state: CoreState,
   configuration: Entry['configuration'],
@@ -33,7 +37,8 @@ export function ownEntry(
   };
 }
 
-/** Follows `leader`, or waits for one, in `term`, which is this term or a higher one. */
+/** Becomes a follower in `term`, which is the current term or a higher one. `leader` is `noMember`
+ * if the leader is not known yet. */
 export function becomeFollower(
   state: CoreState,
   term: Term,

@@ -38,7 +38,8 @@ export function onTransfer(state: CoreState, ref: number, to: MemberId): void {
 }
 
 /**
- * Asks the target to campaign once it has the whole log, and again when it answers as a follower.
+ * Sends TimeoutNow to the target of a leadership transfer if the target has the whole log. Each
+ * heartbeat reply of the target repeats the message, in case it was lost.
  */
 export function maybeReport(state: CoreState, leading: Leading, progress: Progress): void {
   const { transfer } = leading;

@@ -20,15 +20,16 @@ interface Round {
   readonly reads: readonly LeaderRead[];
 }
 
-/** The leader's reads, created for each leadership. The term tells apart equal round numbers. */
+/** The reads that wait at a leader for a read index. Each term of leadership has a new instance,
+ * whose rounds count from 0 again; the term in messages tells equal round numbers apart. */
 export class LeaderReads {
-  /** The newest round begun; rounds count upwards. */
+  /** The number of the newest round of heartbeats that confirms reads; counts upwards. */
   round = 0;
-  /** Reads that wait for the next round. */
+  /** Reads that wait for the next round of heartbeats. */
   waiting: LeaderRead[] = [];
   #rounds: Round[] = [];
 
-  /** True while a round is not confirmed. */
+  /** True while a round of heartbeats still lacks the confirmation of a quorum. */
   get inFlight(): boolean {
     return this.#rounds.length > 0;
   }
@@ -58,13 +59,14 @@ export class LeaderReads {
 
 /** A follower's reads. One request at a time is sent to the leader. */
 export class FollowerReads {
-  /** Reads that wait for the next request. */
+  /** The refs of reads that wait for the next read-index request to the leader. */
   waiting: number[] = [];
-  /** Reads that the request in flight covers; empty when there is none. */
+  /** The refs of reads that the read-index request in flight covers; empty when no request is in
+   * flight. */
   asked: readonly number[] = [];
-  /** Number of the newest request. */
+  /** The number of the newest read-index request. */
   ref: number;
-  /** Tick at which it was last sent. */
+  /** The tick at which the newest read-index request was last sent. */
   askedTick = 0;
 
   /** @param firstRef random, so that a late answer to an earlier process matches no request. */
@@ -72,9 +74,9 @@ export class FollowerReads {
     this.ref = firstRef;
   }
 
-  /** Returns the number of the request to send: the one in flight, or else a new one with all
-   * waiting reads. A repeated request keeps its number, because its answer may only be slow. So it
-   * must not cover later reads. */
+  /** Returns the number of the read-index request to send: that of the request in flight, or else a
+   * new number that covers all waiting reads. A repeated request keeps its number, because the
+   * first answer may only be slow. So a repeated request must not cover later reads. */
   ask(tick: number): number {
     this.askedTick = tick;
     if (this.asked.length > 0) return this.ref;

@@ -32,9 +32,9 @@ export function advanceCommit(state: CoreState, leading: Leading): void {
 }
 
 /**
- * Completes a committed change. Leaves a joint configuration once it is applied here, even if an
- * earlier leader entered it. Hands over when this server has no vote in the final
- * one.
+ * Continues a committed membership change. Appends the final configuration once the joint one is
+ * applied here, even if an earlier leader began the change. Hands over the leadership when this
+ * server is no voter in the committed final configuration.
  */
 export function completeConfigurationChange(state: CoreState, leading: Leading): void {
   const { configuration, configurationIndex } = state.log;
@@ -49,7 +49,7 @@ export function completeConfigurationChange(state: CoreState, leading: Leading):
   }
 }
 
-/** Gives up a transfer to a server that the change left without a vote. */
+/** Gives up a leadership transfer whose target has lost its vote in the membership change. */
 function dropLostTransfer(state: CoreState, leading: Leading): void {
   const { transfer } = leading;
   if (transfer === null || state.log.configuration.voters.includes(transfer.to)) return;

@@ -13,8 +13,11 @@ import type { Append, Heartbeat } from '../messages.js';
 import type { CoreState } from '../state.js';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../types.js';
 
-/** Accepts `from` as the leader of this term. Returns false when the term has another leader.
- * @param pauseTicks the leader's silence counts only after this time */
+/**
+ * Accepts `from` as the leader of this term and restarts the election timer. Returns false when the
+ * term has another leader.
+ * @param pauseTicks the idle pause that the leader announced; the timer counts from its end
+ */
 function follow(state: CoreState, from: MemberId, pauseTicks = 0): boolean {
   if (state.leader !== from) {
     if (state.leader !== noMember) {
@@ -52,7 +55,8 @@ export function onAppend(state: CoreState, append: Append): void {
   }
   const { log } = state;
   const { prevIndex, entries } = append;
-  // Below the commit index all logs are equal, even where this one no longer has the entries.
+  // Below the commit index all logs are equal, so no check is needed there. The check would wrongly
+  // fail for entries that this server has compacted away.
   if (prevIndex >= state.commit && log.termAt(prevIndex) !== append.prevTerm) {
     rejectAppend(state, append);
     return;
@@ -65,8 +69,9 @@ export function onAppend(state: CoreState, append: Append): void {
 }
 
 /**
- * Another member knows that this entry is committed. If this log has it too, it also has
- * the same entries before it (Log Matching, thesis 3.5), so all of them are committed here.
+ * Handles another member's report that `entry` is committed. If this server's log has that entry
+ * too, it also has the same entries before it (Log Matching, thesis 3.5), so the commit index can
+ * advance to the entry.
  */
 export function onCommitted(
   state: CoreState,
@@ -85,7 +90,8 @@ function commitKnown(state: CoreState): void {
   if (known.index <= state.commit) state.knownCommit = null;
 }
 
-/** Writes the new ones among `entries`, which follow a common `prevIndex`. Truncates conflicts. */
+/** Appends and persists those of `entries` that the log lacks, after truncating any conflicting
+ * entries. The logs must match at `prevIndex`. */
 function take(state: CoreState, prevIndex: Index, entries: readonly Entry[]): void {
   const { log } = state;
   let from = Math.max(0, log.base.index - prevIndex);
@@ -149,8 +155,8 @@ export function onHeartbeat(state: CoreState, heartbeat: Heartbeat): void {
   if (heartbeat.commit <= state.log.lastIndex) {
     state.commitTo(heartbeat.commit);
   } else {
-    // The leader sends at most what this server has acknowledged. So this server has lost data, and
-    // must not commit from this.
+    // The leader's commit index in a heartbeat never exceeds what this server has acknowledged. So
+    // this server has lost entries, and must not advance its commit index.
     state.note('own data lost', { commit: heartbeat.commit, lastIndex: state.log.lastIndex });
   }
   replyHeartbeat(state, heartbeat);

@@ -17,11 +17,11 @@ export interface Transfer {
   readonly ref: number;
   readonly to: MemberId;
   readonly tick: number;
-  /** TimeoutNow was sent to the target. */
+  /** True once TimeoutNow was sent to the target of the transfer. */
   reported: boolean;
 }
 
-/** The parts of the core's state that a leadership reads. */
+/** The parts of the core's state that the class `Leading` reads. */
 interface LedState {
   readonly options: RaftOptions;
   readonly timeouts: Timeouts;
@@ -31,11 +31,12 @@ interface LedState {
   readonly now: number;
 }
 
-/** The state of one leadership. */
+/** The state that a server keeps while it is the leader of one term. */
 export class Leading {
   readonly followers = new Map<MemberId, Progress>();
   readonly reads = new LeaderReads();
-  /** First entry of this leadership; reads and membership changes wait for its commit. */
+  /** Index of the first entry of this leader's term. Reads and membership changes wait until this
+   * entry is committed. */
   readonly firstIndex: Index;
   readonly sinceTick: number;
   /**
@@ -45,18 +46,22 @@ export class Leading {
    */
   readonly alone: boolean;
   transfer: Transfer | null = null;
-  /** As in the last proposal. */
+  /**
+   * True if new entries go at once only to a quorum of followers (thrifty.ts). Copied from the last
+   * `propose` input.
+   */
   isThrifty = false;
   /** Bytes of uncommitted entries in the log. */
   uncommittedBytes = 0;
-  /** Tick of the last heartbeats, and the pause that they have announced. */
+  /** The tick of the last heartbeats, and the extra ticks until the next ones that were announced
+   * because the cluster is idle. */
   heartbeatTick: number;
   pauseTicks = 0;
-  /** Tick of the last new entry or read. */
+  /** The tick of the last new entry or read, which shows whether the cluster is idle. */
   busyTick: number;
   /** The last index that each member is known to have on disk, this server included. */
   readonly matches: IndexSource;
-  /** The newest read round that each member has confirmed. */
+  /** The newest round of read-index heartbeats that each member has acknowledged. */
   readonly rounds: IndexSource;
   /** The tick at which each member was last heard. */
   readonly lastContact: IndexSource;
@@ -94,7 +99,8 @@ export class Leading {
     };
     for (const { id } of members) {
       if (id === self || this.followers.has(id)) continue;
-      // Never heard: a new follower counts as down until it has answered.
+      // A new follower must count as down until it has answered, or check-quorum would count a
+      // server that was never reached.
       const lastContactTick = Number.NEGATIVE_INFINITY;
       this.followers.set(id, new Progress(id, log.lastIndex + 1, lastContactTick, window));
     }
@@ -103,12 +109,14 @@ export class Leading {
     }
   }
 
-  /** The next heartbeats are due one interval after this tick. */
+  /** The tick at which the announced idle pause ends. The next heartbeats are due one heartbeat
+   * interval later. */
   get pauseEndTick(): number {
     return this.heartbeatTick + this.pauseTicks;
   }
 
-  /** There is work, so the cluster is not idle. */
+  /** Records that there is a new entry or read, which ends the longer heartbeat interval of an idle
+   * cluster. */
   endPause(): void {
     this.busyTick = this.#state.now;
     this.pauseTicks = 0;
@@ -119,7 +127,7 @@ export class Leading {
     return this.#state.now - progress.lastContactTick < this.#state.timeouts.resignTicks;
   }
 
-  /** True once an entry of this leadership is committed. */
+  /** True once an entry of this leader's own term is committed. */
   get ownTermCommitted(): boolean {
     return this.#state.commit >= this.firstIndex;
   }

@@ -24,29 +24,31 @@ export interface LogInit {
   readonly termRuns: readonly TermRun[];
   readonly configurations: readonly ConfigurationAt[];
   readonly lastIndex: Index;
-  /** The newest entries; at least one if there are any. */
+  /** The newest entries of the log; at least one unless the log is empty. */
   readonly tail: readonly Entry[];
   /** Time of the last entry in the state that this server starts with, milliseconds.
    * @default 0 */
   readonly timeMillis?: number;
 }
 
-/** A write in progress: the end of the log after it, and where it truncated. */
+/** A disk write in progress: the log's last entry after the write, and the index from which the
+ * write truncates (Infinity: it does not). */
 interface PendingWrite {
   readonly index: Index;
   readonly term: Term;
   readonly cutFrom: Index;
 }
 
-// An entry's header on the wire, and a member's description: windows count them besides the data.
+// Estimated bytes of an entry's header on the wire, and of one member in a configuration. Flow
+// control and memory limits count these besides the entry's data.
 const entryOverheadBytes = 32;
 const memberBytes = 128;
 
-/** Most entries that stay in memory although they could be freed. Each takes about 300 bytes of
- * heap besides its data, so a limit in bytes is not enough for small ones. */
+/** The most applied entries that stay cached in memory. Each entry takes about 300 bytes of heap
+ * besides its data, so a limit in bytes alone is not enough for small entries. */
 const cachedEntriesMax = 65_536;
 
-/** The size of an entry as windows and memory limits count it, bytes. */
+/** The size of an entry as flow control and memory limits count it, bytes. */
 export function entryBytes(entry: Entry): number {
   const members = entry.configuration === null ? 0 : entry.configuration.members.length;
   return entryOverheadBytes + entry.data.length + members * memberBytes;
@@ -55,20 +57,21 @@ export function entryBytes(entry: Entry): number {
 /** Clocks of healthy servers differ by less than this, milliseconds. */
 const timeHeldMillisMax = 1000;
 
-/** The time of an entry that is created at `nowMillis`, after one of `lastMillis`. A small step
- * back is ignored, so that times never decrease while clocks are right. A larger one means that a
- * clock was corrected, and the log follows it. */
+/** The timestamp for an entry created at `nowMillis`, after an entry stamped `lastMillis`. A small
+ * step back is ignored, so that timestamps never decrease while clocks are right. A large step back
+ * means that a clock was corrected, and is accepted. */
 export function timeBehind(lastMillis: number, nowMillis: number): number {
   const isHeld = nowMillis < lastMillis && lastMillis - nowMillis <= timeHeldMillisMax;
   return isHeld ? lastMillis : nowMillis;
 }
 
-/** The log, from its base to its last entry. */
+/** The Raft log as the core sees it, from the last compacted entry (its base) to its last entry. */
 export class RaftLog {
   #base: LogBase;
   #lastIndex: Index;
   #lastTerm: Term;
-  // Of the entry that was appended last, even if it was truncated or evicted since.
+  // The timestamp of the entry that was appended last, even if that entry was truncated or dropped
+  // from memory since.
   #lastTimeMillis: number;
   #persisted: Index;
   #runs: TermRun[];
@@ -135,7 +138,8 @@ export class RaftLog {
     return this.#configurations.at(-2)?.configuration ?? this.#base.configuration;
   }
 
-  /** Time of the entry that was appended last; the next entry follows it (`timeBehind`). */
+  /** The timestamp of the entry that was appended last. `timeBehind` derives the next entry's
+   * timestamp from it. */
   get lastTimeMillis(): number {
     return this.#lastTimeMillis;
   }
@@ -147,7 +151,8 @@ export class RaftLog {
     return (this.#runs[this.#runAt(index)] as TermRun).term;
   }
 
-  /** Position in `#runs` of the run with `index`, which is after the base and in the log. */
+  /** The position in `#runs` of the run of equal terms that contains `index`. The entry must be in
+   * the log, after the base. */
   #runAt(index: Index): number {
     const last = this.#runs.length - 1;
     if ((this.#runs[last] as TermRun).firstIndex <= index) return last;
@@ -156,7 +161,7 @@ export class RaftLog {
 
   /**
    * The largest index up to `index` whose term is at most `term`: the last place where this log may
-   * match one that has `term` at `index`. Never below the base, which is committed.
+   * match another log that has `term` at `index`. Never below the base, which is committed.
    */
   lastOfTermAtMost(index: Index, term: Term): Index {
     if (index <= this.#base.index) return this.#base.index;
@@ -185,8 +190,8 @@ export class RaftLog {
   }
 
   /**
-   * The entries for one append: from `first` on, in memory, as many as fit (at least one). Returns
-   * the same array again when two followers are at the same place.
+   * The entries for one append: from `first` on, in memory, as many as fit (at least one). Two
+   * followers that need the same entries get the same array.
    */
   batch(first: Index, bytesMax: number, countMax: number): readonly Entry[] {
     const from = this.#head + first - this.memoryFirst;
@@ -256,7 +261,8 @@ export class RaftLog {
   }
 
   /**
-   * Records a write that begins: the current end of the log, and where it truncates, if it does.
+   * Records that a disk write of the log up to its current end begins.
+   * @param cutFrom the index from which the write truncates; null if it only appends
    */
   writing(cutFrom: Index | null): void {
     if (cutFrom !== null) this.#cutsPending++;
@@ -265,8 +271,9 @@ export class RaftLog {
   }
 
   /**
-   * The write that ended the log at (index, term) is on disk. If several did, the oldest is
-   * assumed: to believe too little is safe. Returns false when the event is stale.
+   * Records that the write which ended the log at (index, term) is on disk. If several pending
+   * writes end there, the oldest is assumed, because underestimating what is durable is safe.
+   * Returns false when no such write is pending.
    */
   written(index: Index, term: Term): boolean {
     const at = this.#writes.findIndex((write) => write.index === index && write.term === term);
@@ -279,14 +286,16 @@ export class RaftLog {
     this.#writes.splice(0, at + 1);
     let reached = index;
     if (this.#cutsPending > 0) {
-      // Writes in progress may truncate what this one wrote, and a crash may fall between the two.
+      // Pending writes may truncate entries that this write made durable, so those entries must not
+      // count as persisted: a crash may fall between the writes.
       for (const write of this.#writes) reached = Math.min(reached, write.cutFrom - 1);
     }
     this.#persisted = Math.max(this.#persisted, Math.min(reached, this.#lastIndex));
     return true;
   }
 
-  /** Frees entries up to `upTo` until the rest fits into `bytesMax`; the last one always stays. */
+  /** Drops entries up to `upTo` from memory until the rest fits into `bytesMax`. The last entry
+   * always stays. */
   trimTail(upTo: Index, bytesMax: number): void {
     let head = this.#head;
     while (head < this.#tail.length - 1) {
@@ -298,14 +307,16 @@ export class RaftLog {
     }
     this.#tail.fill(undefined as never, this.#head, head);
     this.#head = head;
-    // Shifting copies the rest, so it waits until half of the array is unused.
+    // Removing the unused slots copies the whole array, so it is done only when half of them are
+    // unused.
     if (head > 64 && head * 2 > this.#tail.length) {
       this.#tail = this.#tail.slice(head);
       this.#head = 0;
     }
   }
 
-  /** Replaces the log up to `base.index`, which is in it, by `base`. */
+  /** Drops the log's entries up to `base.index`, which must be in the log, and makes `base` the new
+   * base. */
   compact(base: LogBase): void {
     assert(this.termAt(base.index) === base.term, 'a log is compacted at an entry of its own');
     const run = base.index < this.#lastIndex ? this.#runAt(base.index + 1) : this.#runs.length;

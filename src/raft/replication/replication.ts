@@ -43,7 +43,8 @@ export function broadcast(state: CoreState, leading: Leading): void {
   for (const progress of leading.followers.values()) replicateNow(state, leading, progress);
 }
 
-/** The same as `replicate`, also for a follower that is deferred. */
+/** Sends a follower the entries that it lacks, even if a thrifty leader (thrifty.ts) had deferred
+ * them to the next tick. */
 export function replicateNow(state: CoreState, leading: Leading, progress: Progress): void {
   progress.isDeferred = false;
   replicate(state, leading, progress);
@@ -99,7 +100,8 @@ function sendAppend(
   });
 }
 
-/** Checks whether the logs match before `next`, and may send entries in case they do. */
+/** Sends an append that tests whether the follower's log matches before `progress.next`. With
+ * `withEntries` the append carries entries, in case the logs do match. */
 function probe(state: CoreState, progress: Progress, withEntries: boolean): void {
   const { log, options } = state;
   if (progress.next <= log.base.index) return startSnapshot(state, progress);
@@ -131,7 +133,8 @@ function fetch(state: CoreState, progress: Progress): void {
   });
 }
 
-/** Handles entries that the driver read from disk for `to`; none if they no longer exist. */
+/** Sends follower `to` the old entries that the driver has read from disk. `entries` is empty if
+ * they were compacted away; the follower then needs a snapshot. */
 export function onFetched(
   state: CoreState,
   leading: Leading,
@@ -139,7 +142,8 @@ export function onFetched(
   entries: readonly Entry[],
 ): void {
   const progress = leading.followers.get(to);
-  // A new leadership, a probe or a snapshot may have begun while the disk was read.
+  // The entries may no longer be wanted: a new term, a probe or a snapshot may have begun while the
+  // disk was read.
   if (progress === undefined || progress.state !== 'fetching') return;
   progress.resumeFromFetch();
   const first = entries[0];
@@ -147,7 +151,8 @@ export function onFetched(
     startSnapshot(state, progress);
     return;
   }
-  // Entries of an older request no longer fit; the pipeline requests them again.
+  // Entries read for an earlier request may not start at `next` any more. They are dropped, and
+  // `replicate` fetches the right ones.
   if (first.index === progress.next && state.log.termAt(first.index) === first.term) {
     pipeline(state, progress, entries);
   }
@@ -161,8 +166,8 @@ export function onUnreachable(leading: Leading, peer: MemberId): void {
 }
 
 /**
- * A snapshot did not arrive. The next heartbeat reply starts it again, so a dead link is not
- * flooded.
+ * Handles a snapshot that did not reach its follower. Only the next heartbeat reply starts another
+ * attempt, so a dead link is not flooded.
  */
 export function onSnapshotFailed(state: CoreState, leading: Leading, to: MemberId): void {
   const progress = leading.followers.get(to);
@@ -172,7 +177,8 @@ export function onSnapshotFailed(state: CoreState, leading: Leading, to: MemberI
   state.note('snapshot failed', { to });
 }
 
-/** Sends heartbeats, with the read round that waits for confirmation. Only voters confirm one. */
+/** Sends heartbeats, which carry the read-index round that waits for confirmation, if any. Only
+ * voters need to get the heartbeats for a read. */
 export function sendHeartbeats(state: CoreState, leading: Leading, to: 'all' | 'voters'): void {
   const { configuration } = state.log;
   const isIdle = to === 'all' && mayPause(state, leading);
@@ -182,7 +188,8 @@ export function sendHeartbeats(state: CoreState, leading: Leading, to: 'all' | '
   for (const progress of leading.followers.values()) {
     if (to === 'voters' && !isVoter(configuration, progress.id)) continue;
     const commit = Math.min(progress.match, state.commit);
-    // If this heartbeat is lost, the next one repeats the commit index.
+    // The commit index may count as sent, because the next heartbeat repeats it if this heartbeat
+    // is lost.
     progress.sentCommit = Math.max(progress.sentCommit, commit);
     const { self: from, term } = state;
     state.sendNow({ type: 'heartbeat', from, to: progress.id, term, commit, round, isIdle });
@@ -204,15 +211,16 @@ export function onAccepted(progress: Progress, reply: AppendReply): boolean {
 }
 
 /**
- * A follower rejected an append: returns to where the logs may match, unless the rejection is
- * stale.
+ * Handles a rejected append: moves `next` back to where the logs may match, and probes from there.
+ * Stale rejections are ignored.
  */
 export function onRejected(state: CoreState, progress: Progress, reply: AppendReply): void {
   if (progress.state === 'snapshot' || reply.sequence <= progress.floor) return;
   const meets = state.log.lastOfTermAtMost(reply.hintIndex, reply.hintTerm);
   const check = reply.sequence === progress.lossCheckSequence;
   if (check || (progress.state === 'probe' && reply.index === progress.match)) {
-    // It had acknowledged `match` before this append was sent, and no longer has it.
+    // The follower had acknowledged `match` before this append was sent, and no longer has that
+    // entry. Unless `match` is reset, the lost entries would never be sent again.
     state.note('follower lost data', { id: progress.id, match: progress.match, has: meets });
     progress.forget();
     progress.becomeProbe(meets + 1);
@@ -223,7 +231,8 @@ export function onRejected(state: CoreState, progress: Progress, reply: AppendRe
     progress.becomeProbe(Math.min(meets + 1, reply.index));
     return;
   }
-  // An append of the pipeline was lost or overtaken, so the ones after it were rejected too.
+  // A pipelined append was lost or reordered, so the follower rejects all later appends too. The
+  // leader must go back and probe.
   progress.becomeProbe(reply.index <= progress.match ? progress.match + 1 : meets + 1);
 }
 
@@ -238,14 +247,16 @@ export function onPulse(
   if (progress.sentTick === state.now) return;
   if (leading.alone && log.persisted < leading.firstIndex) return;
   if (progress.state === 'probe') {
-    // Repeats a probe without entries: if the first is only slow, they would be written twice.
+    // A repeated probe carries no entries. If the first probe is only slow, its entries would be
+    // transferred twice.
     probe(state, progress, !progress.probeSent);
     return;
   }
   if (progress.state === 'snapshot') return checkSnapshot(state, progress, lastIndex);
   if (progress.state !== 'replicate') return;
   if (lastIndex < progress.match) {
-    // Either a stale reply or lost data: an empty append that begins at `match` shows which.
+    // The follower reports less than it has acknowledged: either the reply is stale, or the
+    // follower lost data. Its answer to an empty append at `match` shows which.
     const stale = state.now - progress.lossCheckTick > state.timeouts.leaderStickinessTicks;
     if (progress.lossCheckSequence !== 0 && !stale) return;
     if (progress.match < log.base.index) return;
@@ -259,15 +270,16 @@ export function onPulse(
   } else if (progress.next <= log.lastIndex && progress.windowOpen) {
     replicate(state, leading, progress);
   } else if (progress.match < log.lastIndex) {
-    // Sent regardless of the window: if the end of the pipeline was lost, this is rejected.
+    // This empty append ignores the flow-control window. If the last appends were lost, the
+    // follower rejects it, and so the leader learns of the loss.
     sendAppend(state, progress, progress.next - 1, none);
   }
 }
 
 /**
- * Only the length of its log shows that a follower may have installed its snapshot. An empty append
- * checks this while the snapshot continues. A rejection means nothing, because the old log may be
- * as long.
+ * Checks whether a follower has installed its snapshot. A heartbeat reply only shows that the
+ * follower's log is long enough, so an empty append must confirm the match. A rejection of that
+ * append is ignored, because the follower's old log may be just as long.
  */
 function checkSnapshot(state: CoreState, progress: Progress, lastIndex: Index): void {
   const { base } = state.log;
@@ -281,8 +293,9 @@ export function broadcastCommit(state: CoreState, leading: Leading): void {
   for (const progress of leading.followers.values()) sendCommit(state, leading, progress);
 }
 
-/** Sends the commit index at once to a follower whose clients wait, unless another commit follows
- * soon. Others get it with the next append or tick, which saves a message (docs/adr/0006). */
+/** Sends the commit index at once to a follower whose clients wait for changes, unless another
+ * commit follows soon. Other followers get the index with the next append or tick, which saves a
+ * message (docs/adr/0006). */
 export function notifyListeners(state: CoreState, leading: Leading, progress: Progress): void {
   const isLast = state.commit === state.log.lastIndex;
   if (progress.hasListeners && isLast) sendCommit(state, leading, progress);
