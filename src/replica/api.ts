@@ -1,8 +1,9 @@
 /**
- * The replica's interface for front ends. It has types only, so that front ends depend on no class.
- * Every server accepts every call, and forwards to the leader what only the leader can do.
- * Callbacks are called once. Errors and `stale` reads may be answered within the call; everything
- * else later, from the event loop.
+ * The replica's interface for the front ends, which serve the client protocols (Quorate's, etcd's,
+ * ZooKeeper's). It has types only, so that front ends depend on no class. Every server accepts
+ * every call, and forwards to the leader what only the leader can do. Callbacks are called once.
+ * Errors and `stale` reads may be answered within the call; everything else later, from the event
+ * loop.
  */
 
 import type { GroupName, GroupState, RangeResult, StreamState, TxnResult } from '../base/data.js';
@@ -59,11 +60,11 @@ export type CommandOutcome =
 /** Records read from a stream. */
 export interface RecordsRead {
   readonly records: readonly StreamRecord[];
-  /** The stream's id; 0: it does not exist. */
+  /** The stream's id; 0 if the stream does not exist. */
   readonly streamId: number;
   /** The stream's next sequence number at the time of the read. */
   readonly nextSeq: number;
-  /** The first available record at that time. */
+  /** The sequence number of the stream's first available record at the time of the read. */
   readonly firstSeq: number;
   /** False when a size limit made the answer shorter than requested. */
   readonly complete: boolean;
@@ -72,34 +73,39 @@ export interface RecordsRead {
 /** The next records of the streams with a prefix. */
 export interface PrefixRead {
   readonly records: readonly NamedRecord[];
-  /** See `PrefixPosition`. */
+  /** The log index to continue with as `PrefixPosition.beganAt`: records that were trimmed up to
+   * this entry do not count as missed. */
   readonly beganAt: number;
-  /** Whether more can be read now. */
+  /** Whether more records can be read right now. */
   readonly more: boolean;
 }
 
 /** Reads the records of all streams with a prefix, in the order of the log. */
 export interface PrefixCursor {
-  /** Reads the next records that this server has applied, one read at a time. TRIMMED: one of them
-   * was trimmed. */
+  /** Reads the next records that this server has applied. Only one read may be in progress. Fails
+   * with TRIMMED if an unread record was trimmed. */
   read(limit: number, answer: (outcome: Outcome<PrefixRead>) => void, isWanted?: IsWanted): void;
-  /** Its estimated memory. It grows with the number of streams that have unread records. */
+  /**
+   * The cursor's estimated memory in bytes, which grows with the number of streams that have unread
+   * records.
+   */
   heldBytes(): number;
   stop(): void;
 }
 
-/** A stream's records, split at a log entry. */
+/** Where a given log entry falls among the records of a stream. */
 export interface StreamSplit {
-  /** The first available record. */
+  /** The sequence number of the stream's first available record. */
   readonly firstSeq: number;
-  /** The first available record behind the entry; the next sequence number when there is none. */
+  /** The sequence number of the first available record after the log entry; the stream's next
+   * sequence number if there is no such record. */
   readonly nextSeq: number;
 }
 
 /** Streams, sorted by name. */
 export interface StreamsListed {
   readonly streams: readonly NamedStream[];
-  /** Whether more follow. */
+  /** Whether more streams follow after this page. */
   readonly more: boolean;
 }
 
@@ -112,7 +118,7 @@ export interface KeysRead {
 /** Lease ids in rising order. */
 export interface LeasesListed {
   readonly leases: readonly LeaseId[];
-  /** Whether more follow. */
+  /** Whether more leases follow after this page. */
   readonly more: boolean;
 }
 
@@ -120,7 +126,8 @@ export interface LeasesListed {
 export interface BackupAsked {
   /** The client's number for this backup. */
   readonly backup: number;
-  /** What the client has received so far; null requests the offer. */
+  /** The position up to which the client has received the backup; null requests the first frame,
+   * which describes the backup. */
   readonly after: TransferPosition | null;
 }
 
@@ -132,10 +139,11 @@ export interface LogRead {
   readonly revision: number;
 }
 
-/** Receives the events of a client's watches. It may begin and cancel watches within `reported` and
- * `ended`. Neither is called for a watch that was cancelled. */
+/** Receives the events of a client's watches. The listener may begin and cancel watches within
+ * `reported` and `ended`. Neither is called for a watch that was cancelled. */
 export interface WatchListener {
-  /** Whether events can be sent to a watch now. If not, `drained` reports when they can again. */
+  /** Whether events can be sent to a watch now. After returning false, the listener must call
+   * `ClientWatches.resume` or `drained` when it can take events again. */
   mayReport(id: number): boolean;
   /** Changes of one revision for a watch. `more`: the next call continues this revision. */
   reported(
@@ -153,12 +161,12 @@ export interface WatchListener {
 /** The watches of one client, by the client's ids. */
 export interface ClientWatches {
   readonly size: number;
-  /** Begins a watch. @returns null, or why it cannot begin. */
+  /** Begins a watch. @returns null, or the reason why the watch cannot begin. */
   watch(id: number, request: WatchRequest): ErrorInfo | null;
-  /** The listener can receive the events of this watch again. */
+  /** Continues a watch that paused because the listener could not take its events. */
   resume(id: number): void;
   cancel(id: number): void;
-  /** The same for all watches. */
+  /** Continues all watches that paused because the listener could not take their events. */
   drained(): void;
   /** All watches have received everything up to `revision`, except those in `behind`. */
   progress(): { readonly revision: number; readonly behind: readonly number[] };
@@ -168,10 +176,10 @@ export interface ClientWatches {
 
 /** What the metrics and the console show besides the status. */
 export interface ReplicaDetails {
-  /** How many there are. */
+  /** The number of keys, and of streams, in this server's state. */
   readonly keys: number;
   readonly streams: number;
-  /** Watches of keys at this server. */
+  /** The number of key watches at this server. */
   readonly watches: number;
   /** How full the disk of this server is; null: unknown. */
   readonly diskPercent: number | null;
@@ -179,19 +187,20 @@ export interface ReplicaDetails {
   readonly peers: readonly {
     readonly memberId: MemberId;
     readonly name: string;
-    /** In whole milliseconds; null: there is no link. */
+    /** The round-trip time to the member in whole milliseconds; null if there is no link. */
     readonly roundTripMillis: number | null;
-    /** Names of the first few members that suspect it, or that did before it was declared dead. */
+    /** Names of the first few members that suspect this member of having failed (SWIM), or that did
+     * before it was declared dead. */
     readonly suspectedBy: readonly string[];
     readonly diskPercent: number | null;
   }[];
 }
 
-/** Asked between the steps of a read, and while it waits for others. If it returns false, the read
- * ends with `readNotWanted` (base/errors). */
+/** Tells whether the caller still wants a read. Called between the steps of the read, and while it
+ * waits for other reads. If it returns false, the read ends with `readNotWanted` (base/errors). */
 export type IsWanted = () => boolean;
 
-/** What front ends may read of the applied state at once. */
+/** The parts of the applied state that the protocol front ends may read synchronously. */
 export type StateView = Pick<
   Machine,
   | 'revision'
@@ -206,7 +215,7 @@ export type StateView = Pick<
   | 'members'
 >;
 
-/** The replica as front ends see it. */
+/** The replica as the protocol front ends (Quorate's, etcd's, ZooKeeper's) see it. */
 export interface ReplicaApi {
   /** The id of this server's cluster; null while it is in none. */
   readonly clusterId: string | null;
@@ -216,31 +225,35 @@ export interface ReplicaApi {
   readonly term: Term;
   /** The newest revision of the key-value store that this server has applied. */
   readonly revision: number;
-  /** ZooKeeper's tree as this server has applied it; null while it is in no cluster, or its
+  /** ZooKeeper's tree as this server has applied it; null while the server is in no cluster, or its
    * store is closed. After a snapshot is installed this is another object, and the former one
    * cannot be read any more. */
   readonly znodes: ZnodeView | null;
   /** Whether the state has reached this server's memory limit. */
   readonly isStateFull: boolean;
-  /** Whether an operator has drained this server. It still serves. */
+  /** Whether an operator has drained this server for maintenance. A drained server still serves. */
   readonly isDrained: boolean;
   /** Whether this server has accepted a snapshot from a leader, and has not applied that far. */
   readonly isBehindSnapshot: boolean;
-  /** Whether its state lacks entries from before it was added. */
+  /**
+   * Whether this server has not yet applied the log up to the entry that added it to the cluster.
+   */
   readonly isBehindJoin: boolean;
   /** Whether more entries are committed than can be applied in this turn of the event loop. */
   readonly isApplying: boolean;
-  /** The state that this server has applied; null while it is in no cluster. Do not keep it: a
-   * snapshot replaces it. */
+  /**
+   * The state that this server has applied; null while the server is in no cluster. Do not keep the
+   * object: installing a snapshot replaces it.
+   */
   readonly state: StateView | null;
   /** The first message to a client. */
   serverHello(): ServerHello;
   /**
-   * Writes an encoded command (state/commands/command-codec) to the log, here or through the leader.
-   * Answers with the machine's reply once this server has applied the entry. A reply of kind
-   * `rejected` comes from the machine. After an error the command may have been applied or not: the
-   * error code says whether it may be retried (base/errors). If this server cannot apply the entry
-   * soon, it answers anyway: then `entry` is beyond `appliedIndex`.
+   * Writes an encoded command (state/commands/command-codec) to the log, here or through the
+   * leader. Answers with the state machine's reply once this server has applied the entry. A reply
+   * of kind `rejected` comes from the machine. After an error the command may have been applied or
+   * not: the error code says whether it may be retried (base/errors). If this server cannot apply
+   * the entry soon, the call answers anyway: then `entry` is beyond `appliedIndex`.
    */
   execute(command: Uint8Array, answer: (outcome: CommandOutcome) => void): void;
   /** The last entry that this server has applied. */
@@ -248,17 +261,21 @@ export interface ReplicaApi {
   /** Answers null once this server has applied entry `index`, or BEHIND when that takes too long.
    * So a read can be as new as one that the caller made elsewhere. */
   whenApplied(index: Index, answer: (error: ErrorInfo | null) => void): void;
-  /** Calls `applied` for each command that this server applies, before anyone gets its reply. So a
-   * front end can send events before answers. Commands that arrive in a snapshot are not reported.
-   * @returns a function that ends this. */
+  /**
+   * Calls `applied` for each command that this server applies, before anyone gets the command's
+   * reply. So a front end can send events before answers. Commands that arrive in a snapshot are
+   * not reported.
+   * @returns a function that unsubscribes
+   */
   onApplied(applied: (reply: Reply, entry: AppliedEntry) => void): () => void;
   /** Users and roles as this server has applied them; null while it is in no cluster. */
   readonly auth: AuthView | null;
-  /** Whether `auth` may be older than the log that this server had at its start, or that it needs
-   * to join. */
+  /** Whether `auth` may be outdated: the log that this server had at its start, or that it needs in
+   * order to join, may have changes of permissions that are not applied yet. */
   isAuthPending(): boolean;
-  /** Calls `changed` when they have changed, also by a snapshot, and before watches and follows get
-   * what was applied later. @returns a function that ends this. */
+  /** Calls `changed` when users or roles have changed, also by a snapshot. The call comes before
+   * watches and stream subscriptions get anything that was applied later.
+   * @returns a function that unsubscribes */
   onAuthChanged(changed: () => void): () => void;
   /** Reads records of a stream, as many as exist and fit in one answer (10,000 records, 2 MiB). A
    * stream that does not exist has none. TRIMMED: the range begins at a trimmed record. */
@@ -269,7 +286,8 @@ export interface ReplicaApi {
     answer: (outcome: Outcome<RecordsRead>) => void,
     isWanted?: IsWanted,
   ): void;
-  /** Finds where a log entry splits a stream, as of a linearizable read. */
+  /** Finds the first record of a stream that comes after log entry `index`, as of a linearizable
+   * read. */
   splitAt(stream: string, index: Index, answer: (outcome: Outcome<StreamSplit>) => void): void;
   /** The state of a stream; NOT_FOUND when it does not exist. */
   tail(
@@ -292,8 +310,8 @@ export interface ReplicaApi {
     answer: (outcome: Outcome<KeysRead>) => void,
     isWanted?: IsWanted,
   ): void;
-  /** A linearizable read for callers that build a long list in `answer`. The event loop runs
-   * between many such reads. */
+  /** A linearizable read of the whole state, for callers that build a long list in `answer`. Many
+   * such reads are spread over several turns of the event loop. */
   readState(answer: (outcome: Outcome<StateView>) => void, isWanted: IsWanted): void;
   /** The state of a lease; LEASE_NOT_FOUND when it does not exist. `withKeys` adds its keys. */
   lease(
@@ -309,8 +327,9 @@ export interface ReplicaApi {
     answer: (outcome: Outcome<LeasesListed>) => void,
     isWanted?: IsWanted,
   ): void;
-  /** The next frame of a backup (transport/messages/transfer-codec): first the offer, then the content.
-   * `consistency` applies to the first request, which fixes the content. */
+  /** The next frame of a backup (transport/messages/transfer-codec.ts): first the offer, which
+   * describes the backup, then the content. `consistency` applies to the first request, which fixes
+   * the content. */
   backup(
     asked: BackupAsked,
     consistency: Consistency,
@@ -318,12 +337,14 @@ export interface ReplicaApi {
   ): void;
   /** Reads about 1 MiB of committed entries, linearizably. TRIMMED: the log begins after `from`. */
   readLog(from: Index, answer: (outcome: Outcome<LogRead>) => void, isWanted?: IsWanted): void;
-  /** Calls `changed` whenever the stream has grown here. @returns a function that ends this. */
+  /** Calls `changed` whenever this server has applied new records of the stream.
+   * @returns a function that unsubscribes */
   onAppended(stream: string, changed: () => void): () => void;
   /** Begins to read the streams with a prefix. Calls `changed` when there may be more to read. */
   readPrefix(prefix: string, position: PrefixPosition, changed: () => void): PrefixCursor;
-  /** Calls `wake` once, when the group has a record for one more consumer or does not exist;
-   * perhaps within this call. @returns a function that ends the wait. */
+  /** Calls `wake` once, when the consumer group has a record for one more consumer or does not
+   * exist; perhaps within this call.
+   * @returns a function that ends the wait */
   onDeliverable(group: GroupName, wake: () => void): () => void;
   /** The consumer groups of a stream, by name. */
   groups(
@@ -338,10 +359,10 @@ export interface ReplicaApi {
   details(): ReplicaDetails;
   /** How much of each limit of this member is used. */
   usages(): readonly Usage[];
-  /** This server is in no cluster, and only waits for bootstrap members that are not started yet.
-   * Tools that start servers one after the other must then start the next one. */
+  /** True while this server is in no cluster, and only waits for bootstrap members that are not
+   * started yet. Tools that start servers one after the other must then start the next server. */
   readonly isEarly: boolean;
-  /** How long this server has seen no leader, and who was the last one; null while there is one. */
+  /** How long this server has seen no leader, and who led last; null while there is a leader. */
   leaderless(): ClusterStatus['self']['leaderless'];
   /** The error for requests that need a leader while there is none. */
   noLeader(): ErrorInfo;
@@ -351,10 +372,11 @@ export interface ReplicaApi {
     request: OperatorRequest<Method>,
     answer: OperatorAnswer<Method>,
   ): void;
-  /** Answers the requests of this name that other members send by `askMember`.
+  /** Registers the handler for requests of this name that other members send by `askMember`.
    * @param serve returns at most 250 KiB, and may throw WireError */
   onMemberRequest(name: string, serve: (request: Uint8Array) => Uint8Array): void;
-  /** Asks another member, also without a leader. Fails if that takes two seconds. */
+  /** Sends a request to another member's `onMemberRequest` handler. Needs no leader. Fails if no
+   * answer comes within two seconds. */
   askMember(
     member: MemberId,
     name: string,

@@ -1,6 +1,7 @@
 /**
- * The data directory as a replica writes it: server/data-directory/data-directory.ts implements it, and
- * simulators have their own. When a callback reports success, the data is durable.
+ * The data directory as a replica writes it: server/data-directory/data-directory.ts implements
+ * this interface, and simulators have their own. When a callback reports success, the data is
+ * durable.
  */
 
 import type { PeerAddresses } from '../base/encoding/address-list.js';
@@ -18,17 +19,18 @@ import { type OpenedState, openState, type StateSources } from './checkpoints/op
 export interface OpenedLog {
   readonly store: LogStore;
   readonly recovered: RecoveredLog;
-  /** The machine at an entry of this log, and its store. */
+  /** The state machine as of an entry of this log, and the store that holds its rows. */
   readonly state: OpenedState;
   /** Files of snapshots, for followers and backups. */
   readonly snapshots: SnapshotStore;
-  /** Scrubs the log's files. @default they are not scrubbed */
+  /** The background check of the log's files for damage. @default the files are not checked */
   readonly scrub?: Scrub;
 }
 
 /**
- * Adds its state to an open log. After an error, which is that of `openState`, the log is closed.
- * The caller may try again, and two open logs would overwrite each other's segments.
+ * Opens the state machine that belongs to an open log. After an error of `openState` the log is
+ * closed, because the caller may try again, and two open logs would overwrite each other's
+ * segments.
  */
 export function addState(
   { store, recovered }: Pick<OpenedLog, 'store' | 'recovered'>,
@@ -41,7 +43,7 @@ export function addState(
   });
 }
 
-/** Closes a log and its store. */
+/** Closes the state machine's store, and then the log. */
 export function closeOpened(opened: Pick<OpenedLog, 'store' | 'state'>, done: () => void): void {
   opened.state.store.close(() => opened.store.close(done));
 }
@@ -55,8 +57,8 @@ export interface DataDirectory {
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void;
   /**
-   * Starts to receive a snapshot from another server, or continues with the same one (by its
-   * id), even after a restart. Drops a different unfinished one.
+   * Starts to receive a snapshot from another server, or resumes an unfinished snapshot with the
+   * same id, even after a restart. Drops any other unfinished snapshot.
    * @param signal ends the long work of this call, and of `complete`, with an error
    */
   openIncoming(
@@ -65,10 +67,10 @@ export interface DataDirectory {
     done: (error: DiskError | null, incoming: IncomingSnapshot | null) => void,
   ): void;
   /**
-   * Replaces the beginning of the log with the complete incoming snapshot, and opens the log. It
-   * must be closed before. Term, vote and acknowledged entries are kept. If the log already has the
-   * snapshot's last entry, nothing is replaced. `opened` is the log as it is now, even after an
-   * error if it can be opened; null when this server cannot continue.
+   * Replaces the beginning of the log with the complete incoming snapshot, and opens the log. The
+   * log must be closed before the call. Term, vote and acknowledged entries are kept. If the log
+   * already has the snapshot's last entry, nothing is replaced. `opened` is the log as it is now,
+   * even after an error if it can be opened; null when this server cannot continue.
    * @param signal ends the loading of the snapshot. `opened` is then null, and the next start loads
    * it again.
    */
@@ -77,8 +79,8 @@ export interface DataDirectory {
     signal: AbortSignal,
     done: (error: DiskError | null, opened: OpenedLog | null) => void,
   ): void;
-  /** Writes this server's key and incarnation durably. Before that every start creates new ones, so
-   * copies of an unused directory become separate servers. */
+  /** Writes this server's key and incarnation durably. Until this call, every start creates a new
+   * key and incarnation, so copies of an unused directory become separate servers. */
   keepIdentity(done: (error: DiskError | null) => void): void;
   /** Writes cluster, member id and join index to the identity file, durably. */
   saveMembership(membership: Membership, done: (error: DiskError | null) => void): void;

@@ -10,23 +10,26 @@ import { majority } from '../raft/configuration/quorum.js';
 import type { Configuration, MemberId, MemberInfo } from '../raft/types.js';
 import type { PartDeps } from './part-deps.js';
 
-/** How often the reason is checked, milliseconds. */
+/** How often the reason for having no leader is checked, milliseconds. */
 const checkMillis = 500;
 
-/** How long a reason must last before it is logged, milliseconds: elections are shorter, and links
- * may fail briefly. Without a majority no election can succeed, so that is logged early. */
+/**
+ * How long a reason for having no leader must last before it is logged, milliseconds: elections are
+ * shorter, and links may fail briefly. Without a reachable majority no election can succeed, so
+ * that reason is logged after `minorityMillis`.
+ */
 const outageMillis = 10_000;
 const minorityMillis = 1000;
 
-/** Time until the first summary, milliseconds. */
+/** Time from the first warning about a missing leader until the first reminder, milliseconds. */
 const summaryMillisFirst = 60_000;
 
 export interface LeaderTrackerDeps extends PartDeps<'clock' | 'log'> {
-  /** @default nothing is counted */
+  /** Counts the changes of leader for the metrics. @default nothing is counted */
   readonly meters?: Meters | undefined;
 }
 
-/** An outage that has been logged. */
+/** A period without a leader that has been logged. */
 interface Reported {
   reason: string;
   summaryAt: number;
@@ -42,7 +45,9 @@ export class LeaderTracker {
   /** Since when there is no leader, monotonic milliseconds; null while there is one. */
   #leaderlessSince: number | null;
   #checkAt = 0;
-  /** The last reason, and since when it has been the same. */
+  /**
+   * The latest reason for having no leader, and since when it has applied (monotonic milliseconds).
+   */
   #seen = { reason: '', at: 0 };
   #reported: Reported | null = null;
 
@@ -70,7 +75,7 @@ export class LeaderTracker {
     this.#reported = null;
   }
 
-  /** Null while there is a leader. */
+  /** How long there has been no leader, and who led last; null while there is a leader. */
   leaderless(): ClusterStatus['self']['leaderless'] {
     const since = this.#leaderlessSince;
     if (since === null) return null;
@@ -78,12 +83,13 @@ export class LeaderTracker {
     return { millis, lastLeader: this.#lastLeader };
   }
 
-  /** This server begins an election. */
+  /** Counts an election that this server begins, for the log messages about an outage. */
   campaigned(): void {
     if (this.#reported !== null) this.#reported.elections += 1;
   }
 
-  /** Once a tick. @param whyNow returns why there is no leader; called only when there is none */
+  /** Logs a lasting lack of a leader. Call it once a tick.
+   * @param whyNow returns why there is no leader; called only when there is none */
   ticked(whyNow: () => NoLeader): void {
     const now = this.#deps.clock.monotonicMillis();
     if (this.#leaderlessSince === null || now < this.#checkAt) return;
@@ -116,11 +122,11 @@ export class LeaderTracker {
   }
 }
 
-/** Why there is no leader, worded for two uses. */
+/** Why there is no leader, worded both as a message and as a part of another sentence. */
 export interface NoLeader {
   /** A complete message: what is wrong, and until when. */
   readonly message: string;
-  /** What must happen; follows "waits for". */
+  /** What must happen for a leader to be elected, worded to follow "waits for". */
   readonly waitingFor: string;
   /** Whether enough voters can be reached for an election. */
   readonly hasMajority: boolean;
@@ -164,7 +170,7 @@ function lacking(set: readonly MemberId[], gone: ReadonlySet<MemberId>): number 
   return Math.max(0, majority(set.length) - set.filter((id) => !gone.has(id)).length);
 }
 
-/** Describes `count` of these names in words. */
+/** Words for "any `count` of these names", such as "a or b" or "2 of a, b, c". */
 function someOf(names: readonly string[], count: number): string {
   if (count === names.length) return names.join(' and ');
   return count === 1 ? names.join(' or ') : `${count} of ${names.join(', ')}`;

@@ -1,6 +1,6 @@
 /**
- * What several parts of a member depend on. Each part picks the members that it uses, and adds its
- * own.
+ * The dependencies that several components of a replica share. Each component picks those that it
+ * uses with `PartDeps`, and adds its own.
  */
 
 import type { Clock } from '../base/clock.js';
@@ -10,7 +10,7 @@ import type { Reply } from '../state/commands/commands.js';
 import type { Outcome } from './api.js';
 import type { Driver, Refs } from './consensus/driver.js';
 
-/** The disk of the data directory. */
+/** The size and free space of the disk that holds the data directory. */
 export interface DiskSpace {
   readonly totalBytes: number;
   readonly freeBytes: number;
@@ -24,11 +24,16 @@ interface SharedDeps {
   readonly driver: Pick<Driver, 'input'>;
   /** Brings a command into the log, here or through the leader. */
   readonly execute: (command: Uint8Array, answer: (outcome: Outcome<Reply>) => void) => void;
-  /** The last known figures; null: unknown. @default unknown */
+  /**
+   * Returns the last measured size and free space of the disk; null if unknown. @default unknown
+   */
   readonly diskSpace?: (() => DiskSpace | null) | undefined;
   /** False while the disk is full. */
   readonly hasSpace: () => boolean;
-  /** Whether a backup needs all that the log has, also records that were trimmed since it began. */
+  /**
+   * Whether a backup in progress needs the whole log, including records that were trimmed since the
+   * backup began.
+   */
   readonly isHeld: () => boolean;
 }
 

@@ -29,10 +29,10 @@ const chunkPrefix = 'C';
 const digestKey = 'D';
 const headerKey = 'H';
 
-/** A checkpoint that is not written yet. Its machine may go on meanwhile. */
+/** A checkpoint that is not written yet. The state machine may apply further entries meanwhile. */
 export class Checkpoint {
   readonly header: SnapshotHeader;
-  /** Length of the heap parts that are encoded so far, bytes. */
+  /** The bytes encoded so far of those parts of the state that live on the heap. */
   heapBytes = 0;
   readonly #store: RowReader;
   readonly #batch: RowBatch;
@@ -42,7 +42,7 @@ export class Checkpoint {
   readonly #changes: (readonly [string, Uint8Array | null])[] = [];
   #count = 0;
 
-  /** @param store that of the machine. It must have all earlier checkpoints. */
+  /** @param store the state machine's store, which must already have all earlier checkpoints */
   constructor(clusterId: string, machine: Machine, store: RowReader) {
     const { base, timeMillis, version, rows, done, batch } = machine.takeCheckpoint();
     this.header = { clusterId, base, timeMillis, version };
@@ -68,7 +68,8 @@ export class Checkpoint {
     return true;
   }
 
-  /** The batch, once it is encoded. */
+  /** All row changes of the checkpoint, for one write to the store. Complete once `encodeNext` has
+   * returned false. */
   get changes(): RowChanges {
     const [own, rows] = [this.#changes, this.#batch.changes];
     return {
@@ -79,12 +80,14 @@ export class Checkpoint {
     };
   }
 
-  /** Call it when the store has the batch. */
+  /** Tells the state machine that the store has the checkpoint's rows. Call it after the write has
+   * succeeded. */
   written(): void {
     this.#batch.written();
   }
 
-  /** @param unused the first key that has no chunk */
+  /** Deletes the surplus chunks of earlier checkpoints, and adds the digest and the header.
+   * @param unused the first chunk key that this checkpoint does not use */
   #finish(unused: string): void {
     this.#release();
     const rest = { ...withPrefix(chunkPrefix), from: unused };
@@ -94,7 +97,8 @@ export class Checkpoint {
   }
 }
 
-/** The header of a store's checkpoint; null: it has none. @throws StoreDamageError, WireError */
+/** The header of a store's checkpoint; null if the store has no checkpoint.
+ * @throws StoreDamageError, WireError */
 export function checkpointHeader(store: RowReader): SnapshotHeader | null {
   const bytes = store.get(headerKey);
   return bytes === null ? null : decodeSnapshotHeader(bytes);

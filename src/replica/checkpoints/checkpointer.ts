@@ -1,14 +1,15 @@
 /**
- * Writes the checkpoints of a member while it applies entries, and lets the machine sweep. One is
- * due when enough rows have changed, when a start would have too much log to apply, when the log
- * has been idle for a while, and at a stop. The heap parts are encoded one chunk in each turn.
+ * Writes the checkpoints of a member while it applies entries, and lets the state machine sweep
+ * (delete rows that no reader needs). A checkpoint is due when enough rows have changed, when a
+ * start would have too much log to apply, when the log has been idle for a while, and at a stop.
+ * The parts of the state on the heap are encoded one chunk in each turn of the event loop.
  *
  * The store writes each changed page anew, so scattered rows need far more space than their bytes,
  * even to be deleted. On a disk that is nearly full, checkpoints are therefore small.
  *
  * Invariants: a checkpoint is written only when its last entry is in this server's durable log. One
- * is in progress at a time, and none is dropped while the member runs: the next one builds on it.
- * Nothing is written after damage.
+ * checkpoint is in progress at a time, and none is dropped while the member runs: the next one
+ * builds on it. Nothing is written after damage.
  */
 
 import { assert } from '../../base/assert.js';
@@ -25,22 +26,27 @@ import type { GuardedStore } from './guarded-store.js';
 
 /** When checkpoints are due. */
 export interface CheckpointOptions {
-  /** After this many entries. */
+  /** A checkpoint is due after this number of applied entries. */
   readonly entries: number;
-  /** After this many bytes of entries. */
+  /** A checkpoint is due after this many bytes of applied entries. */
   readonly logBytes: number;
-  /** When changed rows take this much memory, bytes. */
+  /** A checkpoint is due when the changed rows take this much memory, bytes. */
   readonly overlayBytes: number;
-  /** When no entry has come for this long, milliseconds. */
+  /** A checkpoint is due when no entry has been applied for this long, milliseconds. */
   readonly idleMillis: number;
-  /** The applier pauses while rows that the store lacks take this much memory, bytes. */
+  /**
+   * Applying pauses while changed rows that are not written to the store yet take this much memory,
+   * bytes.
+   */
   readonly unwrittenBytesMax: number;
-  /** It also pauses while writing them may take a share of the free disk, but they may always take
-   * this much, bytes. Twice as much must fit into the log's reserve. */
+  /** Applying also pauses while writing the changed rows could take too large a share of the free
+   * disk. This many bytes are always allowed; twice as many must fit into the disk space that the
+   * log reserves. */
   readonly diskBytesMin: number;
 }
 
-/** With these, a start applies entries for about half a second at most. */
+/** The default thresholds for checkpoints. With these values, a restart replays entries for about
+ * half a second at most. */
 export const checkpointDefaults: CheckpointOptions = {
   entries: 50_000,
   logBytes: 16 * mebibyte,
@@ -53,29 +59,37 @@ export const checkpointDefaults: CheckpointOptions = {
 /** The overhead of an entry in the log, bytes. */
 const entryOverheadBytes = 32;
 
-/** In the worst case each changed row is on a page of its own, of this many bytes. */
+/** The size of a page of the store, bytes. In the worst case each changed row makes the store write
+ * a page of its own. */
 const pageBytes = 4096;
 
-/** The share of the free disk that unwritten rows may need. The store reuses the pages that they
- * replace only two checkpoints later. */
+/**
+ * The share of the free disk that writing the changed rows may need. The share is small because the
+ * store reuses replaced pages only two checkpoints later.
+ */
 const diskShare = 1 / 8;
 
-/** The heap parts may be this many times as long as the changes that make a checkpoint due. */
+/** Each checkpoint encodes all state on the heap. So a checkpoint for a long log or many changed
+ * rows is put off while that state is more than this many times as large as the changes. */
 const heapShare = 4;
 
 /** How often a write is repeated on a full disk, milliseconds. */
 const retryMillis = 2000;
 
-/** Calls of `Machine.sweep` in one turn of the event loop, and their time, milliseconds. */
+/** Limits for sweeping (deleting rows that no reader needs) in one turn of the event loop: the
+ * number of calls of `Machine.sweep`, and their time in milliseconds. */
 const sweepsPerTurn = 8;
 const sweepMillisMax = 2;
 
-/** Then sweeping rests this many times as long. It still keeps up with writes, which cost ten times
- * as much as sweeping them. */
+/**
+ * After deleting obsolete rows, sweeping rests this many times as long as it worked. Sweeping still
+ * keeps up with writes, because writing a row costs ten times as much as sweeping it.
+ */
 const sweepRestFactor = 3;
 
-/** Sweeping may add this share of the limit for unwritten rows to a checkpoint. The rest belongs to
- * entries, which would otherwise wait while the store removes rows. */
+/** Sweeping (deleting obsolete rows) may use this share of the limit for unwritten rows in each
+ * checkpoint. The rest belongs to log entries, which would otherwise wait while the store removes
+ * rows. */
 const sweptShare = 1 / 8;
 
 export interface CheckpointerDeps extends PartDeps<'clock' | 'log' | 'core' | 'diskSpace'> {
@@ -85,7 +99,7 @@ export interface CheckpointerDeps extends PartDeps<'clock' | 'log' | 'core' | 'd
   readonly wal: Pick<LogStore, 'reportShortage'>;
   /** False while the machine prepares a long command. */
   readonly isBetweenEntries: () => boolean;
-  /** The store has a new checkpoint, so a paused applier may go on. */
+  /** Called when the store has a new checkpoint at `base`, so that a paused applier can go on. */
   readonly written: (base: LogBase) => void;
   readonly fatal: (reason: string) => void;
 }
@@ -96,16 +110,23 @@ export class Checkpointer {
   readonly #deps: CheckpointerDeps;
   #pending: Checkpoint | null = null;
   #phase: 'encoding' | 'waiting' | 'writing' = 'encoding';
-  /** The entry of the last checkpoint that was begun, and the length of the entries since. */
+  /**
+   * The index of the last checkpoint that was begun, and the bytes of the entries applied since.
+   */
   #index: Index;
   #logBytes = 0;
   #heapBytes = 0;
-  /** What sweeping has added to the changed rows since then, as a share of their limit. */
+  /**
+   * The row changes that sweeping has made since the last checkpoint began, as a share of the limit
+   * for unwritten rows.
+   */
   #swept = 0;
-  /** When `#seenIndex` was first seen as the last applied entry. */
+  /** When `#seenIndex` was first seen as the last applied entry, monotonic milliseconds. Shows how
+   * long the log has been idle. */
   #seenAt = 0;
   #seenIndex: Index = 0;
-  /** When a write that found no space is repeated; null: the last one found enough. */
+  /** When a checkpoint that found the disk full is written again, monotonic milliseconds; null if
+   * the last write succeeded. */
   #retryAt: number | null = null;
   #isSweeping = false;
   #sweepAt = 0;
@@ -125,7 +146,7 @@ export class Checkpointer {
     return this.#shareOf(unwrittenBytes, unwrittenCount) < (this.#retryAt === null ? 1 : 2);
   }
 
-  /** An entry was applied. */
+  /** Counts an applied entry towards the next checkpoint. */
   applied(entry: Entry): void {
     this.#logBytes += entryOverheadBytes + entry.data.length;
   }
@@ -135,7 +156,8 @@ export class Checkpointer {
     this.#isWanted = true;
   }
 
-  /** Call it after each slice of entries, and once a tick. */
+  /** Sweeps obsolete rows, and begins or continues a checkpoint if one is due. Call it after each
+   * batch of applied entries, and once a tick. */
   poll(): void {
     if (this.#stopped !== null || this.#deps.store.isDamaged) return;
     if (!this.#isSweeping) this.#sweep();
@@ -144,7 +166,8 @@ export class Checkpointer {
     } else if (this.#phase === 'waiting') this.#write(this.#pending);
   }
 
-  /** Writes a last checkpoint, if that is possible at once. No entry may be applied any more. */
+  /** Writes a last checkpoint, if that is possible at once, and calls `done`. No entry may be
+   * applied after this call. */
   close(done: () => void): void {
     this.#stopped = done;
     if (this.#pending === null) this.#next();
@@ -156,7 +179,8 @@ export class Checkpointer {
     this.#isSweeping = false;
     if (this.#stopped !== null || store.isDamaged || !isBetweenEntries()) return;
     const begun = clock.monotonicMillis();
-    // The next tick polls again.
+    // Sweeping is resting. No timer is needed to resume it, because the next tick calls `poll`
+    // again.
     if (begun < this.#sweepAt) return;
     for (let count = 0; count < sweepsPerTurn; count++) {
       if (this.#swept >= sweptShare) return this.want();
@@ -173,7 +197,10 @@ export class Checkpointer {
     clock.afterTurn(() => this.#sweep());
   }
 
-  /** The share of the limit for unwritten rows that these take, in memory or on the disk. */
+  /**
+   * The share of the limit for unwritten rows that `count` rows of `bytes` bytes take, in memory or
+   * on the disk, whichever share is larger.
+   */
   #shareOf(bytes: number, count: number): number {
     const { unwrittenBytesMax, diskBytesMin } = this.#options;
     const diskBytesMax = Math.max(diskBytesMin, diskShare * freeBytesOf(this.#deps));
@@ -214,7 +241,8 @@ export class Checkpointer {
     try {
       if (checkpoint.encodeNext()) return clock.afterTurn(() => this.#encode(checkpoint));
     } catch (error) {
-      // The store has reported its damage, and the member must still be able to stop.
+      // An error from a damaged store is swallowed. The store has already reported the damage, and
+      // the member must still be able to stop.
       if (!store.isDamaged) throw error;
     }
     this.#heapBytes = checkpoint.heapBytes;
@@ -226,7 +254,8 @@ export class Checkpointer {
     this.#phase = 'waiting';
     const isAhead = core.status().persisted < checkpoint.header.base.index;
     const isEarly = clock.monotonicMillis() < (this.#retryAt ?? 0);
-    // After a stop there is no later chance, and the log has everything.
+    // The checkpoint cannot be written now, and `poll` tries again. A member that is stopping gives
+    // the checkpoint up, which is safe because the log has all its entries.
     if (isAhead || isEarly || store.isDamaged) return this.#stopped?.();
     this.#phase = 'writing';
     store.write(checkpoint.changes, (error) => {

@@ -1,7 +1,7 @@
 /**
- * The store of a member. It reports damage where it is found, so the repair does not depend on who
- * catches the exception: the applier, a front end or a watch. It also knows all open views, and
- * can end them.
+ * A wrapper around the store of a member. The wrapper reports damage where it is found, so the
+ * repair does not depend on who catches the exception: the applier, a front end or a watch. The
+ * wrapper also knows all open views (read snapshots), and can end them.
  *
  * Invariant: after damage, and after `close`, no row is read any more.
  */
@@ -23,10 +23,11 @@ import type { LogStore } from '../../storage/log/log-store.js';
 
 /** A store that reports its damage. */
 export class GuardedStore implements Store {
-  /** Is called once, maybe in the middle of an entry. */
+  /** Called once, when damage is first found, which may be in the middle of applying an entry. */
   onDamage: (reason: string) => void = () => {};
   readonly #store: Store;
-  /** The open views, and `spareBytes` when each was opened. */
+  /** The open views (read snapshots) of the store, each with the value of `spareBytes` when it was
+   * opened. */
   readonly #views = new Map<StoreView, number>();
   #damage: StoreDamageError | null = null;
   #isClosed = false;
@@ -35,7 +36,8 @@ export class GuardedStore implements Store {
     this.#store = store;
   }
 
-  /** For the upkeep of its files. Do not read rows from it. */
+  /** The wrapped store, for maintenance of its files, such as scrubbing. Do not read rows from it:
+   * damage would go unreported. */
   get engine(): Store {
     return this.#store;
   }
@@ -70,7 +72,8 @@ export class GuardedStore implements Store {
     };
   }
 
-  /** Ends the views under which the store has grown too much. */
+  /** Ends the open views (read snapshots) that have made the store grow too much. Later reads from
+   * such a view throw ViewEndedError. */
   endViews(isTooMuch: (grownBytes: number) => boolean): void {
     for (const [view, spareBytes] of this.#views) {
       if (isTooMuch(this.spareBytes - spareBytes)) this.#release(view);
@@ -80,7 +83,8 @@ export class GuardedStore implements Store {
   write(changes: RowChanges, done: (error: StoreError | null) => void): void {
     this.#store.write(changes, (error) => {
       if (error?.code === 'DAMAGED') this.#report(new StoreDamageError(error.message));
-      // Damage that it meets is reported by this store.
+      // `done` may read rows and meet damage, which must not end the process. Nothing is logged
+      // here, because `onDamage` reports the damage.
       guarded(done, silentLog)(error);
     });
   }
@@ -118,8 +122,8 @@ export class GuardedStore implements Store {
   }
 }
 
-/** Handles an error that no caller has caught, if it comes from a store that is damaged or closed.
- * The member is then being repaired or replaced. @returns false for any other error */
+/** Handles an error that no caller has caught, if the error comes from a store that is damaged or
+ * closed. The member is then being repaired or replaced. @returns false for any other error */
 export function handleStoreError(error: unknown, log: Log): boolean {
   const isDamage = error instanceof StoreDamageError;
   if (isDamage) log.error({ reason: error.message }, 'a read of the store failed');
@@ -143,7 +147,8 @@ function guarded<A extends unknown[]>(work: (...given: A) => void, log: Log) {
   };
 }
 
-/** A clock whose callbacks are `guarded`. */
+/** Wraps a clock so that errors of a damaged or closed store in its callbacks do not end the
+ * process. */
 export function guardedClock(clock: Clock, log: Log): Clock {
   return {
     monotonicMillis: () => clock.monotonicMillis(),
@@ -153,7 +158,9 @@ export function guardedClock(clock: Clock, log: Log): Clock {
   };
 }
 
-/** A disk whose callbacks are `guarded`. */
+/**
+ * Wraps a disk so that errors of a damaged or closed store in its callbacks do not end the process.
+ */
 export function guardedDisk(disk: Disk, log: Log): Disk {
   const guardedFile = (file: DiskFile): DiskFile => ({
     path: file.path,
@@ -178,7 +185,8 @@ export function guardedDisk(disk: Disk, log: Log): Disk {
   };
 }
 
-/** Reads of a log whose callbacks are `guarded`. */
+/** Wraps a log's `readRecords` so that errors of a damaged or closed store in its callbacks do not
+ * end the process. */
 export function guardedReads(store: LogStore, log: Log): Pick<LogStore, 'readRecords'> {
   return {
     readRecords: (indexes, bytesMax, done) =>

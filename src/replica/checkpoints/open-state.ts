@@ -1,9 +1,9 @@
 /**
- * Opens the state that belongs to a log. Usually that is the checkpoint in the store. If the store
- * has none that fits, a new store is built: from the snapshot on which the log begins, after an
- * installation or a restore, or else from the log, if that was never compacted.
+ * Opens the state that belongs to a log. Usually that state is the checkpoint in the store. If the
+ * store has no checkpoint that fits, a new store is built: from the snapshot on which the log
+ * begins, after an installation or a restore, or else from the log, if the log was never compacted.
  *
- * Invariants: a store is removed only if there is something to build another one from. A snapshot
+ * Invariants: a store is removed only if there is something to build another store from. A snapshot
  * is removed only when a checkpoint has replaced it. A store that is being built has no checkpoint,
  * so after a crash the next start begins again.
  */
@@ -31,7 +31,7 @@ export interface StoreDirectory {
   remove(done: Done): void;
 }
 
-/** A machine, and the store that has its rows. */
+/** A state machine, and the store on disk that has its rows. */
 export interface OpenedState {
   readonly machine: Machine;
   readonly store: GuardedStore;
@@ -74,7 +74,8 @@ export function openState(sources: StateSources, done: StateDone): void {
   });
 }
 
-/** The machine in a store, or why it cannot be used. LOG_TRUNCATED: the log is what is damaged. */
+/** Restores the state machine from a store's checkpoint, or returns why the store cannot be used.
+ * The error LOG_TRUNCATED means that the log is damaged, and not the store. */
 export function machineIn(store: Store, sources: SnapshotContext): Machine | DiskError {
   try {
     const header = checkpointHeader(store);
@@ -83,7 +84,8 @@ export function machineIn(store: Store, sources: SnapshotContext): Machine | Dis
       const what = `the store is of version ${header.version} of the state machine`;
       return { code: 'NEWER_FORMAT', message: `${what}: install a newer version` };
     }
-    // A checkpoint is written only after its entries, and committed entries are never cut off.
+    // A log that ends before the checkpoint has lost entries, because a checkpoint is written only
+    // after its entries are durable, and committed entries are never truncated.
     const { lastIndex } = sources.recovered;
     if (header.clusterId === sources.clusterId && header.base.index > lastIndex) {
       const lost = `entries ${lastIndex + 1} to ${header.base.index}`;
@@ -101,7 +103,8 @@ export function machineIn(store: Store, sources: SnapshotContext): Machine | Dis
 function rebuild(sources: StateSources, cause: DiskError, done: StateDone): void {
   const { recovered, snapshots, directory, log } = sources;
   const reason = cause.message;
-  // The other causes are ordinary: a first start, or the installation of a snapshot.
+  // Only damage deserves a warning. The other causes are ordinary: a first start, or the
+  // installation of a snapshot.
   log[cause.code === 'DAMAGED' ? 'warn' : 'debug']({ reason }, 'the store cannot be used');
   if (recovered.base.index === recovered.origin.index) {
     const entries = recovered.lastIndex - recovered.base.index;

@@ -1,13 +1,15 @@
 /**
- * Chooses the files of the archive that the cleaner copies into one new file. They are neighbours,
- * so that the ranges of files never overlap.
+ * Chooses which archived log segments the segment cleaner copies into one new file. The archive
+ * holds compacted segments that still have stream records. The chosen files are neighbours, so that
+ * the ranges of files never overlap.
  *
- * Invariant: a file is copied only if that halves it, or if it becomes at most half of the new
- * file, or if it is tiny. So the cleaner writes little more than it frees, and merging copies a
- * record at most seven times. When nothing is left to do, each file is at least half full.
+ * Invariant: a file is copied only if the copy halves its size, or if the file becomes at most half
+ * of the new file, or if it is tiny. So the cleaner writes little more than it frees, and merging
+ * copies a record at most seven times. When nothing is left to do, each file is at least half full.
  */
 
-/** Most files in one copy. Their space is free only at its end. */
+/** The most files that are merged in one copy. Their disk space is freed only when the whole copy
+ * ends. */
 const filesMax = 16;
 
 /** Files up to this share of a segment are merged with any neighbour: 1 MiB of 64. */
@@ -16,10 +18,11 @@ const tinyShare = 1 / 64;
 /** Bytes of a file besides its entries: the header, and the padding of a batch. */
 const fileOverheadBytes = 1024;
 
-/** A file of the archive. */
+/** An archived log segment, with its size and the size of the records that are still needed. */
 export interface MeasuredFile {
   readonly bytes: number;
-  /** Expected length of a copy of its kept records, bytes; infinite: it must not be copied. */
+  /** The expected length of a copy with only the file's retained records, bytes; Infinity if the
+   * file must not be copied. */
   readonly liveBytes: number;
 }
 
@@ -28,7 +31,8 @@ export interface CleaningLimits {
   readonly segmentBytes: number;
   /** Most bytes that the disk has space for. */
   readonly bytesMax: number;
-  /** The disk is full: one sparse file is copied at a time, which needs the least space. */
+  /** True if the disk is full. Only one sparse file is then copied at a time, which needs the least
+   * space. */
   readonly isDiskFull: boolean;
 }
 
@@ -46,7 +50,8 @@ export function planCleaning<File extends MeasuredFile>(
     for (const [at, file] of files.slice(from, from + (isDiskFull ? 1 : filesMax)).entries()) {
       bytes += file.bytes;
       liveBytes += file.liveBytes;
-      // Merged files must fit a segment. One file need not: it may be from when these were larger.
+      // Merged files must fit into a segment. A single file is exempt, because it may date from a
+      // time when segments were larger, and could otherwise never be cleaned.
       if (liveBytes > bytesMax || (at > 0 && liveBytes > segmentBytes)) break;
       if (!isSparse(file)) largestDense = Math.max(largestDense, file.liveBytes);
       const isWorthIt =

@@ -1,13 +1,13 @@
 /**
  * Decides when the log drops its beginning, and how much of it. The store's checkpoint covers all
- * that is dropped. Every server keeps some entries before it, because it may lead soon. Files
- * with records that are still needed become the archive. It is checked again regularly, because
- * records are trimmed.
+ * that is dropped. Every server keeps some entries before the checkpoint, because the server may
+ * lead soon. Segments with stream records that are still needed become the archive. The archive is
+ * checked again regularly, because records are trimmed.
  *
  * A leader keeps more for followers that are behind. Only a snapshot can replace dropped entries,
- * and the log must still have those after the snapshot, or the follower needs another one. This has
- * a limit in bytes, because a dead member would fill the disk. Within the same limit, a server with
- * continuous backups keeps the last minutes, which may not be shipped yet.
+ * and the log must still have those after the snapshot, or the follower needs another one. The kept
+ * part has a limit in bytes, because a dead member would fill the disk. Within the same limit, a
+ * server with continuous backups keeps the last minutes, which may not be shipped yet.
  *
  * Invariant: files are removed only according to a state whose last entry is on this disk. After a
  * crash, the machine may have that old state again.
@@ -21,14 +21,15 @@ import type { LogStore } from '../../storage/log/log-store.js';
 import type { PartDeps } from '../part-deps.js';
 import { freeBytesOf, isDiskShort } from '../reads/read-holds.js';
 
-/** Entries are kept for followers that were heard within this time, milliseconds. A machine that
- * restarts is back by then. */
+/** Entries are kept for followers that were heard within this time, milliseconds. A host that
+ * reboots is back by then. */
 const laggardMillisMax = 5 * 60 * 1000;
 
 /** How often the archive is checked for trimmed records, milliseconds. */
 const sweepMillis = 60_000;
 
-/** The same while the disk is full, milliseconds: writers wait for the space that a trim frees. */
+/** How often the archive is checked for trimmed records while the disk is full, milliseconds. The
+ * interval is short because writers wait for the space that a trim frees. */
 const fullSweepMillis = 2000;
 
 /** How many streams are checked in one turn of the event loop: some hundred microseconds. */
@@ -40,24 +41,27 @@ export interface CompactorDeps
   readonly store: Pick<LogStore, 'rangesUpTo' | 'bytesAfter' | 'compact'>;
   /** The size of the state, bytes. */
   readonly stateBytes: () => number;
-  /** The core's log begins after `base` from now on. */
+  /** Tells the Raft core that its log begins after `base` from now on. */
   readonly taken: (base: LogBase) => void;
-  /** The log was compacted, or its archive was checked. */
+  /** Called after the log was compacted, or its archive was checked for trimmed records. */
   readonly compacted?: () => void;
-  /** The lowest index of the snapshots that are being sent. The log after it is kept while the
-   * disk has room, or they would be sent in vain. Infinity: there are none. */
+  /** The lowest index of the snapshots that are being sent; Infinity if there are none. The log
+   * after that index is kept while the disk has room, or the receivers would need another snapshot
+   * at once. */
   readonly keepAfter: () => Index;
 }
 
 /** How much of the log is kept. */
 export interface CompactorOptions {
-  /** For followers that are behind, bytes; at least the size of the state. */
+  /** The most bytes of log kept for followers that are behind. If the state is larger, its size is
+   * the limit instead. */
   readonly laggardBytesMax: number;
   /** Every server keeps this many entries before its checkpoint, unless they exceed `keptBytes` or
    * its disk is full. */
   readonly keptEntries: number;
   readonly keptBytes: number;
-  /** It also keeps the entries of this time, within `laggardBytesMax`, milliseconds. @default 0 */
+  /** Entries younger than this are kept for continuous backups, within `laggardBytesMax`;
+   * milliseconds. @default 0 */
   readonly keptMillis?: number;
   /** One tick of the core, milliseconds. */
   readonly tickMillis: number;
@@ -67,14 +71,16 @@ export interface CompactorOptions {
 interface Work {
   readonly base: LogBase;
   readonly retainedRanges: RetainedRanges;
-  /** What the machine had applied when it had counted the records; 0: it still counts. */
+  /** The applied index at which the count of retained records ended; 0 while counting, and Infinity
+   * once the log was told to compact. */
   countedIndex: Index;
 }
 
 export class Compactor {
   readonly #options: CompactorOptions;
   readonly #deps: CompactorDeps;
-  /** Possible bases of the log, rising: the present one, then checkpoints. */
+  /** The entries up to which the log could be compacted, by rising index: the log's present base,
+   * then the checkpoints since. */
   #bases: LogBase[];
   /** When each checkpoint was written, monotonic milliseconds. */
   readonly #writtenAt = new WeakMap<LogBase, number>();
@@ -83,7 +89,7 @@ export class Compactor {
   #work: Work | null = null;
   #isStopped = false;
 
-  /** @param base of the log as it was opened. */
+  /** @param base the entry before the log's first entry, when the log was opened. */
   constructor(options: CompactorOptions, base: LogBase, deps: CompactorDeps) {
     this.#options = options;
     this.#deps = deps;
@@ -91,7 +97,8 @@ export class Compactor {
     this.#sweptAt = deps.clock.monotonicMillis();
   }
 
-  /** The store has a checkpoint at this entry. */
+  /** Records that the store has a checkpoint at this entry, so that the log may be compacted up to
+   * it. */
   checkpointed(base: LogBase): void {
     if (base.index <= (this.#bases.at(-1) as LogBase).index) return;
     this.#bases.push(base);
@@ -99,7 +106,8 @@ export class Compactor {
     this.#hasNewBase = true;
   }
 
-  /** Once a tick. */
+  /** Begins a compaction if one is due, or continues the compaction in progress. Call it once a
+   * tick. */
   ticked(): void {
     if (this.#work !== null) return this.#compactIfDurable(this.#work);
     const { clock, isHeld, hasSpace } = this.#deps;
@@ -109,7 +117,9 @@ export class Compactor {
     if (this.#hasNewBase || now - this.#sweptAt >= pauseMillis) this.#begin(now);
   }
 
-  /** Begins nothing more. What the log is doing ends by itself. */
+  /**
+   * Begins no more compactions. A compaction that the log is already carrying out ends by itself.
+   */
   stop(): void {
     this.#isStopped = true;
   }
@@ -128,7 +138,8 @@ export class Compactor {
   #count(work: Work): void {
     if (this.#isStopped) return;
     if (this.#deps.isHeld()) {
-      // A backup has begun. It needs records that may be trimmed before they are counted.
+      // A backup has begun, so this compaction is put off. Otherwise it could drop records that the
+      // backup needs and that are trimmed before they are counted.
       this.#work = null;
       this.#hasNewBase = true;
       return;
@@ -138,13 +149,16 @@ export class Compactor {
     else this.#deps.clock.afterTurn(() => this.#count(work));
   }
 
-  /** Compacts the log once this server's disk has all that the machine had applied. */
+  /**
+   * Compacts the log, but only once all entries that were applied when the records were counted are
+   * on this server's disk.
+   */
   #compactIfDurable(work: Work): void {
     const { core, store, log } = this.#deps;
     const { base, retainedRanges, countedIndex } = work;
     if (countedIndex === 0 || core.status().persisted < countedIndex) return;
     assert(base.index <= countedIndex, 'the log drops only applied entries');
-    // Called only once: the log reports when it has finished.
+    // Infinity keeps later ticks from starting the same compaction again while the log works on it.
     work.countedIndex = Number.POSITIVE_INFINITY;
     const [before] = this.#bases as [LogBase];
     const isFurther = base.index > before.index;
@@ -160,7 +174,8 @@ export class Compactor {
     });
   }
 
-  /** The furthest base that leaves the followers what they need, within the limit. */
+  /** Chooses the newest checkpoint up to which the log can be compacted while it keeps what
+   * followers and backups need, within the limit in bytes. */
   #choose(): LogBase {
     const { store, stateBytes, hasSpace } = this.#deps;
     const { keptEntries, keptBytes } = this.#options;
@@ -179,7 +194,8 @@ export class Compactor {
     return chosen;
   }
 
-  /** Followers that receive a snapshot will need the entries after this one. */
+  /** The index after which followers that receive a snapshot will need the log; Infinity if there
+   * are none, or if the disk cannot hold that much. */
   #snapshotsNeedAfter(): Index {
     const { keepAfter, store } = this.#deps;
     const index = keepAfter();
@@ -187,7 +203,10 @@ export class Compactor {
     return isShort ? Number.POSITIVE_INFINITY : index;
   }
 
-  /** Continuous backups may need the entries after this one. */
+  /**
+   * The index after which continuous backups may still need the log; Infinity if they need nothing,
+   * or if the disk is full.
+   */
   #unshippedAfter(): Index {
     const { clock, hasSpace } = this.#deps;
     const since = clock.monotonicMillis() - (this.#options.keptMillis ?? 0);
@@ -195,15 +214,18 @@ export class Compactor {
     return young !== undefined && hasSpace() ? young.index - 1 : Number.POSITIVE_INFINITY;
   }
 
-  /** Followers need the entries after this one, as far as this server leads and knows. */
+  /** The index after which recently heard followers need the log; Infinity if this server does not
+   * lead. */
   #neededAfter(): Index {
     const { progress, ticksLeading } = this.#deps.core.status();
     const ticksMax = laggardMillisMax / this.#options.tickMillis;
     let needed = Number.POSITIVE_INFINITY;
     for (const { state, match, ticksSinceContact } of progress.values()) {
-      // It continues where its snapshot ends.
+      // A follower that receives a snapshot continues where the snapshot ends, so its old `match`
+      // must not hold back compaction.
       if (state === 'snapshot') continue;
-      // A follower that was not heard in this term may have been heard just before it.
+      // A new leader keeps the log for followers that it has not heard yet, because they may have
+      // been alive just before its term.
       if (Math.min(ticksSinceContact, ticksLeading) <= ticksMax) needed = Math.min(needed, match);
     }
     return needed;

@@ -1,8 +1,9 @@
 /**
- * Moves the kept records out of sparse files of the archive, so that disk space follows them
- * (docs/adr/0012). A round measures the files, copies the entries with records of a few of them
- * (cleaning-plan.ts) into a new one, and replaces them by it. Rounds begin after compactions of the
- * log, and follow each other until nothing is left to do.
+ * Copies the retained stream records out of sparse archived log segments, so that trimmed records
+ * free their disk space (docs/adr/0012). A round measures the files, copies the entries with
+ * records of a few files (cleaning-plan.ts) into a new file, and replaces the old files by the new
+ * one. Rounds begin after compactions of the log, and follow each other until nothing is left to
+ * do.
  *
  * Invariants: as in compactor.ts, records are dropped only according to a state whose last entry is
  * on this disk, and that is older than every backup in progress. A file with a record that cannot
@@ -33,15 +34,17 @@ import { type MeasuredFile, planCleaning } from './cleaning-plan.js';
 /** Bytes that are read and written at a time. */
 const sliceBytes = 1024 * 1024;
 
-/** Most bytes written in a millisecond, 32 MiB/s. That frees at least as many. */
+/** The cleaner's rate limit in bytes per millisecond, about 32 MiB/s. Cleaning frees at least as
+ * many bytes as it writes. */
 const bytesPerMilli = 32 * 1024;
 
-/** After a round without work, the cleaner rests this long, milliseconds, and at least so many
- * times as long as the round took. */
+/** After a round that found nothing to clean, the cleaner rests for at least `restMillisMin`, and
+ * for at least `restFactor` times as long as the round took. */
 const restMillisMin = 1000;
 const restFactor = 20;
 
-/** How often the cleaner checks whether its state is on disk, milliseconds. */
+/** How often the cleaner checks whether the log is durable up to the state that it cleans by,
+ * milliseconds. */
 const durableCheckMillis = 50;
 
 /** How long a file is left alone after its copy has failed, milliseconds. */
@@ -54,12 +57,12 @@ export interface SegmentCleanerDeps
   readonly machine: Pick<Machine, 'retainedRecords'>;
   readonly core: { status(): { readonly persisted: Index } };
   readonly store: Pick<LogStore, 'readRecords' | 'archive'>;
-  /** An entry with records is damaged. */
+  /** Called when a log entry that holds records turns out to be damaged. */
   readonly damageMet: (index: Index, error: DiskError) => void;
 }
 
 interface Source extends ArchiveFile, MeasuredFile {
-  /** From `RetainedRecords.measure`. */
+  /** The estimated bytes of the file's retained records, from `RetainedRecords.measure`. */
   readonly measuredBytes: number;
 }
 
@@ -73,20 +76,22 @@ interface Job {
   reader: RetainedEntryReader;
 }
 
-/** Cleans the archive of one log. */
+/** Frees the space of trimmed records in the archived segments of one log. */
 export class SegmentCleaner {
   readonly #deps: SegmentCleanerDeps;
-  /** When files may be tried again, by segment id; monotonic milliseconds. */
+  /** When files whose copy failed may be tried again, by segment id; monotonic milliseconds. */
   readonly #retryAt = new Map<number, number>();
   #timer: Timer | null = null;
-  /** The records of the round in progress. */
+  /**
+   * A frozen view of the records that the current round of cleaning must keep; null between rounds.
+   */
   #retained: RetainedRecords | null = null;
-  /** Its reader, while that waits for the disk. */
+  /** The reader of the copy in progress, while it waits for the disk; otherwise null. */
   #reading: RetainedEntryReader | null = null;
-  /** A round is in progress, or the rest after it. */
+  /** True during a round of cleaning, and during the rest after the round. */
   #isBusy = false;
   #isRoundDue = false;
-  /** A copy found no space, and none has succeeded since. */
+  /** True if a copy has failed for lack of disk space, and no copy has succeeded since. */
   #lacksSpace = false;
   #isStopped = false;
 
@@ -94,13 +99,14 @@ export class SegmentCleaner {
     this.#deps = deps;
   }
 
-  /** The archive may have changed, or records in it were trimmed. */
+  /** Requests a round of cleaning, because the archive may have changed or records in it were
+   * trimmed. */
   wake(): void {
     this.#isRoundDue = true;
     if (!this.#isBusy) this.#round();
   }
 
-  /** Begins nothing more. The next opening of the log deletes an unfinished copy. */
+  /** Stops cleaning. The next opening of the log deletes an unfinished copy. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -143,14 +149,17 @@ export class SegmentCleaner {
     }
     const sources = files.map((file, at): Source => {
       const measuredBytes = measured[at] as number;
-      // A file that the cleaner wrote was full then, even if the estimate was too low.
+      // A file that the cleaner wrote is compared with the estimate from that time, and not with
+      // its length. Otherwise too low an estimate would make the same file be copied again and
+      // again.
       const share = Math.min(1, measuredBytes / (file.recordBytes ?? file.bytes));
       const isExcluded = file.bytes === 0 || this.#retryAt.has(file.segmentId);
       const liveBytes = isExcluded ? Number.POSITIVE_INFINITY : share * file.bytes;
       return { ...file, measuredBytes, liveBytes };
     });
     const isDiskFull = this.#isDiskFull;
-    // The log must keep free space, and at least half of its reserve.
+    // The log needs space for its own writes, so a copy may take only half of the free space, or
+    // on a full disk half of the log's reserve.
     const bytesMax = (isDiskFull ? segmentBytes : freeBytes) / 2;
     return planCleaning(sources, { segmentBytes, bytesMax, isDiskFull });
   }
@@ -204,7 +213,8 @@ export class SegmentCleaner {
     });
   }
 
-  /** The copy is longer than expected, so the files after that of `index` stay. */
+  /** Ends a copy that has grown longer than expected with the file that contains `index`. The later
+   * files stay as they are. */
   #endWithFileOf(job: Job, index: Index): void {
     const sources = job.sources.filter(({ first }) => first <= index);
     if (sources.length === job.sources.length) return;
@@ -230,13 +240,15 @@ export class SegmentCleaner {
     copy.abandon(() => this.#giveUp(affected, error));
   }
 
-  /** Without space, the cleaner tries a single file, and then the same in the log's reserve. */
+  /** Handles a failed write of a copy. If space was lacking, the cleaner tries again with a single
+   * file, and after that with the space that the log has reserved. */
   #writeFailed({ sources, isDiskFull }: Job, error: DiskError): void {
     if (!isOutOfSpace(error)) return this.#giveUp(sources, error);
     this.#lacksSpace = true;
     if (!isDiskFull) return this.#round();
     this.#deps.store.archive.releaseReserve((wasThere) => {
-      // Without a reserve, a try costs little, and others may free space at any time.
+      // If there was no reserve to release, the cleaner keeps trying after a rest: an attempt costs
+      // little, and other programs may free space at any time.
       if (wasThere) this.#round();
       else this.#rest(0);
     });

@@ -1,7 +1,7 @@
 /**
- * Applies committed entries to the machine, in order, each once. It works in slices and lets the
- * event loop run between them, so that neither a long log (after a restart, on a new learner) nor
- * a long command delays heartbeats.
+ * Applies committed entries to the state machine, in order, each once. It works in time slices and
+ * lets the event loop run between the slices, so that neither a long log (after a restart, on a new
+ * learner) nor a long command delays heartbeats.
  *
  * Invariant: `machine.appliedIndex` never passes the commit index, and grows by exactly one per
  * entry. An entry that cannot be decoded stops the server: skipping it would make this replica's
@@ -20,7 +20,7 @@ import { StateRowError } from '../../state/snapshots/state-rows.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { PartDeps } from '../part-deps.js';
 
-/** How long a slice may block the event loop, milliseconds. */
+/** How long applying entries may block the event loop at a time, milliseconds. */
 const sliceMillisMax = 8;
 
 /** The most entries that are taken from memory at once. */
@@ -31,9 +31,11 @@ const readBytesMax = 1024 * 1024;
 
 /** Receives each applied entry. */
 export interface AppliedListener {
-  /** `reply` is null for entries that are not commands. */
+  /** Called for each applied entry. `reply` is null for entries that are not commands. */
   applied(entry: Entry, reply: Reply | null): void;
-  /** A slice has ended: all entries up to `index` are applied. */
+  /**
+   * Called at the end of each time slice of applying, when all entries up to `index` are applied.
+   */
   sliceEnded(index: Index): void;
   fatal(reason: string): void;
 }
@@ -42,12 +44,13 @@ export interface ApplierDeps extends PartDeps<'clock'> {
   readonly machine: Machine;
   readonly core: Pick<RaftCore, 'entriesInMemory'>;
   readonly store: Pick<LogStore, 'read'>;
-  /** The newest machine version that this program supports. */
+  /** The newest version of the state machine that this program supports. */
   readonly newestVersion: number;
   readonly listener: AppliedListener;
-  /** False while too many rows are not written: it then pauses until `wake`. @default true */
+  /** False while too many changed rows wait for a checkpoint. The applier then pauses until `wake`
+   * is called. @default true */
   readonly hasRoom?: () => boolean;
-  /** @default nothing is measured */
+  /** Receives the time spent applying, for metrics and traces. @default nothing is measured */
   readonly meters?: Meters | undefined;
 }
 
@@ -58,7 +61,8 @@ export class Applier {
   /** Committed entries, and the position of the first one that is not applied. */
   #entries: readonly Entry[] = [];
   #next = 0;
-  /** The steps that prepare this entry, if it is a long command; else null. */
+  /** The remaining steps that prepare the next entry, if that entry is a command too long for one
+   * time slice; otherwise null. */
   #steps: Iterator<void> | null = null;
   #busy = false;
   #stopped = false;
@@ -76,17 +80,18 @@ export class Applier {
     return this.#steps === null;
   }
 
-  /** Whether it continues in a later turn, because it has more work than fits into one. */
+  /** Whether the applier has more work than fits into one turn of the event loop, and will continue
+   * in a later turn. */
   get isBusy(): boolean {
     return this.#busy;
   }
 
-  /** Continues after a pause for lack of room. */
+  /** Continues applying after a pause that `hasRoom` caused. */
   wake(): void {
     if (!this.#busy) this.#slice();
   }
 
-  /** Everything up to `index` is committed. */
+  /** Applies the entries up to `index`, the new commit index, now or in later time slices. */
   applyUpTo(index: Index): void {
     assert(index >= this.#target, 'the commit index never falls');
     this.#target = index;
@@ -121,7 +126,8 @@ export class Applier {
     this.#slice();
   }
 
-  /** Gets the next entries. @returns false if they are read from disk, which resumes the work */
+  /** Gets the next committed entries.
+   * @returns false if they must be read from disk; applying then resumes when that read ends */
   #fetch(): boolean {
     const { machine, core, store, listener } = this.#deps;
     const first = machine.appliedIndex + 1;
@@ -181,7 +187,8 @@ export class Applier {
     }
   }
 
-  /** This program may not support the commands that follow a newer version. */
+  /** Throws if the log activates a version of the state machine that is newer than this program,
+   * which could not apply the commands that follow. */
   #checkVersion(version: number): void {
     const { newestVersion } = this.#deps;
     if (version <= newestVersion) return;

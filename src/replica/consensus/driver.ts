@@ -28,16 +28,18 @@ import type { LogStore } from '../../storage/log/log-store.js';
 import type { Peers } from '../links/peers.js';
 
 /**
- * The most messages that wait for the disk. A full disk can block them for hours while the core
- * still answers others. The oldest are dropped then: nobody waits for them any more.
+ * The most outgoing messages that wait for a disk write. A full disk can block writes for hours
+ * while the core keeps producing replies. Beyond the limit the oldest messages are dropped, because
+ * nobody waits for them any more.
  */
 const waitingMax = 4096;
 
-/** A server is idle after so many ticks with nothing but heartbeats. It then sleeps through the
- * ticks that have no work (docs/adr/0006). */
+/** A server counts as idle after this number of ticks with nothing but heartbeats. An idle server
+ * sleeps through the ticks that have no work (docs/adr/0006). */
 const busyTicks = 20;
 
-/** The longest sleep, milliseconds. `TimeCounter` takes a second for a pause of the process. */
+/** The longest sleep of an idle server, milliseconds. It must stay below a second, because
+ * `TimeCounter` takes a longer gap for a pause of the process. */
 const sleepMillisMax = 500;
 
 /** A request that the core rejected. */
@@ -46,7 +48,8 @@ export type RejectedRequest = Extract<Effect, { type: 'rejected' }>;
 /** An event of the core that is worth a log line. */
 type CoreNote = Extract<Effect, { type: 'note' }>;
 
-/** Receives the core's effects, always within a turn of the driver, never within a call to it. */
+/** Receives the Raft core's effects. The driver never calls these methods from within a call that
+ * passes input to it. */
 export interface DriverEvents {
   applyUpTo(index: Index): void;
   answerRead(ref: number, index: Index): void;
@@ -56,13 +59,14 @@ export interface DriverEvents {
   roleChanged(role: Role, term: Term, leader: MemberId): void;
   sendSnapshot(to: MemberId): void;
   note(note: CoreNote): void;
-  /** Once a tick, after the core has handled it. On an idle server, once a heartbeat. */
+  /** Called once a tick, after the core has handled the tick. On an idle server, called only about
+   * once a heartbeat. */
   ticked(): void;
   /** Whether clients of this server wait for changes. */
   hasListeners(): boolean;
   /** Sends a message to a member; false when there is no link to it now. */
   send(message: Message): boolean;
-  /** The log is damaged, or an invariant is broken: the process must end. */
+  /** Called when the log is damaged, or an invariant is broken: the process must end. */
   fatal(reason: string): void;
 }
 
@@ -74,12 +78,13 @@ export interface DriverDeps {
   readonly tracer?: Tracer | undefined;
 }
 
-/** Runs one core over one log. */
+/** Runs one Raft core: feeds it input and ticks, writes its entries to the log, and sends its
+ * messages. */
 export class Driver {
   /** The newest term that is on disk. */
   durableTerm: Term;
   /** Whether proposals wait until the entries before them are committed, or for the next tick, and
-   * first go only to a quorum. More of them then share a message and a write to the disk
+   * first go only to a quorum. More proposals then share a message and a write to the disk
    * (docs/adr/0006). */
   isThrifty = false;
   readonly #deps: DriverDeps;
@@ -87,21 +92,22 @@ export class Driver {
   #inputs: Input[] = [];
   #messages: Message[] = [];
   #proposals: Proposal[] = [];
-  /** What the core was last told. */
+  /** Whether clients of this server wait for changes, as last reported to the core. */
   #hasListeners = false;
   #scheduled = false;
   #stopped = false;
-  /** Number of writes started, and how many of them are durable. */
+  /** The number of log writes started, and how many of those writes are durable. */
   #issued = 0;
   #durable = 0;
   /** Messages that wait until write number `need` is durable, by rising `need`. */
   readonly #waiting: { readonly need: number; readonly message: Message }[] = [];
-  /** How many waiting messages were dropped. */
+  /** How many messages were dropped because too many waited for the disk. */
   #overflows = 0;
   #tickTimer: Timer | null = null;
-  /** Ticks since the last input that was no heartbeat, and no reply to one. */
+  /** Ticks since the last input other than a heartbeat or a heartbeat reply. */
   #quietTicks = 0;
-  /** While the timer is set for several ticks: the time of the last one, and their number. */
+  /** Set while an idle server sleeps through several ticks: the monotonic time of the last tick
+   * before the sleep, and the length of the sleep in ticks. */
   #sleep: { readonly sinceMillis: number; readonly ticks: number } | null = null;
 
   constructor(tickMillis: number, deps: DriverDeps) {
@@ -117,7 +123,8 @@ export class Driver {
     return { name: 'disk-promises', unit: 'items', used, limit: waitingMax, overflows };
   }
 
-  /** Starts the core and its ticks. @param isBootstrapped see `RaftCore.start`. */
+  /** Starts the core and its ticks.
+   * @param isBootstrapped true if the cluster was just created, so that voters campaign at once */
   start(isBootstrapped = false): void {
     this.#guarded(() => this.#perform(this.#deps.core.start(isBootstrapped)));
     this.#scheduleTick();
@@ -144,7 +151,8 @@ export class Driver {
     this.input({ type: 'change', timeMillis: this.#deps.clock.wallMillis(), ...request });
   }
 
-  /** Passes any other input to the core, in the next turn. */
+  /** Passes any input other than a tick, message or proposal to the core, in the next turn of the
+   * event loop. */
   input(input: Exclude<Input, { type: 'tick' | 'message' | 'propose' }>): void {
     this.#inputs.push(input);
     this.#wake();
@@ -175,12 +183,15 @@ export class Driver {
 
   #ticksToSleep(): number {
     const { core } = this.#deps;
-    // Single ticks are late on a busy thread. Over a whole pause that adds up to an election.
+    // An idle leader sleeps through its announced heartbeat pause with a single timer. Timers for
+    // single ticks each fire late on a busy thread, and the sum of these delays would cause an
+    // election.
     if (this.#quietTicks < busyTicks && !core.isPausing) return 1;
     return Math.min(core.idleTicks, Math.floor(sleepMillisMax / this.#tickMillis) || 1);
   }
 
-  /** Sets the timer again. @param sinceMillis the time of the last tick */
+  /** Restarts the tick timer, for the next tick or for a sleep of several ticks.
+   * @param sinceMillis the monotonic time of the last tick */
   #planTick(sinceMillis: number): void {
     if (this.#stopped) return;
     const ticks = this.#ticksToSleep();
@@ -190,8 +201,11 @@ export class Driver {
     this.#scheduleTick(Math.max(0, dueMillis - this.#deps.clock.monotonicMillis()));
   }
 
-  /** Gives the core the ticks that have passed. The last tick of a sleep has work, so it is left to
-   * the timer. @returns their number */
+  /**
+   * Ends an idle sleep, and gives the core the ticks that have passed. The last tick of a sleep has
+   * work, so it is left to the timer.
+   * @returns the number of ticks given
+   */
   #endSleep(sleptMillis: number): number {
     const ticksMax = (this.#sleep?.ticks ?? 1) - 1;
     const ticks = Math.min(ticksMax, Math.floor(sleptMillis / this.#tickMillis));
@@ -200,13 +214,14 @@ export class Driver {
     return ticks;
   }
 
-  /** Handles input that has arrived during a sleep. */
+  /** Handles input that has arrived while the idle server slept through its ticks. */
   #interruptSleep(sinceMillis: number): void {
     const nowMillis = this.#deps.clock.monotonicMillis();
     const ticks = this.#endSleep(nowMillis - sinceMillis);
     this.#turn();
     if (ticks > 0 && !this.#stopped) this.#guarded(() => this.#deps.events.ticked());
-    // After a pause of this process, the ticks beyond the sleep are not made up for.
+    // If the process was paused for longer than the sleep, the extra ticks are dropped. A burst of
+    // ticks could expire the election timer.
     this.#planTick(Math.max(sinceMillis + ticks * this.#tickMillis, nowMillis - this.#tickMillis));
   }
 
@@ -220,8 +235,10 @@ export class Driver {
     });
   }
 
-  /** Steps the core with all input that has arrived. Input that the effects cause waits for the
-   * next turn, so that sockets and timers run in between. */
+  /**
+   * Steps the core with all input that has arrived. Input that the effects cause waits for the next
+   * turn of the event loop, so that sockets and timers run in between.
+   */
   #turn(): void {
     if (this.#stopped) return;
     const messages = this.#messages;
@@ -259,7 +276,8 @@ export class Driver {
     this.#guarded(() => this.#perform(this.#deps.core.step(input)));
   }
 
-  /** Ends the process when an invariant is broken: no state can be trusted then. */
+  /** Runs `work`, and ends the process if it throws: after a broken invariant no state can be
+   * trusted. */
   #guarded(work: () => void): void {
     try {
       work();
@@ -356,14 +374,15 @@ export class Driver {
 
 /**
  * Numbers the requests of this process: proposals, reads, changes, forwarded requests. All share
- * one counter, so no answer can match another request. It starts at a random number, so a late
- * answer to an earlier run matches none of this run.
+ * one counter, so no answer can match another request. The counter starts at a random number, so a
+ * late answer to a request from before a restart matches no new request.
  */
 export class Refs {
   #next: number;
 
   constructor(rng: Rng) {
-    // 2³² possible starts, 2¹⁶ apart. The largest is 2⁴⁸, an exact integer like its successors.
+    // There are 2³² possible starts, 2¹⁶ apart. The largest is 2⁴⁸, so the counter stays a safe
+    // integer.
     this.#next = 1 + rng.uint32() * 0x1_0000;
   }
 

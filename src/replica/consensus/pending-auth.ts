@@ -1,10 +1,11 @@
 /**
- * Finds out whether the log of a member has newer permissions than its machine. A member begins at
- * a snapshot, and applies later entries only when a leader says that they are committed. It may
- * have enforced them in an earlier run. Source: docs/adr/0028.
+ * Finds out whether the log of a member has newer permissions than its state machine. A member
+ * starts from a checkpoint, and applies later entries only when a leader says that they are
+ * committed. The member may already have enforced the newer permissions before it restarted.
+ * Source: docs/adr/0028.
  *
- * Invariant: `isPending` is true until the machine has passed each such entry that was in the log
- * at the start, and while that is not known yet.
+ * Invariant: `isPending` is true until the machine has passed each change of permissions that was
+ * in the log at the start, and while that is not known yet.
  */
 
 import type { Entry, Index } from '../../raft/types.js';
@@ -21,17 +22,20 @@ export interface PendingAuthDeps {
   readonly recovered: Pick<RecoveredLog, 'lastIndex' | 'tail'>;
 }
 
-/** Searches the entries of one member's log that are not applied at its start. */
+/** Searches the entries that a member has not applied at its start for changes of permissions. */
 export class PendingAuth {
   readonly #deps: PendingAuthDeps;
-  /** While authentication is off, no change matters but the one that turns it on. */
+  /** Whether authentication was on at the start. While it is off, the only change that matters is
+   * the one that turns it on. */
   readonly #wasOn: boolean;
-  /** The last entry that was found, and the last one that is still to be searched. */
+  /** The index of the last change of permissions found so far, and of the last entry that is still
+   * to be searched (0: none). */
   #foundIndex: Index;
   #unreadIndex: Index;
   #isStopped = false;
 
-  /** @param joinIndex the entry that added this member. A log that lacks it may lack anything. */
+  /** @param joinIndex the entry that added this member. A log that ends before that entry may lack
+   * any change of permissions. */
   constructor(joinIndex: Index, deps: PendingAuthDeps) {
     const { lastIndex, tail } = deps.recovered;
     this.#deps = deps;
@@ -54,7 +58,8 @@ export class PendingAuth {
     if (first > this.#unreadIndex) this.#unreadIndex = 0;
     if (!this.isPending || this.#unreadIndex <= this.#foundIndex) return;
     this.#deps.store.read(first, this.#unreadIndex, readBytesMax, (error, entries) => {
-      // The applier reports damage. Without entries, a leader has replaced them.
+      // A read error needs no handling here, because the applier will meet and report the damage.
+      // An empty result means that a leader has replaced the entries.
       if (this.#isStopped || error !== null || entries.length === 0) return;
       this.#search(entries);
       this.#readFrom(first + entries.length);

@@ -1,10 +1,10 @@
 /**
  * Read barriers: a linearizable read waits until this server has applied everything that was
- * committed when the read arrived. All reads of one turn share one read index, and so one round of
- * heartbeats (Raft thesis 6.4).
+ * committed when the read arrived. All reads of one turn of the event loop share one read index,
+ * and so one round of heartbeats (Raft thesis 6.4).
  *
  * Invariant: a barrier opens only by a read index that the core was asked for after the barrier was
- * requested. References are never reused.
+ * requested. The numbers of these requests are never reused.
  */
 
 import { assert } from '../../base/assert.js';
@@ -16,8 +16,8 @@ import type { PartDeps } from '../part-deps.js';
 import type { RejectedRequest } from './driver.js';
 
 /** How long a read waits for an entry whose effect its caller has seen on another server,
- * milliseconds. A follower in contact with its leader applies it much sooner. One without contact
- * should send the client to another server. */
+ * milliseconds. A follower in contact with its leader applies the entry much sooner. A follower
+ * without contact should send the client to another server. */
 const behindMillisMax = 500;
 
 export interface ReadsDeps extends PartDeps<'clock' | 'refs' | 'driver'> {
@@ -38,7 +38,8 @@ interface Waiting {
   readonly deadline: number;
 }
 
-/** Reads that share a read index, and when the core was asked for it. */
+/** Reads that share a read index, and when the core was asked for that index (monotonic
+ * milliseconds). */
 interface Asked {
   readonly waiting: Waiting[];
   readonly askedAt: number;
@@ -53,14 +54,15 @@ interface Applying extends Asked {
 export class Reads {
   readonly #deps: ReadsDeps;
   #appliedIndex: Index;
-  /** Requested in this turn. They share one read index. */
+  /** Reads requested in this turn of the event loop, which will share one read index. */
   #gathering: Waiting[] = [];
-  /** Reads that wait for a read index, by reference. */
+  /** Reads that wait for a read index, by the number of the request to the core. */
   readonly #asked = new Map<number, Asked>();
-  /** Reads that the core has rejected. They wait for the next tick. */
+  /** Reads that the core has rejected, as when there is no leader. The next tick retries them. */
   #rejected: Waiting[] = [];
   #applying: Applying[] = [];
-  /** Everything committed at this time is applied here; monotonic milliseconds. */
+  /** The latest time for which this server is known to have applied everything then committed;
+   * monotonic milliseconds. */
   #freshAt = Number.NEGATIVE_INFINITY;
   /** Set when stopped: the error for all later reads. */
   #stopped: ErrorInfo | null = null;
@@ -70,7 +72,8 @@ export class Reads {
     this.#appliedIndex = appliedIndex;
   }
 
-  /** Whether a barrier has opened. Before that, the state may be from long before the start. */
+  /** Whether any linearizable read has succeeded since the start. Before that, the state may be
+   * arbitrarily old. */
   get hasBeenCurrent(): boolean {
     return this.#freshAt > Number.NEGATIVE_INFINITY;
   }
@@ -82,7 +85,7 @@ export class Reads {
   }
 
   /** Calls `opened` when entry `index` is applied here. The caller has seen the entry's effect
-   * elsewhere, so it is committed. */
+   * elsewhere, so the entry is committed. */
   whenApplied(index: Index, opened: BarrierOpened): void {
     if (this.#stopped !== null) return opened(this.#stopped);
     if (index <= this.#appliedIndex) return opened(null);
@@ -93,9 +96,9 @@ export class Reads {
   }
 
   /**
-   * Calls `opened` when everything that was committed `maxStalenessMillis` ago is applied here.
-   * That needs no new barrier if one that was requested since then has opened. Time is measured by
-   * this server's monotonic clock, which also counts pauses of the process.
+   * Calls `opened` when everything that was committed `maxStalenessMillis` ago is applied here. No
+   * new read index is needed if a read index requested within that time is already applied. Time is
+   * measured by this server's monotonic clock, which also counts pauses of the process.
    */
   within(maxStalenessMillis: number, opened: BarrierOpened): void {
     const isFresh = this.#deps.clock.monotonicMillis() - this.#freshAt < maxStalenessMillis;
@@ -131,7 +134,8 @@ export class Reads {
     else this.#applying.push({ index, askedAt, waiting });
   }
 
-  /** The core rejected the read. It is asked again at the next tick, until the read's deadline. */
+  /** Handles the core's rejection of a read-index request. The reads are retried at each tick until
+   * their deadline. Returns false if the request was not for reads. */
   rejected(request: RejectedRequest): boolean {
     const asked = this.#asked.get(request.ref);
     if (asked === undefined) return false;
@@ -150,7 +154,8 @@ export class Reads {
     for (const group of ready) this.#reached(group);
   }
 
-  /** Once a tick: repeats rejected reads and ends expired ones. The core repeats lost messages. */
+  /** Retries rejected reads and fails expired reads. Call it once a tick. The core itself repeats
+   * lost messages. */
   ticked(): void {
     const now = this.#deps.clock.monotonicMillis();
     for (const [ref, { waiting, askedAt }] of this.#asked) {
@@ -171,8 +176,9 @@ export class Reads {
 
   // ---- internals ----
 
-  /** Other servers may be behind too, but the leader has just confirmed the read index. Stale reads
-   * have none and stay away from the leader (docs/adr/0024). */
+  /** The BEHIND error for reads that timed out while this server caught up. For a linearizable read
+   * the error names the leader, which has just confirmed the read index; other servers may be
+   * behind too. Stale reads are not sent to the leader (docs/adr/0024). */
   #behind({ askedAt }: Applying): ErrorInfo {
     const leader = Number.isFinite(askedAt) ? this.#deps.otherLeader() : undefined;
     return leader === undefined ? behind : { ...behind, leader };
@@ -188,7 +194,8 @@ export class Reads {
   #gather(waiting: Waiting): void {
     this.#gathering.push(waiting);
     if (this.#gathering.length > 1) return;
-    // This runs before the core's turn, because these reads have not woken the driver yet.
+    // The request waits until the end of this turn of the event loop, so that all reads of the turn
+    // share one read index.
     this.#deps.clock.afterTurn(() => this.#ask());
   }
 
@@ -205,7 +212,8 @@ export class Reads {
   }
 }
 
-/** Not DISK_FAILED: clients would take that for the disk of the leader, and stay here. */
+/** The error for reads while this server's full disk keeps it from catching up. With the code
+ * DISK_FAILED, clients would blame the leader's disk and stay at this server. */
 const outOfReach: ErrorInfo = {
   code: 'BEHIND',
   message:
@@ -218,13 +226,16 @@ const behind: ErrorInfo = {
   message: 'this server has not applied the latest writes yet: ask another one',
 };
 
-/** Empties the list on the way: thousands of callbacks may each keep the reply that they build. */
+/**
+ * Calls back all waiting reads. Each read leaves the list first, because thousands of callbacks may
+ * each keep the reply that they build in memory.
+ */
 function open(waiting: Waiting[], error: ErrorInfo | null): void {
   waiting.reverse();
   while (waiting.length > 0) waiting.pop()?.opened(error);
 }
 
-/** Ends expired reads with an error. Returns the others. */
+/** Fails the reads whose deadline has passed. Returns the remaining reads. */
 function dropExpired(waiting: Waiting[], now: number, error: () => ErrorInfo): Waiting[] {
   if (waiting.every((one) => one.deadline > now)) return waiting;
   const expired = waiting.filter((one) => one.deadline <= now);

@@ -23,16 +23,16 @@ import type { DiskError, Done } from '../../storage/disk/disk.js';
 import type { RecoveredLog } from '../../storage/log/log-store.js';
 import type { SnapshotSink, SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 
-/** Rows that are loaded gather up to this size before they are written, bytes. A batch is in memory
- * three times while it is written, and the next one gathers meanwhile. That also happens in a
- * backup's process beside a server. */
+/** Loaded rows are collected up to this size before they are written, bytes. The size is small
+ * because a batch is in memory three times while it is written, the next batch grows meanwhile, and
+ * a backup process may do the same beside a running server. */
 const batchBytes = 2 * 1024 * 1024;
 
 /** The log that a snapshot must fit. */
 export interface SnapshotContext {
   readonly clusterId: string;
   readonly recovered: Pick<RecoveredLog, 'base' | 'lastIndex' | 'termRuns' | 'configurations'>;
-  /** The newest machine version that this program supports. */
+  /** The newest version of the state machine that this program supports. */
   readonly newestVersion: number;
 }
 
@@ -47,7 +47,8 @@ export interface RestoreInput extends SnapshotContext {
   readonly moved?: (index: Index, bytes: number) => void;
 }
 
-/** Errors: DAMAGED, NEWER_FORMAT, or those of the disk or the store. */
+/** Receives the restored state machine, or an error: DAMAGED, NEWER_FORMAT, or an error of the disk
+ * or the store. */
 type RestoreDone = (error: DiskError | null, machine: Machine | null) => void;
 
 /** Restores the snapshot on which the log begins. */
@@ -78,8 +79,9 @@ export function restoreMachine(input: RestoreInput, done: RestoreDone): void {
   });
 }
 
-/** Builds a machine from a snapshot's chunks. @param restored called after the last chunk
- * @param store an empty one, which receives the rows. @default they stay in memory */
+/** Builds a state machine from a snapshot's chunks.
+ * @param restored called after the last chunk
+ * @param store an empty store, which receives the rows. @default the rows stay in memory */
 export function machineSink(
   header: SnapshotHeader,
   restored: (machine: Machine) => void,
@@ -94,8 +96,8 @@ export function machineSink(
   };
 }
 
-/** Writes runs of rows in batches. The store does that in a thread of its own, so the next batch is
- * read meanwhile. An error is reported by the next call of `drain`. */
+/** Writes packed runs of rows to the store in batches. The store writes in a thread of its own, so
+ * the next batch is read meanwhile. A write error is reported by the next call of `drain`. */
 class RunWriter {
   readonly #store: Store;
   readonly #runs: Uint8Array[] = [];
@@ -109,7 +111,10 @@ class RunWriter {
 
   readonly add = (run: Uint8Array): void => void this.#runs.push(run);
 
-  /** See `SnapshotSink.drain`. */
+  /**
+   * Writes the collected rows once they fill a batch, or all of them if `isLast`. Calls `done` when
+   * the next chunk of the snapshot may be read.
+   */
   readonly drain = (done: Done, isLast = false): void => {
     if (!isLast && lengthOf(this.#runs) < batchBytes) return done(this.#failure);
     this.#waiting = this.#isWriting ? () => this.drain(done, isLast) : null;
@@ -135,7 +140,7 @@ function withAdvice(error: DiskError, isNewer: boolean): DiskError {
   return { code: 'DAMAGED', message: `${message}; ${advice}` };
 }
 
-/** Why a snapshot does not fit the log, in one line; null when it does. */
+/** Why a snapshot does not fit the log, in one line; null if the snapshot fits. */
 export function misfit(header: SnapshotHeader, input: SnapshotContext): string | null {
   const { clusterId, base, version } = header;
   if (clusterId !== input.clusterId) return `it is of cluster ${clusterId}`;
@@ -165,7 +170,8 @@ function termAt({ base, termRuns }: SnapshotContext['recovered'], index: Index):
   return (termRuns.findLast(({ firstIndex }) => firstIndex <= index) ?? base).term;
 }
 
-/** Reports rows that form no valid state as damage, like bytes that form no rows. */
+/** Runs `work`, and turns a StateRowError into a WireError. So rows that form no valid state are
+ * reported as damage, like bytes that form no rows. */
 function asWireError<T>(work: () => T): T {
   try {
     return work();

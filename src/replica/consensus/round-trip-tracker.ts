@@ -1,5 +1,5 @@
 /**
- * Reports to the core how far away the voters are. Its time limits follow the round trip to the
+ * Reports to the core how far away the voters are. The core's timeouts follow the round trip to the
  * most distant voter that has a link to this server (raft/timeouts.ts). Also measures how fast this
  * server would commit as a leader, and decides whether its proposals wait for a commit.
  */
@@ -10,15 +10,17 @@ import type { PeerId, Transport } from '../../transport/transport.js';
 import type { PartDeps } from '../part-deps.js';
 import type { Driver } from './driver.js';
 
-/** A majority is near if the round trip to it was at most this long within the last minutes,
- * milliseconds. Measurements in between may be longer, because they include busy servers. */
+/** A majority of voters counts as near if the round trip to it was at most `nearMillisMax` at some
+ * time within the last `nearMemoryMillis`. Other measurements may be longer, because they include
+ * the delays of busy servers. */
 const nearMillisMax = 2;
 const nearMemoryMillis = 120_000;
 
-/** With fewer other voters, a leader gains nothing by waiting for a commit. */
+/** The fewest other voters with which a leader holds back proposals until the previous commit. With
+ * fewer voters, that batching gains nothing. */
 const otherVotersMin = 3;
 
-/** How often that is checked, milliseconds. */
+/** How often the round trip to the nearest majority is checked, milliseconds. */
 const checkMillis = 250;
 
 export interface RoundTripTrackerDeps extends PartDeps<'clock'> {
@@ -31,7 +33,7 @@ export interface VoterLinks {
   /** The round trip to the nearest majority, milliseconds. Null: this server does not vote, or has
    * no links to a majority. */
   readonly majorityMillis: number | null;
-  /** The number of voters to which it has no link. */
+  /** The number of voters to which this server has no link; 0 if this server is no voter. */
   readonly unlinkedVoters: number;
 }
 
@@ -41,7 +43,8 @@ export class RoundTripTracker {
   #voters: readonly PeerId[] = [];
   #isVoter = false;
   #ticks = 0;
-  /** Monotonic milliseconds. */
+  /** When the round trip to a majority was last checked, and when it was last short; monotonic
+   * milliseconds. */
   #checkedAt = Number.NEGATIVE_INFINITY;
   #nearAt = Number.NEGATIVE_INFINITY;
 
@@ -58,7 +61,7 @@ export class RoundTripTracker {
     this.#isVoter = all.length > this.#voters.length;
   }
 
-  /** The links as they are now. */
+  /** Measures how well this server reaches the voters now. */
   links(): VoterLinks {
     const { transport } = this.#deps;
     const linked = this.#voters.filter((peer) => transport.isLinked(peer));
@@ -70,7 +73,8 @@ export class RoundTripTracker {
     };
   }
 
-  /** Once a tick. */
+  /** Reports a changed round-trip time to the core, and decides whether proposals are batched. Call
+   * it once a tick. */
   ticked(): void {
     const { driver, transport } = this.#deps;
     this.#checkNearness();

@@ -1,14 +1,14 @@
 /**
- * What a member does while its disk is full. It still answers heartbeats and reads. Terms, votes
- * and configurations go to disk space that the log has reserved. It writes no commands: as a leader
- * it rejects writes until the planner has moved the leadership to a voter with space. As a follower
- * it drops appends with commands, as if the network had lost them, and catches up later. A leader
- * with disk space also rejects writes when no majority has any.
+ * What a member does while its disk is full. The member still answers heartbeats and reads. Terms,
+ * votes and configurations go to disk space that the log has reserved. It writes no commands: as a
+ * leader it rejects writes until the membership planner has moved the leadership to a voter with
+ * space. As a follower it drops appends with commands, as if the network had lost them, and catches
+ * up later. A leader with disk space also rejects writes when no majority has space.
  *
  * Commands that only free space (trims, deletions) are an exception, or the disks would stay full.
- * A leader that rejects writes accepts these. When no majority has space, the full followers accept
- * appends again: these hold only the commands in flight when the disks filled up, and those that
- * free space.
+ * A leader that rejects writes accepts such commands. When no majority has space, the full
+ * followers accept appends again: the appends hold only the commands in flight when the disks
+ * filled up, and those that free space.
  *
  * Invariants: the ordering rules (raft/effects.ts) hold unchanged, because the core only sees lost
  * appends. While the disk is full, no command starts a new segment: the reserve is for terms, votes
@@ -38,21 +38,23 @@ const retryAfterMillis = 500;
  * milliseconds. By then the leader has noticed too, and accepts only commands that free space. */
 const stableMillis = 1500;
 
-/** This share of the current segment is kept for terms and votes: 64 KiB of the smallest one. */
+/** On a full disk, this share of the log's current segment is kept free for terms and votes: 64 KiB
+ * of the smallest segment. */
 const keptShare = 1 / 64;
 
-/** After an append that did not fit, a follower drops the empty ones too for this time,
- * milliseconds. Each answer makes the leader send the same commands again. */
+/** After an append that did not fit, a follower with a full disk also drops empty appends for this
+ * time, milliseconds. Each reply would make the leader send the same commands again. */
 const pauseMillis = 1500;
 
 /** What a write of the log takes besides its entries, bytes: two sectors. */
 const overheadBytes = 1024;
 
 /** While disks are full, a leader whose commit index has not moved for this time rejects even
- * commands that free space, milliseconds: the full members have used up theirs. */
+ * commands that free space, milliseconds. The members with full disks have then used up the rest of
+ * their log segments. */
 const stalledMillis = 5000;
 
-/** How gossip reports full disks. */
+/** The part of gossip through which members tell each other that their disks are full. */
 export interface DiskNews {
   /** Reports the state of this server's own disk. */
   disk(fitness: DiskFitness): void;
@@ -75,12 +77,15 @@ export class DiskAlarm {
   #since = 0;
   #leads = false;
   #checkAt = Number.NEGATIVE_INFINITY;
-  /** Since when no majority of the voters has disk space (monotonic); null when one has. */
+  /** Since when no majority of the voters has disk space, monotonic milliseconds; null while a
+   * majority has space. */
   #blockedAt: number | null = null;
-  /** The commit index, and when it last moved or had reached the end of the log. */
+  /** The commit index at the last check, and when it last advanced or was at the end of the log
+   * (monotonic milliseconds). */
   #commit: Index = 0;
   #committedAt = 0;
-  /** Bytes accepted since the last tick. The log may not have got them yet. */
+  /** Bytes of commands accepted on a full disk since the last tick. The log may not count these
+   * bytes yet. */
   #acceptedBytes = 0;
   #pausedUntil = Number.NEGATIVE_INFINITY;
 
@@ -88,7 +93,9 @@ export class DiskAlarm {
     this.#deps = deps;
   }
 
-  /** For operators: what is wrong and what to do; null when nothing is. */
+  /**
+   * For operators: a message that the disk is full, and what to do; null while the disk has space.
+   */
   get line(): string | null {
     if (this.#shortage === null) return null;
     const { code, directory } = this.#shortage;
@@ -99,12 +106,16 @@ export class DiskAlarm {
     );
   }
 
-  /** Whether full disks keep writes from this server's log: its own, or those of a majority. */
+  /**
+   * Whether writes are blocked by full disks: this server's own disk, or so many voters' disks that
+   * no majority can write.
+   */
   get blocksWrites(): boolean {
     return this.#shortage !== null || this.#blockedAt !== null;
   }
 
-  /** The last index that this server can apply while its disk is full. */
+  /** The last index that this server can apply while its disk is full; Infinity while the disk has
+   * space. */
   get reach(): Index {
     if (this.#shortage === null) return Number.POSITIVE_INFINITY;
     return this.#deps.core.status().lastIndex;
@@ -137,7 +148,7 @@ export class DiskAlarm {
     else this.#deps.requests.rejectCommands(null);
   }
 
-  /** Once a tick. */
+  /** Checks the members' disks when that is due. Call it once a tick. */
   ticked(): void {
     this.#acceptedBytes = 0;
     if (this.#deps.clock.monotonicMillis() >= this.#checkAt) this.#checkDisks();
@@ -156,8 +167,9 @@ export class DiskAlarm {
     return isOwn || this.#acceptsAppend(message);
   }
 
-  /** Whether this full follower accepts an append. If it lacks more than its segment can hold, it
-   * would fill that in vain. */
+  /** Whether this follower accepts an append although its disk is full. It does so only while no
+   * majority has space, and only if all entries that it lacks fit into its current log segment;
+   * otherwise it would fill the segment in vain. */
   #acceptsAppend({ entries, commit }: Extract<Message, { type: 'append' }>): boolean {
     const { clock, core } = this.#deps;
     const now = clock.monotonicMillis();
@@ -170,14 +182,18 @@ export class DiskAlarm {
     return false;
   }
 
-  /** Whether this many bytes fit into the segment, before `entries` more of average length. */
+  /** Whether `bytes`, and `entries` further entries of average length, fit into the log's current
+   * segment. Always true while the disk has space. */
   #fits(bytes: number, entries = 0): boolean {
     if (this.#shortage === null) return true;
     const more = { entries, bytes: this.#acceptedBytes + overheadBytes + bytes };
     return this.#deps.store.segmentLeft(more) > keptShare;
   }
 
-  /** Like `#fits`, and counts the bytes if they do. */
+  /**
+   * Reserves `bytes` in the log's current segment if they fit, along with `entries` further entries
+   * of average length. Returns whether they fit.
+   */
   #accept(bytes: number, entries = 0): boolean {
     if (!this.#fits(bytes, entries)) return false;
     this.#acceptedBytes += overheadBytes + bytes;

@@ -3,7 +3,8 @@
  * (`history-mib`) is one number for the whole cluster, and may be too much for a small disk. Every
  * member checks its own space, and sends its compaction through the leader.
  *
- * Invariant: while there is space, or the history is a small part of the data, it compacts nothing.
+ * Invariant: while there is space, or the history is a small part of the data, nothing is
+ * compacted.
  */
 
 import { mebibyte } from '../../base/text/units.js';
@@ -11,29 +12,32 @@ import { encodeCommand } from '../../state/commands/command-codec.js';
 import type { Machine } from '../../state/machine.js';
 import type { PartDeps } from '../part-deps.js';
 
-/** Space is short when less is left than this share of the history. So history alone fills two
- * thirds of the quota at most, which is below the warning and the alert. */
+/** Space counts as short when less is left than this share of the key history's size. So history
+ * alone fills two thirds of the quota at most, which is below the warning and the alert. */
 const leftShare = 0.5;
 
-/** A history is worth a compaction from this share of the data on, and from this size. */
+/** The key history is worth compacting only if it is at least this share of all data, and has at
+ * least `historyBytesMin`. */
 const historyShareMin = 0.1;
 const historyBytesMin = mebibyte;
 
-/** It is worth one for the memory if the keys take this share of it. */
+/** When memory is full, the key history is worth compacting only if the keys take at least this
+ * share of the memory limit. */
 const heapShareMin = 0.25;
 
-/** Time after a compaction that failed, milliseconds. */
+/** The pause after a failed compaction before the next attempt, milliseconds. */
 const retryMillis = 1000;
 
 export interface HistoryCompactorDeps extends PartDeps<'clock' | 'log' | 'execute'> {
   readonly machine: Pick<Machine, 'revision' | 'keyChanges'>;
 }
 
-/** Compacts for one member. */
+/** Proposes compactions of the key history when one member runs short of space. */
 export class HistoryCompactor {
   readonly #deps: HistoryCompactorDeps;
   #checkAt = Number.NEGATIVE_INFINITY;
-  /** The cluster has compacted up to here, though this member may not have applied that. */
+  /** The revision up to which this member's last compaction succeeded. The member may not have
+   * applied that compaction yet. */
   #compacted = 0;
 
   constructor(deps: HistoryCompactorDeps) {
@@ -41,7 +45,7 @@ export class HistoryCompactor {
   }
 
   /**
-   * Compacts the older half of the revisions, if that is needed.
+   * Compacts the older half of the revisions, if the quota or the disk is nearly used up.
    * @param usedBytes the size of the state, with the history
    * @param leftBytes how much more the quota and the disk allow
    */
@@ -51,8 +55,9 @@ export class HistoryCompactor {
     if (isLarge && leftBytes < historyBytes * leftShare) this.#compact();
   }
 
-  /** Like `check`, when the state in memory has reached its limit. The sections of deleted keys
-   * stay there until their deletion is compacted, and those of long keys are large. */
+  /** Compacts the older half of the revisions when the state in memory has reached its limit. The
+   * in-memory index keeps data for deleted keys until their deletion is compacted, and much of it
+   * for long keys. */
   heapFull(limitBytes: number): void {
     if (this.#deps.machine.keyChanges.heapBytes >= limitBytes * heapShareMin) this.#compact();
   }

@@ -1,13 +1,13 @@
 /**
  * Handles damage on the disk, found by the scrubber (storage/offline/scrubber.ts) or while sending
- * a snapshot. The member logs each damaged place once, shows it in its status while it exists, and
- * writes a checkpoint: compaction then drops the damaged entries behind it.
+ * a snapshot. The member logs each damaged place once, shows the damage in its status while it
+ * exists, and writes a checkpoint: compaction then drops the damaged entries before the checkpoint.
  *
  * The server remains a member. Its recent votes and acknowledgements are in memory and intact on
- * disk, and the damaged entries are committed, so other members have them. But it should not lead:
- * followers may need the damaged entries, and a leader that cannot read its log must end. So it
- * reports its disk as failed, and the planner moves the leadership. After a restart it would not
- * continue from this log (docs/adr/0015).
+ * disk, and the damaged entries are committed, so other members have them. But the server should
+ * not lead: followers may need the damaged entries, and a leader that cannot read its log must end.
+ * So it reports its disk as failed, and the membership planner moves the leadership. After a
+ * restart it would not continue from this log (docs/adr/0015).
  */
 
 import type { Index } from '../../raft/types.js';
@@ -26,7 +26,7 @@ const todos: Readonly<Record<ScrubFinding['kind'], string>> = {
 };
 
 export interface ScrubReportDeps extends PartDeps<'log'> {
-  /** Null when the files are not scrubbed. */
+  /** Rereads the log's files in the background to find damage; null if they are not checked. */
   readonly scrub: Scrub | null;
   /** Requests a checkpoint of the state applied so far. */
   readonly wantCheckpoint: () => void;
@@ -34,9 +34,9 @@ export interface ScrubReportDeps extends PartDeps<'log'> {
 
 export class ScrubReport {
   readonly #deps: ScrubReportDeps;
-  /** Places that have been logged. */
+  /** The damaged places that have been logged, as `file:offset`, so that each is logged once. */
   readonly #reported = new Set<string>();
-  /** The findings of this scrub round, and of the last complete one. */
+  /** The damage found in the current pass of the scrubber, and in the last complete pass. */
   #found: ScrubFinding[] = [];
   #foundBefore: readonly ScrubFinding[] = [];
 
@@ -62,7 +62,7 @@ export class ScrubReport {
     return new Set([...this.#found, ...this.#foundBefore].map(keyOf)).size;
   }
 
-  /** Null when the files are not scrubbed. */
+  /** The progress of the background check for damage; null if the files are not checked. */
   get status(): ScrubStatus | null {
     return this.#deps.scrub?.status ?? null;
   }
@@ -78,7 +78,8 @@ export class ScrubReport {
     this.#deps.scrub?.stop();
   }
 
-  /** An entry could not be read for another server. */
+  /** Records damage that was met outside the scrubber, when an entry was read for a snapshot or for
+   * cleaning. */
   met(kind: ScrubFinding['kind'], index: Index, { damage, message }: DiskError): void {
     const entries = { first: index, last: index };
     const unknown = { file: 'the log', offset: 0, entries, reason: message };

@@ -1,6 +1,6 @@
 /**
- * Repeats what a server writes while it has no open log, until its disk has space: when it becomes
- * a member, installs a snapshot, or gives up its cluster. An open log waits by itself
+ * Retries writes that fail on a full disk while a server has no open log: when the server becomes a
+ * member, installs a snapshot, or gives up its cluster. An open log waits for space by itself
  * (docs/adr/0016).
  *
  * Invariant: only operations that may be interrupted at any step are repeated.
@@ -11,13 +11,13 @@ import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
 import type { DataDirectory } from '../data-directory.js';
 import type { PartDeps } from '../part-deps.js';
 
-/** The shortest pause between attempts, milliseconds. It is also as long as the last attempt took,
- * which may have written most of a large store. */
+/** The shortest pause between attempts, milliseconds. A pause also lasts at least as long as the
+ * last attempt, which may have written most of a large store. */
 const pauseMillisMin = 1000;
 
 type Ended<T> = (error: DiskError | null, result: T | null) => void;
 
-/** Gives a data directory whose operations do not fail for lack of space. */
+/** Wraps a data directory so that its operations wait for disk space instead of failing. */
 export class SpaceWaiter {
   readonly directory: DataDirectory;
   readonly #deps: PartDeps<'clock' | 'log'>;
@@ -44,7 +44,7 @@ export class SpaceWaiter {
     };
   }
 
-  /** Repeats nothing more. */
+  /** Cancels the waiting retry, and begins no more retries. */
   stop(): void {
     this.#isStopped = true;
     this.#pause?.cancel();

@@ -24,13 +24,16 @@ import type { RecordSource, StateHash } from '../../transport/messages/member-re
 import type { PartDeps } from '../part-deps.js';
 import { comparedMembersOf, compareStates } from './state-comparison.js';
 
-/** How often the hashes of the others are read, milliseconds. */
+/**
+ * How often the state hashes of the other members are read from gossip and compared, milliseconds.
+ */
 const compareMillis = 1000;
 
 /** Number of entries whose hashes are kept: some members may be several checks behind. */
 const entriesMax = 8;
 
-/** A leader waits at least this many times as long as hashing its state took. */
+/** Between two state checks, a leader waits at least this many times as long as hashing its state
+ * took. */
 const restShare = 20;
 
 /** The reason to stop a member whose state differs from a majority. */
@@ -46,7 +49,7 @@ export interface StateCheckDeps extends PartDeps<'clock' | 'log' | 'core' | 'exe
   readonly selfPeerId: string;
   readonly machine: Pick<Machine, 'freeze' | 'freezeKeys'>;
   readonly gossip: RecordSource & { stateHash(own: StateHash): void };
-  /** A majority has another state than this server at this entry. */
+  /** Called when a majority has another state than this server at entry `index`. */
   readonly differs: (index: Index, majority: readonly string[]) => void;
 }
 
@@ -54,12 +57,15 @@ export interface StateCheckDeps extends PartDeps<'clock' | 'log' | 'core' | 'exe
 export class StateCheck {
   readonly #everyMillis: number;
   readonly #deps: StateCheckDeps;
-  /** The hashes of all members, by entry and peer. */
+  /** The reported state hashes, by log index and then by peer id. */
   readonly #reported = new Map<Index, Map<string, string>>();
   #hashing: StateHashing | null = null;
-  /** Entries at which this server has hashed its state, not compared yet. */
+  /**
+   * Log indexes at which this server has hashed its state, and whose comparison is not decided yet.
+   */
   readonly #open = new Set<Index>();
-  /** When the last `checkState` was applied, or this run began. */
+  /** When the last `checkState` was applied, or else when this member started; monotonic
+   * milliseconds. */
   #lastAt: number;
   #restMillis = 0;
   #compareAt = 0;
@@ -74,7 +80,10 @@ export class StateCheck {
     this.#lastAt = deps.clock.monotonicMillis();
   }
 
-  /** The last entry at which a majority had this server's state; 0 when none in this run. */
+  /**
+   * The last entry at which a majority had the same state as this server; 0 if there was none since
+   * the start.
+   */
   get alikeAt(): Index {
     return this.#alikeAt;
   }
@@ -92,12 +101,12 @@ export class StateCheck {
     this.#hashing?.stop();
   }
 
-  /** A `checkState` command was applied just now. */
+  /** Begins to hash the state, because a `checkState` command was applied just now. */
   checkAsked(): void {
     const { clock, machine } = this.#deps;
     const now = clock.monotonicMillis();
     this.#lastAt = now;
-    // The last hash is not finished: skip this entry, another check will follow.
+    // The previous hash is not finished, so this check is skipped. Another check will follow.
     if (this.#hashing !== null) return;
     this.#hashing = new StateHashing(machine, clock, (hash) => {
       const index = this.#hashing?.index ?? 0;
@@ -110,7 +119,8 @@ export class StateCheck {
     });
   }
 
-  /** Once a tick. */
+  /** Proposes a state check if this server leads and a check is due, and compares the reported
+   * hashes. Call it once a tick. */
   ticked(): void {
     const now = this.#deps.clock.monotonicMillis();
     if (now < this.#compareAt) return;
@@ -182,8 +192,8 @@ export class StateCheck {
 const workMillis = 2;
 const pauseMillis = 8;
 
-/** The most bytes without a pause, even if the clock does not advance, and between two looks at
- * it. */
+/** The most bytes hashed without a pause, even if the clock does not advance, and the bytes hashed
+ * between two readings of the clock. */
 const workBytesMax = 512 * 1024;
 const clockCheckBytes = 32 * 1024;
 
@@ -196,7 +206,7 @@ export class StateHashing {
   /** The entry whose state is hashed. */
   readonly index: Index;
   readonly #clock: Clock;
-  /** Each yields how many bytes it has hashed. */
+  /** The remaining steps of hashing. Each step yields how many bytes it has hashed. */
   readonly #steps: Iterator<number>;
   readonly #digest = new StateDigest();
   readonly #keys: FrozenKeys;
@@ -204,8 +214,8 @@ export class StateHashing {
   readonly #release: () => void;
   #timer: Timer | null = null;
 
-  /** @param done receives the hash, 32 hexadecimal digits, in a later turn; null: the server has
-   * ended the hold on the keys, or the view of the store. */
+  /** @param done receives the hash, 32 hexadecimal digits, in a later turn of the event loop. It
+   * receives null if the server dropped the frozen state early, as when disk space is short. */
   constructor(
     machine: StateCheckDeps['machine'],
     clock: Clock,
@@ -252,7 +262,8 @@ export class StateHashing {
       this.#digest.bytes(chunk);
       yield chunk.length;
     }
-    // The store's file grows while a view is open, and the keys need none.
+    // The view of the store is released now, because the store's file grows while a view is open,
+    // and hashing the keys needs no view.
     frozen.done();
     yield* keys.addTo(this.#digest);
   }

@@ -3,25 +3,27 @@
  * that differs from the majority's was damaged by a bit error in memory or on disk, or by a bug.
  * The voters are compared; below three voters all members, because two can only disagree.
  *
- * Pure; replica/health/state-check supplies the hashes. Only those of the same program are
- * compared.
+ * This file is pure; replica/health/state-check supplies the hashes. Only hashes from the same
+ * program version are compared.
  */
 
 import type { Configuration, MemberInfo } from '../../raft/types.js';
 
-/** Fewer voters cannot outvote one of them. */
+/** The fewest members among which a majority can outvote a damaged member. With fewer voters,
+ * learners are compared too. */
 const comparedMembersMin = 3;
 
 /** The state hash that a compared member reported for one entry. */
 export interface StateWitness {
   readonly name: string;
-  /** Null: it has not reported one. */
+  /** The member's state hash; null if the member has not reported a hash for this entry. */
   readonly hash: string | null;
 }
 
 /**
- * `alike`: a majority has this state; `differing`: members that do not. `odd`: a majority has another
- * one. `split`: all have reported, and none has a majority. `open`: too few have reported.
+ * The result of comparing a state hash. `alike`: a majority has this state, and `differing` names
+ * the members that do not. `odd`: a majority has another state. `split`: all have reported, and no
+ * state has a majority. `open`: too few have reported.
  */
 export type StateVerdict =
   | { readonly kind: 'alike'; readonly differing: readonly string[] }
@@ -36,7 +38,8 @@ export function comparedMembersOf({ members, voters }: Configuration): readonly 
     : members.filter(({ id }) => voters.includes(id));
 }
 
-/** @param own hash of the state to check; its owner may be one of the compared members. */
+/** Compares a state hash with the hashes that the members reported for the same entry.
+ * @param own the hash to check; its owner may be one of the compared members */
 export function compareStates(own: string, comparedMembers: readonly StateWitness[]): StateVerdict {
   const byHash = new Map<string, string[]>();
   for (const { name, hash } of comparedMembers) {

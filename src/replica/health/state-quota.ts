@@ -25,7 +25,8 @@ import type { PartDeps } from '../part-deps.js';
 import { freeBytesOf } from '../reads/read-holds.js';
 import { HistoryCompactor, type HistoryCompactorDeps } from './history-compactor.js';
 
-/** The warning begins at the first share of a limit and ends below the second. */
+/** The warning about a nearly full state begins at `nearShare` of a limit, and ends below
+ * `farShare`. */
 const nearShare = 0.8;
 const farShare = 0.75;
 
@@ -36,15 +37,16 @@ const diskShare = 1 / 4;
 /** A quota is lowered to this share of the disk, or the store alone could fill the disk. */
 const diskShareMax = 1 / 2;
 
-/** Idempotency keys may take this share of the quota. Nobody can delete them before their time, so
- * they alone must not fill it. */
+/** Idempotency keys may take this share of the quota. Nobody can delete these keys before they
+ * expire, so they alone must not fill the quota. */
 const idempotencyShare = 0.5;
 
 /** How large the state may become, bytes. */
 export interface StateBounds {
-  /** The whole state: `state-bytes-max`. 0: no limit; null: a share of the disk. */
+  /** The limit for the whole state (`state-bytes-max`), bytes. 0: no limit; null: a share of the
+   * disk. */
   readonly total: number | null;
-  /** Its parts in memory. */
+  /** The limit for those parts of the state that are held in memory, bytes. */
   readonly heap: number;
   /** What the store can hold at most, whatever `total` says. @default no limit */
   readonly capacity?: number;
@@ -57,9 +59,9 @@ export interface StateQuotaDeps extends HistoryCompactorDeps, PartDeps<'diskSpac
 
 /** Whether a command may be proposed. */
 export type Admission = Outcome<{
-  /** Releases the memory that it has reserved. Call it once, when the command is answered. */
+  /** Releases the memory reserved for the command. Call it once, when the command is answered. */
   readonly release?: () => void;
-  /** What to propose instead. */
+  /** An altered command to propose instead of the original; undefined if the original is fine. */
   readonly command?: Uint8Array;
 }>;
 
@@ -85,30 +87,34 @@ const tooManyReplies: ErrorInfo = {
     'higher state-bytes-max',
 };
 
-/** The quota of one member. */
+/** Enforces the limits for the size of the state on one member. */
 export class StateQuota {
   readonly #bounds: StateBounds | null;
   readonly #deps: StateQuotaDeps;
   readonly #history: HistoryCompactor;
-  /** Used share of the limit that is closest to full. */
+  /** The used share of whichever limit, disk or memory, is closest to full; 1 means full. */
   #share = 0;
   /** What the admitted commands that are not applied yet may add to the heap, bytes. */
   #reservedBytes = 0;
   #isNear = false;
-  /** Whether a limit was reached since `#isNear` began. That is logged once. */
+  /**
+   * Whether a limit was reached since the state came near to it. Keeps that event from being logged
+   * twice.
+   */
   #wasFull = false;
   #rejections = 0;
-  /** Whether the quota was lowered at the last tick. That is logged once. */
+  /** Whether the disk or a process limit lowered the quota at the last tick. Keeps the warning from
+   * being logged twice. */
   #wasCapped = false;
 
-  /** @param bounds null: no limits. */
+  /** @param bounds the limits for the size of the state; null for no limits. */
   constructor(bounds: StateBounds | null, deps: StateQuotaDeps) {
     this.#bounds = bounds;
     this.#deps = deps;
     this.#history = new HistoryCompactor(deps);
   }
 
-  /** For operators, near a limit: how full it is and what to do; else null. */
+  /** For operators: how full the state is and what to do, if it is near a limit; otherwise null. */
   get line(): string | null {
     if (!this.#isNear) return null;
     const then =
@@ -121,13 +127,17 @@ export class StateQuota {
     return this.#share >= 1;
   }
 
-  /** Decides about a command that this server would propose. The disk has space for the commands
-   * in progress. The heap may not: a few bytes can create a stream or a lease. */
+  /**
+   * Decides whether this server, as the leader, may propose a command. Commands in progress reserve
+   * heap memory, because a few bytes can create a stream or a lease. They reserve no disk space,
+   * because the disk has room to spare for them.
+   */
   admit(command: Command): Admission {
     if (this.#bounds === null) return admitted;
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
     if (command.op === 'consume' && this.isFull) {
-      // It cannot be rejected, because it may empty a queue. Only the machine knows what it adds.
+      // A `consume` command must not be rejected, because it may empty a queue. Only the state
+      // machine knows what the command adds, so the command tells it that the state is full.
       return { ok: true, value: { command: encodeCommand({ ...command, isFull: true }) } };
     }
     const adds = weightOf(command, hasStream) === 'adds';
@@ -136,7 +146,8 @@ export class StateQuota {
     const heap = bytes === 0 ? 0 : this.#measure().heap;
     const error = adds ? this.#validate(command, heap) : heap < this.#bounds.heap ? null : noBounds;
     if (error !== null) {
-      // A repeat stores nothing, and its client must learn that the first write was applied.
+      // A repeated idempotent write stores nothing, and its client must learn that the first write
+      // was applied. So the repeat is admitted even at the limit.
       if (command.op === 'writeOnce' && this.#deps.machine.isRepeat(command)) return admitted;
       this.#rejections += 1;
       return { ok: false, error };
@@ -150,7 +161,8 @@ export class StateQuota {
     return { ok: true, value: { release } };
   }
 
-  /** Once a tick. */
+  /** Measures the state, logs when it nears or reaches a limit, and compacts the key history if
+   * space is short. Call it once a tick. */
   ticked(): void {
     if (this.#bounds === null) return;
     const { log } = this.#deps;
@@ -189,7 +201,8 @@ export class StateQuota {
   /** Why the limits forbid a command that adds data, or null. */
   #validate({ op }: Command, heapBytes: number): ErrorInfo | null {
     const { machine } = this.#deps;
-    // A consumer needs a lease to empty its queue, and a lease takes only memory.
+    // A lease may be granted while only the disk quota is full. A consumer needs a lease to empty
+    // its queue, and a lease takes only memory.
     const isExempt = op === 'grantLease' && heapBytes < this.#limits().heap;
     if (this.isFull && !isExempt) {
       const { used, todo } = this.#describe();

@@ -15,13 +15,15 @@ import { durationText } from '../../base/text/units.js';
 import type { Configuration } from '../../raft/types.js';
 import type { PeerId } from '../../transport/transport.js';
 
-/** A clock that differs by more is wrong, milliseconds. etcd warns at the same difference. */
+/** A clock that differs from the cluster's time by more than this counts as wrong, milliseconds.
+ * etcd warns at the same difference. */
 const offMillisMax = 1000;
 
-/** A clock that was wrong is right again when it differs by less, milliseconds. */
+/** A clock that was wrong counts as right again when it differs by less than this, milliseconds. */
 const rightMillisMax = 500;
 
-/** Answers that took longer are ignored as too inexact, milliseconds. */
+/** Clock readings from probes with a longer round trip than this are ignored as too inexact,
+ * milliseconds. */
 const roundTripMillisMax = 500;
 
 /** The fewest clocks that can show which one is wrong. */
@@ -35,13 +37,15 @@ export class ClusterClock implements Clock {
   #names: ReadonlyMap<PeerId, string> = new Map();
   /** Each other member's wall clock minus this server's monotonic clock. */
   readonly #zeros = new Map<PeerId, number>();
-  /** Peers measured since the last `look`. */
+  /** Peers whose clocks were measured since the last call of `look`. */
   readonly #measured = new Set<PeerId>();
-  /** The median of the wall clocks minus the monotonic clock here; null when too few are known. */
+  /** The median of the members' wall clocks minus this server's monotonic clock; null when too few
+   * clocks are known. */
   #medianMillis: number | null = null;
   /** Peers whose clocks have been reported as wrong. */
   readonly #wrong = new Set<PeerId>();
-  /** The wall clock minus the monotonic clock here, at the last `look`. */
+  /** This server's wall clock minus its monotonic clock at the last call of `look`. A change shows
+   * that the wall clock has jumped. */
   #zeroMillis: number;
 
   constructor(self: PeerId, own: Clock, log: Log) {
@@ -80,7 +84,7 @@ export class ClusterClock implements Clock {
     this.#compare();
   }
 
-  /** A member has answered a probe with its wall clock. */
+  /** Records the wall clock that a member sent in its answer to a probe. */
   measured(peer: PeerId, wallMillis: number, roundTripMillis: number): void {
     if (!this.#names.has(peer) || roundTripMillis > roundTripMillisMax) return;
     this.#zeros.set(peer, wallMillis + roundTripMillis / 2 - this.#own.monotonicMillis());
@@ -102,7 +106,8 @@ export class ClusterClock implements Clock {
     const byMillis = zeroMillis - this.#zeroMillis;
     this.#zeroMillis = zeroMillis;
     const hasJumped = Math.abs(byMillis) > offMillisMax;
-    // After a jump of this server's clock, wait for new measurements.
+    // Right after a jump of this server's clock, the measurements may be from before the jump and
+    // blame the wrong clock. So the check waits for new measurements.
     if (!hasJumped) for (const peer of [this.#self, ...this.#measured]) this.#validate(peer);
     this.#measured.clear();
     if (!hasJumped || this.#medianMillis !== null) return;
@@ -126,7 +131,8 @@ export class ClusterClock implements Clock {
     zeros.sort((a, b) => a - b);
     const low = zeros[Math.floor((zeros.length - 1) / 2)] as number;
     const high = zeros[Math.floor(zeros.length / 2)] as number;
-    // An even number has two clocks in the middle: use the own one if it is between them.
+    // An even number of clocks has two in the middle. This server's own clock is the median if it
+    // lies between them; otherwise the nearer middle clock is.
     this.#medianMillis = Math.min(Math.max(own, low), high);
   }
 

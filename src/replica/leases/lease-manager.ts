@@ -1,8 +1,9 @@
 /**
- * Expires leases. The leader writes time checkpoints to the log: when something has expired, when
- * new or renewed leases start to count, and regularly in between, so that a restart loses little
- * time. The machine decides what expires (state/leases/leases). Every server also watches for
- * outages, in which the cluster cannot commit, and so no lease can be renewed (docs/adr/0020).
+ * Expires leases. The leader writes time checkpoints (`expireLeases` commands with the current
+ * lease time) to the log: when something has expired, when new or renewed leases start to count,
+ * and regularly in between, so that a restart loses little time. The state machine decides what
+ * expires (state/leases/leases). Every server also watches for outages, in which the cluster cannot
+ * commit, and so no lease can be renewed (docs/adr/0020).
  *
  * Invariants: lease time stands still during an outage. Every leader that commits puts about half
  * of its time into the log at least, so leases end however often the leader changes. A new leader
@@ -30,24 +31,27 @@ import type { DiskAlarm } from '../health/disk-alarm.js';
 import type { PartDeps } from '../part-deps.js';
 import { TimeCounter } from './time-counter.js';
 
-/** After an outage, owners get as long as it lasted to renew their leases, because clients retry
- * less often the longer it lasts. The least is for a fail-over: requests are held meanwhile, and
- * reach the new leader within about 100 ms. The most covers several of the attempts that
- * ZooKeeper's client makes every second or two. Milliseconds. */
+/**
+ * Bounds of the grace period in which owners can renew their leases after an outage, milliseconds.
+ * The period is as long as the outage, because clients retry less often the longer an outage lasts.
+ * The minimum is for a failover: held requests reach the new leader within about 100 ms. The
+ * maximum covers several of the attempts that ZooKeeper's client makes every second or two.
+ */
 const graceMillisMin = 500;
 const graceMillisMax = 5000;
 
-/** A new or renewed lease counts from the next checkpoint, at most this much later, milliseconds.
- * So four checkpoints a second serve all keepalives. */
+/** A new or renewed lease starts to count at the next time checkpoint in the log, which comes at
+ * most this much later, milliseconds. So four checkpoints a second serve all keepalives. */
 const freshMillisMax = 250;
 
-/** Time since the last checkpoint is lost if the next leader has just restarted, and leases then
- * last longer. So there is one after a tenth of the time until the next lease expires, but at most
- * two a second. */
+/** The leader writes a time checkpoint after 1/`endShare` of the time until the next lease expires,
+ * but waits at least `intervalMillisMin`. Time since the last checkpoint is lost if the next leader
+ * has just restarted, and leases then last longer. */
 const intervalMillisMin = 500;
 const endShare = 10;
 
-/** The most bytes of keys in an answer; each key counts this much more, for its memory. */
+/** The most bytes of keys in an answer about a lease. Each key counts `keyOverheadBytes` more than
+ * its length, for its memory. */
 const keysBytesMax = 4 * 1024 * 1024;
 const keyOverheadBytes = 32;
 
@@ -75,14 +79,17 @@ export class LeaseManager {
   /** The last entry that was applied since the start. */
   #appliedIndex: Index = 0;
   #appliedTerm: Term | null = null;
-  /** The last tick at which the log had moved on or nothing waited in it; monotonic. */
+  /** The last time at which an entry had been applied or no entry was waiting, monotonic
+   * milliseconds. Shows whether the log has stalled. */
   #progressAt = 0;
   #progressIndex: Index = 0;
-  /** Uptime at which this server began to commit as the leader; null: it has not. */
+  /** The cluster's uptime at which this server began to commit as the leader; null if it has not
+   * begun. */
   #ledFromMillis: number | null = null;
-  /** The term of the last checkpoint that this server has proposed since its start. */
+  /** The term of the last time checkpoint that this server has proposed since its start; null if
+   * there was none. */
   #checkpointTerm: Term | null = null;
-  /** A checkpoint has been proposed and is not applied yet. */
+  /** True while a time checkpoint has been proposed and is not applied yet. */
   #isProposing = false;
 
   constructor(options: LeaseManagerOptions, deps: LeaseManagerDeps) {
@@ -106,8 +113,9 @@ export class LeaseManager {
 
   roleChanged(leads: boolean, term: Term, leader: MemberId): void {
     if (term === this.#term && leader === this.#leader) return;
-    // The loss of a majority is noticed late: the leader resigns after one election timeout, and
-    // its followers miss it after another. An idle cluster pauses before that.
+    // The outage began before this change of leader, and that time must not count against leases. A
+    // leader without a majority resigns after one election timeout, and its followers miss it after
+    // another. An idle cluster's heartbeat pause comes on top.
     const lateMillis = this.#hasWorkingLeader ? this.#pauseMillis + 2 * this.#electionMillis : 0;
     this.#time.backdateOutage(lateMillis, this.#deps.machine.leases.time);
     this.#leads = leads;
@@ -121,14 +129,19 @@ export class LeaseManager {
     this.#appliedTerm = entry.term;
     if (reply?.kind !== 'leasesExpired') return;
     const { time } = this.#deps.machine.leases;
-    // A server does not go back to its own checkpoint, which may be a whole outage old by now.
+    // A server must not reset its count to its own checkpoint, which may have been delayed by a
+    // whole outage.
     if (entry.term === this.#checkpointTerm) return this.#time.advanceTo(time);
     this.#time.continueFrom(time);
-    // The grace for the outages so far is up to this leader.
+    // The working leader grants the grace period for the outages so far. This server forgets them,
+    // or it would grant the period again when it leads.
     if (this.#hasWorkingLeader) this.#time.takeOutageMillis();
   }
 
-  /** Once a tick. */
+  /**
+   * Tracks outages, and writes a time checkpoint if this server leads and a checkpoint is due. Call
+   * it once a tick.
+   */
   ticked(): void {
     const isStalled = this.#checkStall();
     const isOutage = !this.#hasWorkingLeader || isStalled || this.#deps.alarm.blocksWrites;
@@ -145,8 +158,9 @@ export class LeaseManager {
     return this.#deps.core.electionTimeoutTicks * this.#tickMillis;
   }
 
-  /** Whether entries have waited for an election timeout, as when disks hang but heartbeats go on.
-   * That first part of the wait counts: otherwise no lease would end on slow disks. */
+  /** Whether entries have waited for longer than an election timeout, as when disks hang but
+   * heartbeats go on. The wait up to that timeout still counts as lease time; otherwise no lease
+   * would expire on slow disks. */
   #checkStall(): boolean {
     const { clock, core } = this.#deps;
     const now = clock.monotonicMillis();
@@ -168,10 +182,11 @@ export class LeaseManager {
     this.#checkpointTerm = this.#term;
     const graceMillis = graceAfter(this.#time.takeOutageMillis());
     const command = encodeCommand({ op: 'expireLeases', term: this.#term, ...now, graceMillis });
-    // After an error, the next tick writes a newer checkpoint.
+    // An error needs no retry here, because the next tick writes a newer checkpoint.
     requests.executeHere(command, (outcome) => {
       this.#isProposing = false;
-      // One entry expires a limited number of leases. If more are due, write the next one at once.
+      // One entry expires a limited number of leases. If more leases are due, the next checkpoint
+      // is written at once, so that they do not wait a tick for each batch.
       const isApplied = outcome.ok && outcome.value.kind === 'leasesExpired';
       if (isApplied && leases.untilNextEnd(leases.time) < 0) this.ticked();
     });
@@ -197,19 +212,21 @@ function keysOf(state: LeaseState): Pick<LeaseStatus, 'keys' | 'more'> {
   return { keys, more: false };
 }
 
-/** Whether the leases need a checkpoint now. @param ledMillis for how long this server has led */
+/** Whether the leases need a time checkpoint in the log now.
+ * @param ledMillis for how long this server has led */
 function isDue(leases: LeaseView, now: LogTime, ledMillis: number): boolean {
   const sinceMillis = now.uptimeMillis - leases.time.uptimeMillis;
   if (leases.hasFresh && sinceMillis >= freshMillisMax) return true;
   const leftMillis = leases.untilNextEnd(now);
   if (leftMillis === Number.POSITIVE_INFINITY) return false;
   const intervalMillis = Math.max(intervalMillisMin, leftMillis / endShare);
-  // What is not in the log may be lost with the leader. So a new one begins with short intervals,
-  // and doubles them.
+  // Time that is not in the log may be lost with the leader. So a new leader begins with short
+  // intervals and doubles them, or leases would never expire while leaders change often.
   return leftMillis < 0 || sinceMillis >= Math.min(intervalMillis, ledMillis / 2);
 }
 
-/** Time between two commands, milliseconds: short compared with the shortest TTL. */
+/** The shortest time between two combined keepalive commands, milliseconds: short compared with the
+ * shortest TTL. */
 const gatherMillis = 50;
 
 type Answer = (outcome: CommandOutcome) => void;
@@ -224,8 +241,8 @@ interface KeepalivesDeps extends PartDeps<'clock'> {
 }
 
 /** Combines the keepalives of this server's clients into one command, so that one log entry renews
- * thousands of leases. The first after a pause is sent at once; the others wait for the next
- * command. Each is answered once, with the TTLs of its own leases in their order. */
+ * thousands of leases. The first keepalive after a pause is sent at once; the others wait for the
+ * next command. Each is answered once, with the TTLs of its own leases in their order. */
 export class Keepalives {
   readonly #deps: KeepalivesDeps;
   #waiting: Keepalive[] = [];
@@ -238,7 +255,7 @@ export class Keepalives {
     this.#deps = deps;
   }
 
-  /** Sends a keepalive to the log, together with others. */
+  /** Queues a keepalive, to be written to the log in one command with other keepalives. */
   execute(command: Uint8Array, answer: Answer): void {
     const keepalive = decodeCommand(command);
     assert(keepalive.op === 'renewLeases', 'only keepalives wait for each other');

@@ -1,32 +1,37 @@
 /**
- * Uptime and lease time (state/leases/leases) as one server counts them: the last checkpoint in
- * the log, plus the time since then by its own monotonic clock. Every server counts, so a new
- * leader continues the count. During an outage, uptime goes on and lease time stands still.
+ * The cluster's uptime, and the lease time by which leases expire (state/leases/leases.ts), as one
+ * server counts them: the last time checkpoint in the log, plus the time since then by its own
+ * monotonic clock. Every server counts, so a new leader continues the count. During an outage,
+ * uptime goes on and lease time stands still.
  *
- * Invariant: neither is ahead of true time since the last checkpoint, except for the drift of this
- * server's clock. A checkpoint is applied later than it was taken, so a count may be too low, never
- * too high. Wall clocks are not used, and jumps of the monotonic clock are limited.
+ * Invariant: neither time is ahead of true time since the last checkpoint, except for the drift of
+ * this server's clock. A checkpoint is applied later than it was taken, so a count may be too low,
+ * never too high. Wall clocks are not used, and jumps of the monotonic clock are limited.
  */
 
 import type { Clock } from '../../base/clock.js';
 import type { LogTime } from '../../state/commands/lease-commands.js';
 
-/** The most that time advances between two calls, milliseconds. A leader that pauses for longer
- * loses its leadership, unless it is the only voter. */
+/** The most that the counted time advances between two readings, milliseconds. A leader that pauses
+ * for longer loses its leadership, unless it is the only voter. */
 const stepMillisMax = 1000;
 
-/** The time of one server. It begins in an outage. */
+/**
+ * Counts the cluster's uptime and lease time on one server. Lease time stands still until the first
+ * `setOutage(false)`.
+ */
 export class TimeCounter {
   readonly #clock: Clock;
-  /** Both times at `#countedAt`. */
+  /** The cluster's uptime and lease time as of the monotonic time `#countedAt`. */
   #uptimeMillis: number;
   #leaseMillis: number;
   #countedAt: number;
   #isOutage = true;
-  /** A server that starts does not know for how long the cluster was down. */
+  /** The total length of the outages since `takeOutageMillis`. It begins as Infinity, because a
+   * server that starts does not know for how long the cluster was down. */
   #outageMillis = Number.POSITIVE_INFINITY;
 
-  /** @param time that of the last checkpoint */
+  /** @param time the uptime and lease time of the last time checkpoint in the log */
   constructor(time: LogTime, clock: Clock) {
     this.#clock = clock;
     this.#uptimeMillis = time.uptimeMillis;
@@ -65,14 +70,16 @@ export class TimeCounter {
     return millis;
   }
 
-  /** Continues from the applied checkpoint of another server, even if the own count was higher. */
+  /** Continues from another server's time checkpoint that was just applied, even if this server's
+   * own count was higher. */
   continueFrom(time: LogTime): void {
     this.#count();
     this.#uptimeMillis = time.uptimeMillis;
     this.#leaseMillis = time.leaseMillis;
   }
 
-  /** Takes over a checkpoint of this server. It is ahead only if an outage was dated back. */
+  /** Raises the lease time to that of a time checkpoint which this server wrote. The checkpoint is
+   * ahead of the count only after `backdateOutage`. */
   advanceTo(time: LogTime): void {
     this.#count();
     this.#leaseMillis = Math.max(this.#leaseMillis, time.leaseMillis);

@@ -24,7 +24,8 @@ import type { Peers } from './peers.js';
 /** When a client may retry after NO_LEADER, milliseconds. */
 const noLeaderRetryMillis = 200;
 
-/** Its code leaves the outcome open. So a session repeats the write, and gets the stored reply. */
+/** The error that replaces a reply which the leader could not queue. TIMEOUT leaves the outcome
+ * open, so a client with a session repeats the write, and gets the stored reply. */
 const replyNotSent: ErrorInfo = {
   code: 'TIMEOUT',
   message: 'too many replies wait at the leader: the write may or may not be applied',
@@ -55,7 +56,8 @@ export class MemberLinks implements ForwardPort {
 
   /** The message of Raft in a frame; null: the peer may not send it. @throws WireError */
   messageIn(peer: PeerId, frame: Uint8Array): Message | null {
-    // The log's cache keeps views of the frame, and counts only their lengths.
+    // The log's cache keeps slices of the frame, and counts only their lengths. Without
+    // `trimBuffer`, a small entry could keep a large buffer in memory.
     const message = decodeMessage(trimBuffer(frame));
     const { from, to, type } = message;
     const { peers, log } = this.#deps;

@@ -1,7 +1,7 @@
 /**
- * The servers that this one knows, and how to reach them: address book, handshakes, and which links
- * to keep. A peer is identified by its key; its addresses only show where to dial it. Only the log
- * decides who is a member, and `follow` receives that.
+ * The servers that this server knows, and how to reach them: address book, handshakes, and which
+ * links to keep. A peer is identified by its key; its addresses only show where to dial it. Only
+ * the log decides who is a member, and `follow` receives each configuration.
  *
  * Invariant: no handshake is accepted from another cluster, or with a member's id but another key
  * or incarnation than in a committed configuration.
@@ -24,10 +24,12 @@ import type { RestoredReport } from '../../transport/messages/handshake.js';
 import type { Handshake, LinkPath, PeerId, Transport } from '../../transport/transport.js';
 import { probeTopology } from './probe-topology.js';
 
-/** The most peers in the address book. Beyond it, a new peer replaces one that is not in use. */
+/** The most peers in the address book. Beyond this limit, a new peer replaces an unused peer. */
 const savedPeersMax = 1024;
 
-/** From this number of handshakes on, those of unknown peers without a link are dropped. */
+/**
+ * When this many handshakes are stored, the handshakes of unknown peers without a link are dropped.
+ */
 const peerHandshakesMax = 4096;
 
 /** A handshake without a link after this time has failed, milliseconds: twice the transport's
@@ -44,7 +46,7 @@ export const peerProtocol = 11;
 /** What this server's handshakes say about it. */
 export interface SelfIdentity
   extends Omit<Handshake, 'protocol' | 'addresses' | 'reachedYouAt' | 'run'> {
-  /** The newest machine version that this server supports. */
+  /** The newest version of the state machine that this server supports. */
   readonly machineVersion: number;
 }
 
@@ -52,8 +54,10 @@ export interface PeersDeps {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Log;
-  /** Saves the address book for the next start; errors are ignored. Peers in use come first,
-   * because a server that must join again asks only the first ones. */
+  /**
+   * Saves the address book for the next start; errors are ignored. Peers in use come first, because
+   * a server that must join again asks only the first peers in the book.
+   */
   readonly save: (addressBook: readonly PeerAddresses[]) => void;
 }
 
@@ -67,11 +71,11 @@ export interface PeersDeps {
 interface Contact {
   readonly handshake: Handshake;
   readonly path: LinkPath;
-  /** When it arrived, monotonic milliseconds. */
+  /** When the handshake arrived, monotonic milliseconds. */
   readonly atMillis: number;
-  /** Where this server last dialled the peer. */
+  /** The address at which this server last dialled the peer; null if it never has. */
   readonly reachedAt: string | null;
-  /** Where the peer last dialled this server. */
+  /** The address at which the peer last dialled this server; null if unknown. */
   readonly reachedUsAt: string | null;
 }
 
@@ -81,26 +85,34 @@ export class Peers {
   #self: SelfIdentity;
   readonly #addressBook = new Map<PeerId, readonly string[]>();
   readonly #contacts = new Map<PeerId, Contact>();
-  /** When a link was last lost, monotonic milliseconds. */
+  /**
+   * When the link to each peer was lost, monotonic milliseconds. A new handshake removes the entry.
+   */
   readonly #lostAt = new Map<PeerId, number>();
-  /** All members of all configurations in this run. Messages still have to reach members that were
-   * just removed, or added by a change that was rolled back. */
+  /** All members of all configurations since this process started. Messages still have to reach
+   * members that were just removed, or added by a change that was rolled back. */
   readonly #directory = new Map<MemberId, MemberInfo>();
-  /** Of the newest configuration that is known to be committed. A member's id is the index of its
-   * admission, so the directory may lack a higher id, or have it from an abandoned entry. */
+  /**
+   * The index of the newest configuration that is known to be committed. A member's id is the index
+   * of the entry that admitted it. So `#directory` may lack a higher id, or have it from an entry
+   * that was rolled back.
+   */
   #committedIndex: Index = 0;
-  /** How many live members name each address; null: must be counted again. */
+  /** How many live members name each address as theirs; null if the counts are outdated. */
   #claims: ReadonlyMap<string, number> | null = null;
   /** Why each peer last rejected this server, or was rejected. */
   readonly #errors = new Map<PeerId, string>();
-  /** Peers to which a link is kept. */
+  /** Peers to which the transport keeps a link, dialling again when the link breaks. */
   readonly #kept = new Set<PeerId>();
-  /** Peers to which the active configuration wants links, and all its members. */
+  /**
+   * Peers to which the active configuration requires links, and all members of that configuration.
+   */
   #wanted: ReadonlySet<PeerId> = new Set();
   #members: ReadonlySet<PeerId> = new Set();
-  /** Peers that sent their addresses in this run. Those reported by others are then ignored. */
+  /** Peers that sent their own addresses since this process started. Addresses that others report
+   * for these peers are ignored. */
   readonly #located = new Set<PeerId>();
-  /** What mDNS has found last for known peers. */
+  /** The addresses that mDNS last found for known peers. */
   readonly #announced = new Map<PeerId, readonly string[]>();
   #saveScheduled = false;
 
@@ -114,33 +126,42 @@ export class Peers {
     return this.#self;
   }
 
-  /** This server has become a member. @param mayGiveUp see `Handshake` */
+  /** Announces in new handshakes that this server has become a member.
+   * @param mayGiveUp true if the cluster is unused, and the server would leave it for another
+   * cluster that it finds */
   becameMember(clusterId: string, memberId: MemberId, mayGiveUp = false): void {
     const { restored: _, ...self } = this.#self;
     this.#self = { ...self, clusterId, memberId, ...(mayGiveUp && { mayGiveUp }) };
     this.#deps.transport.repeatHandshake();
   }
 
-  /** This server's cluster is in use, so it keeps that cluster and its name. */
+  /**
+   * Records that this server's cluster is in use, so that handshakes no longer offer to give up the
+   * cluster or its name.
+   */
   clusterUsed(): void {
     const { mayGiveUp, takesClusterName: _, ...self } = this.#self;
     this.#self = self;
     if (mayGiveUp) this.#deps.transport.repeatHandshake();
   }
 
-  /** This restored server has heard of others. */
+  /** Announces in new handshakes what this server, which was restored from a backup, has heard of
+   * other servers. */
   reportRestored(restored: RestoredReport): void {
     this.#self = { ...this.#self, restored };
     this.#deps.transport.repeatHandshake();
   }
 
-  /** This server, not in a cluster yet, has started over with a new incarnation. */
+  /**
+   * Announces in new handshakes that this server, not in a cluster yet, has started over with a new
+   * incarnation.
+   */
   renewed(incarnation: string): void {
     this.#self = { ...this.#self, incarnation };
     this.#deps.transport.repeatHandshake();
   }
 
-  /** Whether to log this error of a peer: only when it differs from the last one. */
+  /** Whether to log this error of a peer: true only if it differs from the peer's last error. */
   isNews(peer: PeerId, reason: string): boolean {
     if (this.#errors.get(peer) === reason) return false;
     if (this.#errors.size >= savedPeersMax) this.#errors.clear();
@@ -148,7 +169,8 @@ export class Peers {
     return true;
   }
 
-  /** A peer rejected this server. @param address where it was dialled; null if it was not */
+  /** Logs that a peer rejected this server's connection.
+   * @param address where the peer was dialled; null if the peer dialled */
   rejectedBy(peer: PeerId, address: string | null, reason: string): void {
     if (!this.isNews(peer, reason)) return;
     this.#deps.log.warn(
@@ -192,16 +214,16 @@ export class Peers {
     return null;
   }
 
-  /** Where this server reached the peer. An earlier address counts only while the peer still
-   * connects from that host: it may have moved. */
+  /** The address at which this server dialled the peer; null if unknown. An earlier address counts
+   * only while the peer still connects from that host, because the peer may have moved. */
   #reachedAt(peer: PeerId, { isDialledHere, remoteAddress }: LinkPath): string | null {
     if (isDialledHere) return remoteAddress;
     const before = this.#contacts.get(peer)?.reachedAt ?? null;
     return before !== null && hostOf(before) === hostOf(remoteAddress) ? before : null;
   }
 
-  /** Tells the transport where members reached this server, the most frequent address first. Other
-   * peers could misdirect clients. */
+  /** Tells the transport the addresses at which members have reached this server, the most frequent
+   * first. Reports of non-members are ignored, because they could misdirect clients. */
   #reportOwnAddresses(): void {
     const votes = new Map<string, number>();
     for (const [peer, { reachedUsAt }] of this.#contacts) {
@@ -220,9 +242,9 @@ export class Peers {
   }
 
   /**
-   * Addresses at which a member may be reachable, though none was dialled yet. If it connects from
-   * a host that it does not name itself, its addresses are translated on the way. Its port is
-   * probably published there, under its own number or this server's: most clusters use equal
+   * Addresses at which a member may be reachable, though none was dialled yet. If the member
+   * connects from a host that it does not name itself, it is behind NAT. Its port is probably
+   * published on that host, under its own number or this server's: most clusters use equal
    * settings.
    */
   untriedAddresses(peer: PeerId): readonly string[] {
@@ -275,8 +297,8 @@ export class Peers {
     }
   }
 
-  /** Notes the addresses in a peer's signed record. All servers get the record, so it has no
-   * loopback addresses: those from the peer's handshake are kept. */
+  /** Notes the addresses in a peer's signed gossip record. All servers get the record, so it has no
+   * loopback addresses; the loopback addresses from the peer's handshake are kept. */
   recorded(peer: PeerId, addresses: readonly string[]): void {
     const near = (this.#addressBook.get(peer) ?? []).filter((one) => isLoopbackHost(hostOf(one)));
     this.located(peer, [...addresses, ...near]);
@@ -323,8 +345,10 @@ export class Peers {
     return this.isKnown(peer) || this.#deps.transport.isLinked(peer);
   }
 
-  /** Drops the oldest unused entry of a full address book. Entries in use move to its end, so that
-   * a member outlasts its removal for a while. @returns whether there is room for another */
+  /**
+   * Drops the oldest unused entry of a full address book. Entries in use move to its end, so that a
+   * removed member's addresses stay for a while. @returns whether there is room for another entry
+   */
   #makeRoom(): boolean {
     for (const [peer, addresses] of [...this.#addressBook]) {
       if (this.#addressBook.size < savedPeersMax) break;
@@ -352,8 +376,9 @@ export class Peers {
     return peer === transport.self ? transport.addresses() : (this.#addressBook.get(peer) ?? []);
   }
 
-  /** Counts live members only: a member that lost its disk has a successor at the same address with
-   * another key. Unknown peers do not count, as they could name any address. */
+  /** Counts how many live members name each address. Dead members do not count, because a member
+   * that lost its disk has a successor at the same address with another key. Unknown peers do not
+   * count, as they could name any address. */
   #countClaims(): ReadonlyMap<string, number> {
     const { self } = this.#deps.transport;
     const isLive = (peer: PeerId): boolean =>
@@ -395,8 +420,8 @@ export class Peers {
     for (const { peerId } of peers) this.#keep(peerId);
   }
 
-  /** Keeps the links that this configuration needs. It is in the log but may be rolled back, so no
-   * link is released yet. */
+  /** Keeps the links that this configuration needs. The configuration is in the log but may be
+   * rolled back, so no link is released yet. */
   follow(configuration: Configuration): void {
     this.#wanted = this.#linksOf(configuration);
     this.#members = new Set(configuration.members.map(({ peerId }) => peerId));
@@ -406,7 +431,10 @@ export class Peers {
     for (const peer of this.#wanted) this.#keep(peer);
   }
 
-  /** The configuration of this entry is committed: the ids up to its index are final. */
+  /**
+   * Records that the configuration at `index` is committed, so that the member ids up to that index
+   * are final.
+   */
   committed(index: Index, configuration: Configuration): void {
     if (index < this.#committedIndex) return;
     this.#committedIndex = index;
@@ -419,7 +447,7 @@ export class Peers {
     this.#deps.transport.keep(peer, this.#toDial(peer));
   }
 
-  /** This configuration is committed: soon releases the links that it does not need. */
+  /** Releases, after a short delay, the links that this committed configuration does not need. */
   reconcile(configuration: Configuration): void {
     const staying = this.#linksOf(configuration);
     this.#deps.clock.after(releaseDelayMillis, () => {

@@ -17,7 +17,7 @@ import type { Configuration } from '../../raft/types.js';
 export interface ProbeTopology {
   /** Peers to keep a link to. */
   readonly links: ReadonlySet<string>;
-  /** Peers that this server probes. */
+  /** Peers that this server probes for failures (SWIM). */
   readonly watched: ReadonlySet<string>;
 }
 
@@ -35,7 +35,8 @@ export function probeTopology(configuration: Configuration, self: string): Probe
   return { links, watched };
 }
 
-/** The peers along the chords of `self`, which is one of `peers`. */
+/** The peers that are 1, 2, 4, 8 … places away from `self`, in both directions, on the ring of
+ * `peers` ordered by hash. */
 function ringPeers(peers: readonly string[], self: string): readonly string[] {
   const ring = peers
     .map((peer) => ({ peer, hash: hashOf(peer) }))
@@ -58,7 +59,8 @@ export function hashOf(text: string): number {
   for (let i = 0; i < text.length; i++) {
     hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
   }
-  // Similar ids may differ only in their last characters: mix once more (murmur3's finaliser).
+  // Similar ids may differ only in their last characters, which FNV-1a mixes poorly. So murmur3's
+  // finaliser mixes the bits once more.
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
   return (hash ^ (hash >>> 16)) >>> 0;

@@ -1,7 +1,7 @@
 /**
- * Answers reads from this server's machine and log. Stale reads are answered at once. Others wait
- * at a read barrier until everything committed before is applied here. So do stale reads of a key
- * revision that this server has not reached yet.
+ * Answers reads from this server's state machine and log. Stale reads are answered at once. Other
+ * reads wait at a read barrier until everything committed before is applied here. So do stale reads
+ * of a key revision that this server has not reached yet.
  */
 
 import { assert } from '../../base/assert.js';
@@ -36,14 +36,17 @@ interface Member {
 /** How many keys a range read scans in one turn of the event loop: a millisecond or two. */
 const keysPerTurn = 1000;
 
-/** Otherwise a stale backup would be valid, and empty. */
+/**
+ * The error for stale reads on a server that has not caught up since it joined. Without this error,
+ * a stale backup would be valid, and empty.
+ */
 const noDataYet: ErrorInfo = {
   code: 'BEHIND',
   message: 'this server does not have the data from before it joined yet: ask another one',
 };
 
 export interface LocalReadsDeps extends PartDeps<'clock'> {
-  /** The member, or why it cannot answer now. */
+  /** Returns the running member, or the reason why this server cannot answer now. */
   readonly serving: () => Outcome<Member>;
 }
 
@@ -52,7 +55,7 @@ type PacedDeps = LocalReadsDeps & {
   readonly logReads: LongReads;
 };
 
-/** The reads of one server. */
+/** Creates the read methods of `ReplicaApi` for one server. */
 export function localReads(deps: LocalReadsDeps) {
   const { clock } = deps;
   const paced = {
@@ -69,7 +72,8 @@ function streamReads(
   return {
     readRecords: (stream, range, consistency, answer, isWanted) => {
       const serving = deps.serving();
-      // A server that is behind may still have an earlier stream of that name, or none.
+      // A server that has not applied `existedAt` may still have an earlier stream of that name, or
+      // none. So even a stale read must wait for a read index.
       const isBehind = serving.ok && (range.existedAt ?? 0) > serving.value.machine.appliedIndex;
       behindBarrier(deps, isBehind ? 'linearizable' : consistency, answer, (member) =>
         deps.logReads.run({ member, answer, isWanted }, (read) =>
@@ -104,7 +108,8 @@ function streamReads(
 function keyReads(deps: PacedDeps): Pick<ReplicaApi, 'readKeys'> {
   const readKeys: ReplicaApi['readKeys'] = (op, consistency, done, isWanted) => {
     const answer = (outcome: Outcome<KeysRead>): void => {
-      // Another server may have this revision already: wait for it at a barrier.
+      // This server may only be behind, so a stale read of a future revision is repeated as a
+      // linearizable read before the error is returned.
       const isBehind = !outcome.ok && outcome.error.code === 'FUTURE_REVISION';
       if (isBehind && consistency !== 'linearizable') readKeys(op, 'linearizable', done, isWanted);
       else done(outcome);
@@ -119,8 +124,9 @@ function keyReads(deps: PacedDeps): Pick<ReplicaApi, 'readKeys'> {
   return { readKeys };
 }
 
-/** A single key, or only a barrier. These do not wait behind costly reads. Parts of a longer
- * response (`local`) do: their caller has a permit, and needs an answer even if the store fails. */
+/** Whether a read is for a single key or for nothing, and so need not queue behind costly reads.
+ * Parts of a longer response (`local`) do queue: their caller holds a permit, and needs an answer
+ * even if the store fails. */
 function isCheap(op: RangeOp | TxnOp): boolean {
   return op.op === 'range'
     ? op.end === null && !op.local
@@ -135,7 +141,7 @@ function readAtOnce(member: Member, op: RangeOp | TxnOp): Outcome<KeysRead> {
   return outcomeOf(result, machine.revision);
 }
 
-/** Scans a long range in several turns, so that the event loop can run in between. */
+/** Scans a long range in several turns of the event loop, so that other work can run in between. */
 function scanInTurns({ machine, holds }: Member, op: RangeOp, read: LongRead<KeysRead>): void {
   const { revision } = machine;
   const scan = machine.scanKeys(op);
@@ -189,7 +195,8 @@ function otherReads(
         return { ok: true, value: { leases, more } };
       }),
     backup: (asked, consistency, answer) => {
-      // The content of a backup is fixed when it begins.
+      // Only the first request of a backup needs the requested consistency, because the content is
+      // fixed when the backup begins.
       const freshness = asked.after === null ? consistency : 'stale';
       behindBarrier(deps, freshness, answer, ({ snapshots }) =>
         snapshots.backups.ask(asked, answer),
@@ -204,7 +211,8 @@ function otherReads(
   };
 }
 
-/** For lists. Thousands of them may pass one barrier together. */
+/** Runs a read that builds a list, spread with other such reads over turns of the event loop.
+ * Thousands of reads may pass one read barrier together, and would block the loop. */
 function pacedRead<T>(
   deps: PacedDeps,
   consistency: Consistency,

@@ -1,9 +1,9 @@
 /**
  * Reads that may take several turns of the event loop: ranges of keys, and what is in the log on
- * disk. No client's account counts their partial results. Source: docs/adr/0030.
+ * disk. No client's memory limit counts their partial results. Source: docs/adr/0030.
  *
- * Invariants: only a few of them keep a partial result between two turns. The others drop it, wait,
- * and begin again. Each is answered once, also if the store fails.
+ * Invariants: only a few reads keep a partial result between two turns. The other reads drop
+ * theirs, wait, and begin again. Each read is answered once, also if the store fails.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -12,13 +12,15 @@ import { Pacer } from '../../base/pacer.js';
 import { Semaphore } from '../../base/semaphore.js';
 import type { IsWanted, Outcome } from '../api.js';
 
-/** Each may hold a few MiB. */
+/** The most reads that may keep a partial result between two turns of the event loop. Each may hold
+ * a few MiB. */
 const pausedReadsMax = 8;
 
-/** Well within the time for which a cancelled request counts (`Account.reserveAbandoned`). */
+/** How often waiting reads are checked for clients that are gone, milliseconds. This is well within
+ * the time for which a cancelled request's memory is still counted (`Account.reserveAbandoned`). */
 const sweepMillis = 1000;
 
-/** For a read that was under way when the store was closed, or found damaged. */
+/** The error for a read that was under way when the store was closed, or found damaged. */
 export const storeFailed: ErrorInfo = {
   code: 'STOPPING',
   message: 'this server cannot read its store now: ask again, or ask another one',
@@ -26,30 +28,39 @@ export const storeFailed: ErrorInfo = {
 
 /** What the caller of a read provides. */
 export interface LongReadCaller<T> {
-  /** The read fails when it stops. @default the steps check that */
+  /** The member that is read from; the read fails when the member stops. @default the read's own
+   * steps check for that */
   readonly member?: { readonly stopped: ErrorInfo | null };
   readonly answer: (outcome: Outcome<T>) => void;
   readonly isWanted?: IsWanted | undefined;
 }
 
-/** One read, as its steps see it. */
+/** The handle through which the steps of a long read pause, continue and answer. */
 export interface LongRead<T> {
   readonly answer: (outcome: Outcome<T>) => void;
-  /** Whether it may go on in a later turn. If not, it must end without an answer. */
+  /** Whether the read may keep its partial result and go on in a later turn of the event loop. If
+   * not, the step must return without an answer; the read is begun again later. */
   readonly mayPause: () => boolean;
-  /** Takes a step in a later turn, unless the read has failed by then. */
+  /** Runs `step` in a later turn of the event loop, unless the read has failed by then. */
   readonly later: (step: () => void) => void;
   /** Called before the answer, to free what the steps hold. */
   onEnded?: () => void;
 }
 
-/** The long reads of one kind. */
+/** Schedules reads that may take several turns of the event loop, and limits how many hold partial
+ * results. */
 export class LongReads {
   readonly #clock: Clock;
   readonly #pacer: Pacer;
-  /** The newest may be the next page of a response, or have memory reserved for its reply. */
+  /**
+   * The permits to keep a partial result. The oldest and the newest waiter are served in turn,
+   * because the newest may be the next page of a response, or have memory reserved for its reply.
+   */
   readonly #paused = new Semaphore(pausedReadsMax, 'bothEnds');
-  /** Checks of the reads that wait for a permit, or for their next step. */
+  /**
+   * For each read that waits for a permit or for its next step: a function that ends the read if it
+   * is no longer wanted.
+   */
   readonly #waiting = new Set<() => void>();
   #sweptAt = Number.NEGATIVE_INFINITY;
 
@@ -58,7 +69,8 @@ export class LongReads {
     this.#pacer = new Pacer(clock);
   }
 
-  /** Calls `begin`, usually now. Calls it once more if the read was not allowed to pause. */
+  /** Runs a read by calling `begin`, usually at once. If `mayPause` refuses, `begin` is called once
+   * more when the read has its permit. */
   run<T>(
     { member, answer, isWanted }: LongReadCaller<T>,
     begin: (read: LongRead<T>) => void,
@@ -77,7 +89,8 @@ export class LongReads {
       try {
         endIfUseless();
         if (!isAnswered) step();
-        // The caller may count memory that the step has taken.
+        // The step may have taken memory that the caller counts, so `isWanted` is asked again
+        // before the read waits with that memory.
         if (this.#waiting.has(endIfUseless)) endIfUseless();
       } catch (error) {
         read.answer({ ok: false, error: storeFailed });
@@ -111,7 +124,8 @@ export class LongReads {
     pace(first);
   }
 
-  /** Frees the requests of lost clients. Only new reads add to them, so this needs no timer. */
+  /** Ends waiting reads whose clients are gone, to free their memory. Only new reads make the set
+   * grow, so a call for each new read replaces a timer. */
   #sweep(): void {
     if (this.#waiting.size === 0) return;
     const now = this.#clock.monotonicMillis();

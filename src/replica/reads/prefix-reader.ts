@@ -1,10 +1,10 @@
 /**
- * Reads the records of all streams with a prefix, in the order of the log. Records of one entry
- * come by the name of their stream. The reader merges the streams: it keeps the next record of each
- * one that has unread records. So a position is one record, however many streams there are.
+ * Reads the records of all streams with a prefix, in the order of the log. Records of one entry are
+ * ordered by the name of their stream. The reader merges the streams: it keeps the next record of
+ * each stream that has unread records. So a position is one record, however many streams there are.
  *
- * Invariants: the position never goes back. No record after it is skipped. If one was trimmed, or
- * deleted with its stream, the read fails.
+ * Invariants: the position never goes back. No record after the position is skipped. If such a
+ * record was trimmed, or deleted with its stream, the read fails.
  */
 
 import sortedBTree from 'sorted-btree';
@@ -25,10 +25,10 @@ import type { RecordReader, StreamPosition } from './record-reader.js';
  * may need some rows of the store. */
 const streamsPerTurn = 250;
 
-/** The estimated memory of the place of a record, with the name of its stream, bytes. */
+/** The estimated memory of one record's position, with the name of its stream, bytes. */
 const positionBytes = 200;
 
-/** What a prefix is read from. */
+/** The state machine and record reader from which a `PrefixReader` reads. */
 export interface PrefixSource {
   readonly machine: Machine;
   readonly records: Pick<RecordReader, 'readPositions'>;
@@ -44,20 +44,26 @@ export interface PrefixReaderDeps {
 export class PrefixReader {
   readonly #prefix: string;
   readonly #deps: PrefixReaderDeps;
-  /** The next record of each stream that has one, and the names of these streams. */
+  /**
+   * The head (next unread record) of each stream that has one, in log order, and the names of these
+   * streams.
+   */
   readonly #heads = new sortedBTree.default<StreamPosition, undefined>(undefined, inLogOrder);
   readonly #withHead = new Set<string>();
-  /** Streams that may have unread records, but no head. */
+  /** Streams that may have unread records, and whose next record has not been looked up yet. */
   readonly #unseen = new Set<string>();
-  /** The same for the streams that existed at the first read; null: there was none yet. */
+  /** The streams that existed at the first read and whose next record has not been looked up yet;
+   * null before the first read. */
   #unlisted: Iterator<string> | null = null;
-  /** No deletion up to this entry has removed an unread record. */
+  /** The log index up to which deleted streams were checked: none of those deletions has removed an
+   * unread record. */
   #checkedIndex = 0;
-  /** The entry up to which `changed` has reported all streams. */
+  /** The log index up to which all changed streams were reported to this reader. */
   #notifiedIndex = 0;
   /** Whether streams were deleted since `beganAt`. */
   #hasSeenDeletions = false;
-  /** The last record that was taken from the heads, and those taken but not read yet. */
+  /** The last record taken from the merge of the streams, and the taken records whose data is not
+   * read yet. */
   #last: Omit<PrefixPosition, 'beganAt'>;
   #taken: readonly StreamPosition[] = [];
   #beganAt: number | null;
@@ -69,19 +75,23 @@ export class PrefixReader {
     this.#deps = deps;
   }
 
-  /** See `PrefixCursor.heldBytes`. */
+  /**
+   * The reader's estimated memory in bytes, which grows with the number of streams that have unread
+   * records.
+   */
   get heldBytes(): number {
     return positionBytes * (this.#heads.size + this.#unseen.size + this.#taken.length);
   }
 
-  /** These streams have grown, or were deleted. */
+  /** Notes streams that have grown or were deleted, so that the next read looks at them. */
   changed(streams: readonly string[]): void {
     for (const stream of streams) {
       if (stream.startsWith(this.#prefix) && !this.#withHead.has(stream)) this.#unseen.add(stream);
     }
   }
 
-  /** All changes up to this entry have been reported. Wakes the owner if they matter. */
+  /** Notes that all stream changes up to entry `index` have been reported. Calls `deps.changed` if
+   * there may be something to read. */
   notifiedUpTo(index: number): void {
     this.#notifiedIndex = index;
     const serving = this.#deps.serving();
@@ -90,7 +100,9 @@ export class PrefixReader {
     if (this.#unlisted === null || this.#unseen.size > 0 || hasDeletions) this.#deps.changed();
   }
 
-  /** The machine was replaced. */
+  /**
+   * Forgets what was looked up in the streams, because a snapshot has replaced the state machine.
+   */
   renewed(): void {
     this.#heads.clear();
     this.#withHead.clear();
@@ -104,13 +116,15 @@ export class PrefixReader {
     if (!serving.ok) return answer(serving);
     const { machine, records } = serving.value;
     this.#beganAt ??= machine.appliedIndex;
-    // A server that is behind the position may still have an earlier stream of its name.
+    // A server that has not applied the log up to the reader's position may still have an earlier
+    // stream of the same name, so it must return no records yet.
     if (machine.appliedIndex < this.#last.index) {
       return answer({ ok: true, value: { records: [], beganAt: this.#beganAt, more: false } });
     }
     const isChecked = this.#checkDeletions(machine, this.#beganAt);
     const isReady = isChecked === true ? this.#findHeads(machine, this.#beganAt) : isChecked;
-    // This pause needs no permit, because the caller counts `heldBytes`.
+    // This pause needs no permit from `mayPause`, because the caller already counts the reader's
+    // memory (`heldBytes`).
     if (isReady === false) return later(() => this.read(limit, longRead));
     if (isReady !== true) return answer({ ok: false, error: isReady });
     const error = this.#taken.length === 0 ? this.#take(machine, limit) : null;
@@ -120,7 +134,8 @@ export class PrefixReader {
     const done = (outcome: Outcome<readonly StreamRecord[]>): void => {
       if (!outcome.ok) {
         const { code, message } = outcome.error;
-        // Other streams of the prefix still exist.
+        // NOT_FOUND would be wrong for a prefix, whose other streams still exist. The client is
+        // told that it has missed records.
         return answer(
           code === 'NOT_FOUND' ? { ok: false, error: { code: 'TRIMMED', message } } : outcome,
         );
@@ -136,8 +151,9 @@ export class PrefixReader {
     records.readPositions(positions, done, mayPause);
   }
 
-  /** A reader that has delivered all records cannot have missed any. Its position says so, and then
-   * does not depend on deletions that the machine will forget. */
+  /** Moves `beganAt`, the index before which deletions do not matter, forward once all records are
+   * delivered. Otherwise the position would depend on old deletions, and fail when the state
+   * machine forgets them. */
   #advanceBeginning(beganAt: number): number {
     if (this.#taken.length > 0 || !this.#hasSeenDeletions) return beganAt;
     this.#hasSeenDeletions = false;
@@ -145,7 +161,8 @@ export class PrefixReader {
     return this.#beganAt;
   }
 
-  /** Looks at the next deletions. @returns whether all are checked, or the error. */
+  /** Checks the next deleted streams for records that were not read.
+   * @returns whether all deletions are checked, or the TRIMMED error */
   #checkDeletions({ streams }: Machine, beganAt: number): boolean | ErrorInfo {
     this.#checkedIndex = Math.max(this.#checkedIndex, beganAt);
     const { forgotten } = streams.deletions;
@@ -173,8 +190,9 @@ export class PrefixReader {
     return stream === last.stream ? lastSeq > last.seq : stream > last.stream;
   }
 
-  /** Finds the first record after `#last` in some of the streams without a head.
-   * @returns whether all are done, or the error. */
+  /** Looks up the first record after `#last` for a batch of the streams whose next record is
+   * unknown.
+   * @returns whether all streams are done, or the TRIMMED error */
   #findHeads(machine: Machine, beganAt: number): boolean | ErrorInfo {
     const last = this.#last;
     for (let left = streamsPerTurn; left > 0; left--) {
@@ -182,7 +200,8 @@ export class PrefixReader {
       if (stream === undefined) return true;
       const { id = 0, firstSeq = 1 } = machine.stream(stream) ?? {};
       const index = stream < last.stream ? last.index + 1 : last.index;
-      // The position may be in an earlier stream of this name.
+      // The position may be in an earlier, deleted stream of this name. Its sequence number would
+      // then mean nothing in the present stream.
       const isLast = stream === last.stream && id <= last.index;
       const trim = machine.streams.find(stream)?.lastTrim ?? null;
       if (!isLast && trim !== null && trim.index > beganAt && trim.recordIndex >= index) {
@@ -205,7 +224,8 @@ export class PrefixReader {
     return stream;
   }
 
-  /** Takes the next records from the heads. */
+  /** Takes the positions of up to `limit` next records, in log order, into `#taken`. Returns the
+   * TRIMMED error if the first record is gone. */
   #take(machine: Machine, limit: number): ErrorInfo | null {
     const taken: StreamPosition[] = [];
     for (let head = this.#heads.minKey(); head && taken.length < limit; ) {
@@ -217,7 +237,8 @@ export class PrefixReader {
       }
       this.#heads.delete(head);
       const next = this.#heads.minKey();
-      // All of this stream's records before the next head can be taken at once.
+      // All of this stream's records before the next record of any other stream are taken at once,
+      // which saves a lookup for each record.
       const endSeq =
         next === undefined
           ? Number.POSITIVE_INFINITY

@@ -1,7 +1,8 @@
 /**
- * Limits how long readers keep compacted changes on this server (`KeyValues.hold`). It also holds
- * changes for readers that come back later and may never do so: a list in pages, or a watch that
- * receives a large revision in parts. Source: docs/adr/0018.
+ * A hold keeps compacted changes of keys on this server for a reader (`KeyValues.hold`). This file
+ * limits how long holds last, and also holds changes for readers that come back later and may never
+ * do so: a list in pages, or a watch that receives a large revision in parts. Source:
+ * docs/adr/0018.
  *
  * Readers also hold views of the store, and the log. `isDiskShort` is the limit for all of these.
  *
@@ -14,34 +15,38 @@ import type { DiskError } from '../../storage/disk/disk.js';
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
 import type { PartDeps } from '../part-deps.js';
 
-/** How long a client may take between two pages, and for all of them after their revision was
- * compacted, milliseconds. */
+/** How long a client may take between two pages of a list (`pauseMillisMax`), and for all pages
+ * after their revision was compacted (`totalMillisMax`), milliseconds. */
 const pauseMillisMax = 30_000;
 const totalMillisMax = 5 * 60_000;
 
-/** Most revisions that are held for clients. A hold also protects all later revisions. */
+/** The most revisions that are protected from compaction for returning clients. Each hold also
+ * protects all later revisions. */
 const renewedHoldsMax = 1000;
 
-/** Any hold lasts for this time after its revision was compacted, and at most twice as long,
- * milliseconds. It must suffice for the state check, which reads all keys slowly. */
+/** A reader can keep a compacted revision for at least this time, and at most twice as long,
+ * milliseconds. The time must suffice for the state check, which reads all keys slowly. */
 const periodMillis = 30 * 60_000;
 
-/** The disk is short when less than this share of the held bytes is free. Fewer held bytes than
- * `heldBytesMin` are not worth the failure of a read. */
+/** The disk counts as short when its free space is less than this share of the old data that a
+ * reader holds. Holding fewer bytes than `heldBytesMin` never makes a read fail. */
 const freeShare = 0.5;
 const heldBytesMin = mebibyte;
 
-/** Whether a reader must give up the space that it holds. So no reader fills the disk. */
+/**
+ * Whether a reader must give up the old data that it keeps on disk, because otherwise it could fill
+ * the disk.
+ */
 export function isDiskShort(heldBytes: number, freeBytes: number): boolean {
   return heldBytes >= heldBytesMin && freeBytes < heldBytes * freeShare;
 }
 
-/** The free space of the disk, bytes; infinite: unknown. */
+/** The free space of the disk, bytes; Infinity if unknown. */
 export function freeBytesOf({ diskSpace }: PartDeps<'diskSpace'>): number {
   return diskSpace?.()?.freeBytes ?? Number.POSITIVE_INFINITY;
 }
 
-/** Why such a reader fails. */
+/** The error for a reader whose old data was dropped because the disk ran short. */
 export const shortDisk: DiskError = {
   code: 'ABORT_ERR',
   message: 'it took so long that the old data which it needs would have filled the disk',
@@ -51,20 +56,22 @@ export interface ReadHoldsDeps extends PartDeps<'clock' | 'diskSpace'> {
   readonly rows: Pick<GuardedStore, 'endViews'>;
 }
 
-/** A hold that ends unless it is renewed. Its times are monotonic milliseconds. */
+/** Keeps a revision from being removed by compaction, and expires unless it is renewed. The times
+ * are monotonic milliseconds. */
 interface RenewedHold {
   readonly release: () => void;
   usedAt: number;
-  /** The last use before the revision was compacted. */
+  /** When the hold was last renewed while its revision was not compacted yet. */
   currentAt: number;
 }
 
-/** The holds of one member. */
+/** Limits the old data that readers keep on one member, by time and by free disk space. */
 export class ReadHolds {
   readonly #keys: KeyStoreView;
   readonly #deps: ReadHoldsDeps;
   readonly #byRevision = new Map<number, RenewedHold>();
-  /** When the present period began, and what was compacted by then. */
+  /** When the present period of `periodMillis` began, and the first revision that was not compacted
+   * then. Holds on older revisions end with the period. */
   #period = { beganAt: Number.NEGATIVE_INFINITY, historyFrom: 0 };
 
   constructor(keys: KeyStoreView, deps: ReadHoldsDeps) {
@@ -72,8 +79,9 @@ export class ReadHolds {
     this.#deps = deps;
   }
 
-  /** Holds the changes from a revision on until their reader comes back. Only time ends this: a
-   * server cannot tell the readers of a revision apart, and a client may repeat its last page. */
+  /** Protects the changes from a revision on against compaction until their reader comes back. Only
+   * a timeout ends the hold: a server cannot tell the readers of a revision apart, and a client may
+   * repeat its last page. */
   renew(revision: number): void {
     const now = this.#deps.clock.monotonicMillis();
     const hold = this.#byRevision.get(revision);
@@ -86,7 +94,8 @@ export class ReadHolds {
     }
   }
 
-  /** Once a tick. */
+  /** Ends the holds that have expired, and the holds and store views whose space the disk needs.
+   * Call it once a tick. */
   ticked(): void {
     const keys = this.#keys;
     const now = this.#deps.clock.monotonicMillis();

@@ -1,7 +1,7 @@
 /**
- * Reads the records of a stream. They are stored only in the log: its newest part in memory, the
- * rest on disk. The machine has the log index of each record. Records are copied, because
- * a view would keep all that was read with it in memory.
+ * Reads the records of a stream. Records are stored only in the log: its newest part in memory, the
+ * rest on disk. The state machine has the log index of each record. Records are copied, because a
+ * slice of the read buffer would keep the whole buffer in memory.
  *
  * Invariant: an answer contains consecutive records of the stream as it was when the read began.
  * Records that are trimmed during the read are still returned.
@@ -38,7 +38,7 @@ const readBytesMax = 1024 * 1024;
 /** The most log entries per read: some milliseconds of work. */
 const readEntriesMax = 1024;
 
-/** The place of a record, with the name of its stream. */
+/** The position of a record in the log, with the name of its stream. */
 export interface StreamPosition extends RecordPosition {
   readonly stream: string;
 }
@@ -46,15 +46,15 @@ export interface StreamPosition extends RecordPosition {
 type Answer = (outcome: Outcome<readonly StreamRecord[]>) => void;
 
 interface Job {
-  /** The stream of the place at this position. */
+  /** Returns the name of the stream to which `positions[at]` belongs. */
   readonly streamAt: (at: number) => string;
-  /** In the order of the answer. */
+  /** The positions in the log of the records to read, in the order of the answer. */
   readonly positions: readonly RecordPosition[];
   readonly bytesMax: number;
   readonly records: StreamRecord[];
   bytes: number;
   diskBytes: number;
-  /** The next record does not fit into the answer. */
+  /** True once the next record does not fit into the answer. */
   isFull: boolean;
   readonly answer: Answer;
   readonly mayPause: () => boolean;
@@ -62,21 +62,23 @@ interface Job {
 
 const always = (): boolean => true;
 
-/** Reads records for fronts. */
+/** Reads stream records from the log, for the front ends that serve clients. */
 export class RecordReader {
   readonly #source: RecordSource;
   /** The last entries read from disk. A client that reads page by page often continues within an
-   * entry of many records: without this, each page would read and check that entry again. */
+   * entry of many records: without this cache, each page would read and check that entry again. */
   #lastRead: ReadonlyMap<Index, Entry> = new Map();
 
   constructor(source: RecordSource) {
     this.#source = source;
   }
 
-  /** Reads records of a range, as many as exist and fit in one answer. A stream that does not exist
+  /**
+   * Reads records of a range, as many as exist and fit in one answer. A stream that does not exist
    * has none. TRIMMED when the range begins at a trimmed record. NOT_FOUND when the stream is not
    * the one that the range means, or is deleted before the read has found its records.
-   * @param mayPause asked before the disk is read. If it says no, there is no answer. */
+   * @param mayPause asked before the disk is read. If it returns false, `answer` is not called.
+   */
   read(
     stream: string,
     range: ReadRange,
@@ -92,7 +94,7 @@ export class RecordReader {
     });
   }
 
-  /** Reads the records at these places, which must ascend in the log, as many as fit in one
+  /** Reads the records at these positions, which must ascend in the log, as many as fit in one
    * answer. */
   readPositions(positions: readonly StreamPosition[], answer: Answer, mayPause = always): void {
     const streamAt = (at: number): string => (positions[at] as StreamPosition).stream;
@@ -155,7 +157,7 @@ export class RecordReader {
     this.#source.store.readRecords(nextIndexes(job), readBytesMax, (error, entries) => {
       if (error !== null || entries[0] === null) return this.#fail(job, error);
       const found = entries.filter((entry) => entry !== null);
-      // The entries of one read are views of one buffer.
+      // The entries of one read share one buffer, so the size of that buffer is counted only once.
       job.diskBytes += found[0]?.data.buffer.byteLength ?? 0;
       this.#lastRead = new Map(found.map((entry) => [entry.index, entry]));
       this.#fill(job);
@@ -174,7 +176,8 @@ export class RecordReader {
   }
 }
 
-/** Moves the data of records into one buffer. One for each made reads a quarter slower. */
+/** Copies the data of all records into one new buffer. A separate buffer for each record made reads
+ * a quarter slower. */
 function copyData(records: readonly { data: Uint8Array }[]): void {
   const all = trimBuffer(joinBytes(records.map(({ data }) => data)));
   let offset = 0;
@@ -184,7 +187,7 @@ function copyData(records: readonly { data: Uint8Array }[]): void {
   }
 }
 
-/** The log entries of the next records. */
+/** The indexes of the log entries that hold a read's next records. */
 function nextIndexes({ positions, records }: Job): readonly Index[] {
   const indexes: Index[] = [];
   for (let at = records.length; at < positions.length && indexes.length < readEntriesMax; at++) {
@@ -194,7 +197,8 @@ function nextIndexes({ positions, records }: Job): readonly Index[] {
   return indexes;
 }
 
-/** Takes the next records that are in this entry. @returns false if the cleaner has removed one. */
+/** Adds the read's next records that are in this entry to the answer.
+ * @returns false if the segment cleaner has removed such a record from the entry */
 function take(job: Job, { index, term, timeMillis, data: command }: Entry): boolean {
   const find = recordsIn(command);
   for (;;) {
@@ -211,7 +215,9 @@ function take(job: Job, { index, term, timeMillis, data: command }: Entry): bool
   }
 }
 
-/** What records are read from. */
+/**
+ * The state machine, which locates records, and the log in memory and on disk, which holds them.
+ */
 export interface RecordSource {
   readonly machine: Pick<Machine, 'stream' | 'streams'>;
   readonly core: Pick<RaftCore, 'entriesInMemory'>;
@@ -222,7 +228,8 @@ export interface RecordSource {
 export interface RecordSpan {
   readonly firstSeq: number;
   readonly nextSeq: number;
-  /** The first record to return; when there is none, `nextSeq`, or backwards `firstSeq` − 1. */
+  /** The sequence number of the first record to return. If there is no such record: `nextSeq`, or
+   * `firstSeq` − 1 for a backward read. */
   readonly start: number;
 }
 
@@ -295,7 +302,8 @@ function* searchTime(
     const [readError, entry] = inMemory === undefined ? yield position.index : [null, inMemory];
     if (entry === null) {
       const error = missingError(source, stream, position, readError);
-      // If the record was trimmed during the read, the search continues behind it.
+      // A record that was trimmed during the disk read is no reason to fail: the search continues
+      // after it.
       if (error.code !== 'TRIMMED') return { ok: false, error };
     } else if (entry.timeMillis < timeMillis) low = position.seq + 1;
     else high = position.seq;
@@ -319,7 +327,8 @@ function continueSearch(
   );
 }
 
-/** The store may have been closed, or found damaged, while the disk was read. */
+/** Runs `work` after a disk read, and answers with `storeFailed` if the store was closed or found
+ * damaged meanwhile. Otherwise the caller would never get an answer. */
 function orStoreFailed(answer: (outcome: Outcome<never>) => void, work: () => void): void {
   try {
     work();

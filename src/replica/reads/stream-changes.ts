@@ -1,7 +1,7 @@
 /**
- * Notifies the readers of streams after each slice of applied entries: follows of one stream,
- * follows of a prefix, and consumers that wait for a record. Only streams that have grown or were
- * deleted cost time.
+ * Notifies the readers of streams after each batch of applied entries: subscribers to one stream,
+ * subscribers to a prefix, and consumers that wait for a record. Only streams that have grown or
+ * were deleted cost time.
  *
  * Invariant: while a group has records for its consumers and is not paused, some waiting consumer
  * is woken.
@@ -16,7 +16,8 @@ import type { PartDeps } from '../part-deps.js';
 import { LongReads } from './long-read.js';
 import { PrefixReader, type PrefixReaderDeps } from './prefix-reader.js';
 
-/** If woken consumers have not taken their records after this time, others are woken too. */
+/** If woken consumers have not taken their records after this time, further consumers are woken;
+ * milliseconds. */
 const wakeAgainMillis = 50;
 
 type StreamChangesDeps = PartDeps<'clock'> & Pick<PrefixReaderDeps, 'serving'>;
@@ -25,12 +26,13 @@ type StreamChangesDeps = PartDeps<'clock'> & Pick<PrefixReaderDeps, 'serving'>;
 interface Waiters {
   readonly name: GroupName;
   readonly wakes: Set<() => void>;
-  /** How many were woken since the number of waiting records last fell, and that number. */
+  /** How many consumers were woken since the group's backlog last shrank, and that backlog in
+   * records. */
   woken: number;
   waiting: number;
 }
 
-/** Wakes the follows and consumers of the streams that have changed. */
+/** Wakes the subscribers and consumers of the streams that have changed. */
 export class StreamChanges
   implements Pick<ReplicaApi, 'onAppended' | 'readPrefix' | 'onDeliverable'>
 {
@@ -40,7 +42,7 @@ export class StreamChanges
   readonly #prefixes = new Set<PrefixReader>();
   readonly #groups = new Map<string, Waiters>();
   #wakeAgain: Timer | null = null;
-  /** Null: this server is in no cluster yet. */
+  /** The current state machine; null while this server is in no cluster yet. */
   #machine: Machine | null = null;
 
   constructor(deps: StreamChangesDeps) {
@@ -84,7 +86,9 @@ export class StreamChanges
     };
   }
 
-  /** A slice of entries was applied. */
+  /**
+   * Notifies the readers of the streams that changed. Call it after each batch of applied entries.
+   */
   applied(): void {
     this.#changed(this.#machine?.streams.takeChanged() ?? []);
     for (const reader of this.#prefixes) reader.notifiedUpTo(this.#machine?.appliedIndex ?? 0);
@@ -110,8 +114,9 @@ export class StreamChanges
     }
   }
 
-  /** Wakes one consumer for each waiting record. Each further one would write a log entry in vain.
-   * If the group does not exist, all are woken, and learn that from their next command. */
+  /** Wakes one consumer for each waiting record of a group. Each further consumer would write a log
+   * entry in vain. If the group does not exist, all consumers are woken, and learn that from their
+   * next command. */
   #wake(id: string, waiters: Waiters): void {
     const state = this.#machine?.groups.state(waiters.name);
     const waiting = state?.isPaused ? 0 : (state?.waiting ?? Number.POSITIVE_INFINITY);

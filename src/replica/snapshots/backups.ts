@@ -1,11 +1,11 @@
 /**
- * Backups that clients take from this server while it runs. A backup is a snapshot with the entries
- * that hold its records, in the same frames that a follower receives. The client requests one frame
- * after the other and reports what it has. So a lost request can be repeated, and no frame is made
- * in advance.
+ * Backups that clients take from this server while it runs. A backup is a snapshot with the log
+ * entries that hold its stream records, in the same frames that a follower receives. The client
+ * requests one frame after the other and reports what it has. So a lost request can be repeated,
+ * and no frame is made in advance.
  *
  * Invariant: while a backup is in progress, the log drops nothing (compactor.ts), so every record
- * in the snapshot can be read. So a backup is ended before the log fills the disk.
+ * in the snapshot can be read. A backup is therefore ended before the log fills the disk.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -19,8 +19,8 @@ import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';
 /** Length of a frame, bytes. */
 const frameBytes = 1024 * 1024;
 
-/** A client that is silent for this long is gone, milliseconds. The second limit applies after the
- * last frame, which the client may request again. */
+/** A client that is silent for `idleMillisMax` is considered gone. After the last frame, which the
+ * client may request again, `lastMillisMax` applies instead. */
 const idleMillisMax = 60_000;
 const lastMillisMax = 5000;
 
@@ -28,7 +28,7 @@ const lastMillisMax = 5000;
 const backupsMax = 4;
 
 export interface BackupsDeps extends TransferSources {
-  /** See `LogStore.bytesAfter`. */
+  /** The total length of the log segments with entries after `index`, bytes. */
   readonly logBytesAfter: (index: Index) => number;
 }
 
@@ -37,9 +37,9 @@ type Answer = (outcome: Outcome<Uint8Array>) => void;
 /** A backup in progress. */
 interface Backup {
   readonly snapshot: OutgoingSnapshot;
-  /** When its client is considered gone, monotonic milliseconds. */
+  /** When the backup ends unless its client asks again, monotonic milliseconds. */
   endsAt: number;
-  /** The length of the log after the snapshot when the backup began. */
+  /** The length of the log after the snapshot when the backup began, bytes. */
   readonly logBytes: number;
 }
 
@@ -51,12 +51,13 @@ export class Backups {
     this.#deps = deps;
   }
 
-  /** Whether the log must keep all that it has. */
+  /** True while a backup is in progress, so that the log must not drop anything. */
   get isHolding(): boolean {
     return this.#backups.size > 0;
   }
 
-  /** Answers with a frame: the offer, or the part after what the client has. */
+  /** Answers a client with the next frame of its backup: first the offer, which describes the
+   * backup, then the part after what the client has. */
   ask({ backup: key, after }: BackupAsked, answer: Answer): void {
     const backup = this.#backups.get(key) ?? (after === null ? this.#begin(key) : null);
     if (backup === null) {
@@ -67,7 +68,8 @@ export class Backups {
     else this.#read(key, backup, after, answer);
   }
 
-  /** Once a tick. */
+  /** Ends backups whose client is gone, or for which the log has grown too much for the disk. Call
+   * it once a tick. */
   ticked(): void {
     for (const [key, { snapshot, endsAt, logBytes }] of this.#backups) {
       snapshot.ticked();
@@ -84,7 +86,7 @@ export class Backups {
     return this.#deps.clock.monotonicMillis();
   }
 
-  /** Null if there are too many. */
+  /** Begins a backup. Returns null if too many backups are in progress. */
   #begin(key: number): Backup | null {
     if (this.#backups.size >= backupsMax) return null;
     const snapshot = new OutgoingSnapshot(key, this.#deps);
@@ -119,7 +121,8 @@ export class Backups {
   }
 }
 
-/** The log is behind the state, or the client has repeated its request over another link. */
+/** The error when the backup's entries are not all on disk yet, or when a read for the backup is
+ * still in progress because the client repeated its request. */
 const notReady: ErrorInfo = {
   code: 'OVERLOADED',
   message: 'the next part of this backup is not ready; try again, or ask another server',
@@ -136,7 +139,8 @@ const tooMany: ErrorInfo = {
   message: `this server is already sending ${backupsMax} backups: ask another one, or wait`,
 };
 
-/** Final, because no other server has this backup. */
+/** The error for a backup that has ended. Clients do not retry it, because no other server has this
+ * backup. */
 const unknownBackup: ErrorInfo = {
   code: 'NOT_FOUND',
   message:

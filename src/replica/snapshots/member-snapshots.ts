@@ -1,8 +1,8 @@
 /**
- * The snapshots of a running member. It writes checkpoints, compacts its log behind them, and
- * sends snapshots to clients as backups and to followers that need entries from before its log. If
- * it is such a follower itself, it receives one. Each task has a part of its own. This one connects
- * them, and checks who may say what.
+ * The snapshots of a running member. The member writes checkpoints, compacts its log behind them,
+ * and sends snapshots to clients as backups and to followers that need entries from before its log.
+ * If it is such a follower itself, it receives a snapshot. Each task has a class of its own. This
+ * file connects the classes, and checks which peer may send which message.
  */
 
 import type { RaftCore } from '../../raft/core.js';
@@ -43,16 +43,17 @@ const logBytesAtOnce = 1024 * 1024;
 export interface MemberSnapshotsOptions {
   /** One tick of the core, milliseconds. */
   readonly tickMillis: number;
-  /** A checkpoint is due after this many entries, and the log keeps as many before it. */
+  /** A checkpoint is due after this number of entries. The log also keeps this number of entries
+   * before the newest checkpoint. */
   readonly snapshotEntries: number;
-  /** The other reasons for a checkpoint. @default `checkpointDefaults` */
+  /** The other thresholds that make a checkpoint due. @default `checkpointDefaults` */
   readonly checkpoints?: Partial<Omit<CheckpointOptions, 'entries'>>;
   /** Length of a segment of the log, bytes. @default 67108864 */
   readonly segmentBytes?: number;
-  /** How much of the log is kept for followers that are behind, bytes (compactor.ts); null: all of
-   * it, forever. */
+  /** How much of the log is kept for followers that are behind, bytes (compactor.ts); null: the log
+   * is never compacted. */
   readonly laggardBytesMax: number | null;
-  /** See `CompactorOptions`. */
+  /** Log entries younger than this are kept for continuous backups, milliseconds. @default 0 */
   readonly keptMillis?: number;
   /** The limit for all snapshots sent to other servers together, bytes a second. */
   readonly transferBytesPerSecond: number;
@@ -71,24 +72,26 @@ export interface MemberSnapshotsDeps
   readonly store: LogStore;
   readonly snapshots: SnapshotStore;
   readonly directory: Pick<DataDirectory, 'openIncoming'>;
-  /** One line while the disk is full; null: it has space. */
+  /** Returns a one-line description of the problem while the disk is full; null while the disk has
+   * space. */
   readonly shortage: () => string | null;
-  /** Reads the files again to find damage; null: nothing does. */
+  /** Rereads the log's files in the background to find damage; null if they are not checked. */
   readonly scrub: Scrub | null;
   readonly membership: { readonly isHandingOver: boolean };
   readonly gossip: Pick<DiskNews, 'disk'> & RecordSource;
-  /** The newest machine version that this program supports. */
+  /** The newest version of the state machine that this program supports. */
   readonly newestVersion: number;
-  /** A complete snapshot up to `base` is on disk. It must replace the beginning of the log. */
+  /** Called when a complete snapshot up to `base` is on disk. The snapshot must replace the
+   * beginning of the log. */
   readonly install: (base: LogBase) => void;
-  /** The store of the machine. */
+  /** The store on disk that holds the state machine's rows. */
   readonly rows: GuardedStore;
   readonly applier: Pick<Applier, 'isBetweenEntries' | 'wake'>;
   readonly fatal: (reason: string) => void;
 }
 
 export class MemberSnapshots {
-  /** Writes checkpoints. It must learn of each applied entry. */
+  /** Writes checkpoints. The owner must tell the checkpointer of each applied entry. */
   readonly checkpointer: Checkpointer;
   /** The followers that need a snapshot, while this server leads. */
   readonly orders: SnapshotOrders;
@@ -104,7 +107,7 @@ export class MemberSnapshots {
   readonly #cleaner: SegmentCleaner;
   #isStopped = false;
 
-  /** @param base of the log as it was opened. */
+  /** @param base the entry before the log's first entry, when the log was opened. */
   constructor(options: MemberSnapshotsOptions, base: LogBase, deps: MemberSnapshotsDeps) {
     this.#deps = deps;
     const { identity, machine, snapshots, shortage, driver, core, store, clock, log } = deps;
@@ -113,9 +116,11 @@ export class MemberSnapshots {
     const hasSpace = (): boolean => shortage() === null;
     const damageMet = (index: Index, error: DiskError): boolean => {
       this.scrub.met(index > core.status().baseIndex ? 'log' : 'records', index, error);
-      // At once, because the planner decides by it. A full disk is worse.
+      // The damage is gossiped at once, because the membership planner moves the leadership by it.
+      // A report of a full disk is more urgent, and must not be overwritten.
       if (hasSpace()) gossip.disk('failed');
-      // The leader is always among the senders, so only it may be the last hope.
+      // A follower leaves damaged entries to another sender. The leader is every receiver's last
+      // resort, so it skips them, unless it is handing over its leadership.
       return core.leader !== identity.memberId || membership.isHandingOver;
     };
     const local = { clock, log, machine, store, core, diskSpace };
@@ -216,17 +221,20 @@ export class MemberSnapshots {
   ticked(): void {
     const { store, rows } = this.#deps;
     store.reportFreePages(rows.spareBytes);
-    // The log can reuse a segment only when a checkpoint covers its entries.
+    // The log can reuse a segment only when a checkpoint covers its entries, so a log that lacks a
+    // segment needs a checkpoint now.
     if (store.lacksSegment()) this.checkpointer.want();
     this.checkpointer.poll();
-    // The room for rows also grows with the free disk, and after a write that found it full.
+    // A paused applier must also be woken without a checkpoint: the limit for unwritten rows grows
+    // with the free disk space, and after a write that found the disk full.
     this.#deps.applier.wake();
     this.#compactor?.ticked();
     this.orders.ticked();
     this.backups.ticked();
   }
 
-  /** See `ReplicaApi.readLog`. */
+  /** Reads about 1 MiB of committed entries from index `from` on. Fails with TRIMMED if the log
+   * begins after `from`. */
   readLog(from: Index, answer: (outcome: Outcome<LogRead>) => void): void {
     const { core, machine, store } = this.#deps;
     const { baseIndex, persisted } = core.status();
@@ -235,7 +243,8 @@ export class MemberSnapshots {
       return answer({ ok: false, error: { code: 'TRIMMED', message, expected: baseIndex + 1 } });
     }
     const { appliedIndex, revision } = machine;
-    // Later entries may still be replaced.
+    // Only entries that are applied and durable are returned, because later entries on the disk may
+    // still be replaced.
     const last = Math.min(appliedIndex, persisted);
     if (from > last) return answer({ ok: true, value: { entries: [], appliedIndex, revision } });
     store.read(from, last, logBytesAtOnce, (error, entries) => {
@@ -253,7 +262,8 @@ export class MemberSnapshots {
     const isLeader = from === core.leader;
     switch (message.type) {
       case 'needed':
-        // An order may still be on its way when its snapshot has been installed.
+        // The leader's `needed` message may arrive after the snapshot was installed. Without the
+        // check, a second snapshot would be requested.
         if (isLeader && !this.#has(message)) this.receiver.needed(from, message);
         return;
       case 'keep':
@@ -289,7 +299,8 @@ export class MemberSnapshots {
     this.#senders.stop();
   }
 
-  /** Stops writing, maybe after a last checkpoint. No entry may be applied any more. */
+  /** Stops writing checkpoints, after a last checkpoint if possible. No entry may be applied after
+   * this call. */
   close(done: () => void): void {
     this.checkpointer.close(done);
   }
@@ -300,17 +311,20 @@ export class MemberSnapshots {
     if (peer !== undefined) transport.send(peer, 'snapshot', [encodeTransfer(message)]);
   }
 
-  /** A snapshot has all data, so a server that was removed or never admitted must not get one. */
+  /** Whether `member` is in the active configuration. A snapshot has all data, so a server that was
+   * removed or never admitted must not get one. */
   #isMember(member: MemberId): boolean {
     return this.#deps.core.status().configuration.members.some(({ id }) => id === member);
   }
 
-  /** See `ReceiverDeps.validate`. */
+  /** Checks an offered snapshot. Returns the last index that is committed and on this disk if the
+   * offer is accepted, or the reason to decline, or null if this server must end. */
   #validate({ header }: Offer): Index | Declined | null {
     const { identity, core, newestVersion, shortage, fatal } = this.#deps;
     const { clusterId, base, version } = header;
     if (version > newestVersion) {
-      // As with an entry that this program does not know: nothing of it may be skipped.
+      // This program could not read the whole state, and skipping a part would make this replica
+      // differ from the others. So the server must end.
       const known = `this program knows ${newestVersion}`;
       const why = `it brings version ${version} of the state machine, ${known}`;
       fatal(`the snapshot cannot be taken (${why}): install a newer version`);
@@ -328,8 +342,9 @@ export class MemberSnapshots {
 
   #arrived(base: LogBase): void {
     if (this.#isStopped) return;
-    // The log may have reached that index meanwhile, and a full disk could not open it again. The
-    // complete snapshot stays on disk, and is offered once more.
+    // The snapshot is not installed if the log has caught up meanwhile, or if the disk is full,
+    // because the log could not be opened again. The complete snapshot stays on disk for the next
+    // offer.
     if (this.#has(base) || this.#deps.shortage() !== null) return this.receiver.installed();
     this.#deps.install(base);
   }

@@ -5,10 +5,10 @@
  * of a snapshot file (state-bytes.ts). Entries without records are skipped, and so are those
  * removed meanwhile, because their records are trimmed.
  *
- * If an entry is damaged and another server can send it, the read fails. If none can, the entry is
- * skipped with a warning. The follower then lacks its records as this server does, and both report
- * it when they are read. Otherwise one bad sector of old records would keep new members out
- * forever.
+ * If an entry is damaged and another server can send it, the read fails. If no server can, the
+ * entry is skipped with a warning. The follower then lacks its records as this server does, and
+ * both servers report the damage when the records are read. Otherwise one bad sector of old records
+ * would keep new members out forever.
  */
 
 import type { Log } from '../../base/log.js';
@@ -27,13 +27,15 @@ import {
 } from './retained-entry-reader.js';
 import { type EncodedState, StateBytes, type StateBytesDeps } from './state-bytes.js';
 
-/** Errors that a later read would meet again. After any other, no entry is skipped. */
+/** Codes of read errors that a later read would meet again. Only after these errors may an entry be
+ * skipped. */
 const lastingErrors: ReadonlySet<string> = new Set(['DAMAGED', 'EIO', 'ENOENT']);
 
 /** Damage is logged at most once for this many entries. */
 const warnEveryEntries = 1024;
 
-/** Freezes a machine. That costs almost nothing: rows are read when their frame is encoded. */
+/** Freezes the state machine's present state for sending. Freezing costs almost nothing, because
+ * rows are read only when their frame is encoded. */
 export function encodeState(
   clusterId: string,
   machine: Machine,
@@ -45,23 +47,25 @@ export function encodeState(
   return { header, estimatedBytes: machine.weight.total, frames, release: done };
 }
 
-/** The entries that a transfer has to send. */
+/** The log entries with retained stream records that a snapshot transfer has to send. */
 export type WantedRecords = Pick<RetainedRecords, 'entries' | 'release'>;
 
-/** The sources of a transfer. */
+/** What an outgoing snapshot reads from: the state machine, the log and the disk. */
 export interface TransferSources extends RetainedEntryDeps, StateBytesDeps {
   readonly machine: { retainedRecords(): WantedRecords };
   /** Freezes the state as it is now. */
   readonly encodeState: () => EncodedState;
-  /** The last entry that can be read from this server's log. It may have applied later ones. */
+  /** The last entry that can be read from this server's log on disk. The server may have applied
+   * later entries. */
   readonly persistedIndex: () => Index;
   readonly log: Log;
-  /** An entry with records is damaged. @returns whether another server is to send them: then the
-   * read fails. @default false */
+  /** Called when an entry with records is damaged.
+   * @returns true if another server should send the snapshot, which makes the read fail; false to
+   * skip the entry. @default false */
   readonly damageMet?: (index: Index, error: DiskError) => boolean;
 }
 
-/** The content of one frame, and where the next one begins. */
+/** The content of one frame of a snapshot, and the position at which the next frame begins. */
 export interface TransferPart {
   readonly body:
     | Omit<Extract<TransferMessage, { type: 'entries' }>, 'transfer'>
@@ -69,23 +73,29 @@ export interface TransferPart {
   readonly end: TransferPosition;
 }
 
-/** Ends a read. If `part` is null, nothing was found yet: read again in a later turn. */
+/**
+ * Receives the result of a read. If both arguments are null, nothing was found yet: read again in a
+ * later turn of the event loop.
+ */
 export type PartRead = (error: DiskError | null, part: TransferPart | null) => void;
 
-/** One snapshot (see the file header). It takes space on the disk until it is closed. */
+/** One snapshot for a follower or a backup, read frame by frame. The snapshot keeps old data on the
+ * disk until it is closed. */
 export class OutgoingSnapshot {
   readonly #id: number;
   readonly #sources: TransferSources;
   readonly #state: EncodedState;
   readonly #bytes: StateBytes;
-  /** Null once the receiver has all entries. */
+  /** The log entries with records that are to be sent; null once the receiver has all of them. */
   #wanted: WantedRecords | null;
-  /** A reader of the entries, and the last one that it has returned. */
+  /** The reader of those log entries that hold records, and the last index that the reader has
+   * returned. */
   #reading: { readonly reader: RetainedEntryReader; after: Index } | null = null;
   #warnedTo: Index = 0;
   #isReading = false;
 
-  /** Takes a snapshot of the state as it is now. @param id must differ from earlier ones */
+  /** Takes a snapshot of the state as it is now.
+   * @param id must differ from the ids of earlier snapshots */
   constructor(id: number, sources: TransferSources) {
     this.#id = id;
     this.#sources = sources;
@@ -94,7 +104,7 @@ export class OutgoingSnapshot {
     this.#bytes = new StateBytes(this.#state, sources);
   }
 
-  /** Its last entry. */
+  /** The index of the last entry that the snapshot covers. */
   get index(): Index {
     return this.#state.header.base.index;
   }
@@ -104,21 +114,24 @@ export class OutgoingSnapshot {
     return !this.#isReading && this.#sources.persistedIndex() >= this.index;
   }
 
-  /** The message that offers it. */
+  /** The message that offers this snapshot to a receiver. */
   offer(transfer: number): Extract<TransferMessage, { type: 'offer' }> {
     const { header, estimatedBytes } = this.#state;
     return { type: 'offer', transfer, header, id: this.#id, estimatedBytes };
   }
 
-  /** Drops what the receiver has. @returns false if reading cannot continue there */
+  /** Frees the data that the receiver has acknowledged.
+   * @returns false if reading cannot continue at that position */
   acknowledge({ entriesAfter, fileOffset }: TransferPosition): boolean {
     if (entriesAfter >= this.index) this.#releaseRecords();
     return this.#bytes.acknowledge(fileOffset);
   }
 
-  /** Call it every few milliseconds. */
+  /** Moves the unsent state to a temporary file if the open snapshot makes the store grow too much.
+   * Call it every few milliseconds. */
   ticked(): void {
-    // The entries need a view of the store too, so until they are sent a spool would gain nothing.
+    // Sending the entries also keeps a view of the store open. Until they are sent, moving the
+    // state to a temporary file would not stop the store's growth.
     if (this.#wanted === null) this.#bytes.watchDisk();
   }
 
@@ -138,9 +151,11 @@ export class OutgoingSnapshot {
   #readEntries(begin: TransferPosition, bytesMax: number, done: PartRead): void {
     const { entriesAfter: after, fileOffset } = begin;
     const last = this.index;
-    // A follower that has restarted asks again. It needs no records that were trimmed since.
+    // A follower that has restarted may ask for entries again after they were released. A new view
+    // of the records will do, because the follower needs none that were trimmed since.
     this.#wanted ??= this.#sources.machine.retainedRecords();
-    // A part that could not be sent is read again.
+    // The reader only moves forward, so a new reader is needed to repeat a part that could not be
+    // sent.
     if (this.#reading?.after !== after) {
       const range = { first: after + 1, last };
       this.#reading = {
@@ -161,7 +176,8 @@ export class OutgoingSnapshot {
     });
   }
 
-  /** Returns false if the entries are to be sent later, or by another server. */
+  /** Whether entries that cannot be read may be left out of the snapshot. Returns false if they are
+   * to be sent later, or by another server. */
   #maySkip({ index, error }: ReadFailure): boolean {
     const { log, damageMet } = this.#sources;
     if (!lastingErrors.has(error.code) || damageMet?.(index, error) === true) return false;

@@ -1,7 +1,7 @@
 /**
- * Reads the log entries that hold kept records, and nothing else: for the cleaner, for followers
- * and for backups. Transactions are reduced to their appends with kept records. Entries that this
- * server does not have are skipped.
+ * Reads the log entries that hold retained (untrimmed) stream records, and nothing else: for the
+ * segment cleaner, for followers and for backups. Transactions are reduced to their appends with
+ * retained records. Entries that this server does not have are skipped.
  *
  * Invariants: a read takes bounded time and memory, however far apart the records are. An entry
  * that cannot be read is never skipped without an error.
@@ -20,22 +20,26 @@ import { shortDisk } from '../reads/read-holds.js';
 /** Entries that are looked up in one turn of the event loop: about a millisecond. */
 const entriesAtOnce = 1024;
 
-/** Most reads of the log for one slice. Its entries keep their batches of 64 KiB in memory. */
+/** The most disk reads for one call of `read`. Each disk read keeps a batch of 64 KiB in memory for
+ * as long as its entries are in use. */
 const readsMax = 64;
 
-/** What a reader needs. */
+/** Dependencies of `RetainedEntryReader`. */
 export interface RetainedEntryDeps extends PartDeps<'clock'> {
   readonly store: Pick<LogStore, 'readRecords'>;
 }
 
-/** Entries from `index` on could not be read. The next read continues after those affected. */
+/** Reports that entries from `index` on could not be read. The next read continues after the
+ * affected entries. */
 export interface ReadFailure {
   readonly index: Index;
   readonly error: DiskError;
 }
 
-/** Ends a read, in a later turn. `entries` may be empty although more will come, and is empty if
- * there is a failure. */
+/**
+ * Receives the result of a read, in a later turn of the event loop. `entries` may be empty although
+ * more will come, and is empty if there is a failure.
+ */
 export type SliceDone = (failure: ReadFailure | null, entries: readonly Entry[]) => void;
 
 /** The result of one read so far. */
@@ -46,15 +50,17 @@ interface Slice {
   readonly done: SliceDone;
 }
 
-/** Reads one range of the log, forward. One read at a time. */
+/** Reads the entries with retained records in one range of the log, in ascending order. Only one
+ * read may be in progress. */
 export class RetainedEntryReader {
   readonly #deps: RetainedEntryDeps;
   readonly #source: Iterator<RetainedEntry | null, void>;
-  /** Looked up, but not read yet. */
+  /** Entries that are known to hold retained records, but are not read from the log yet. */
   readonly #pending: RetainedEntry[] = [];
   #isSourceEnded = false;
   #isStopped = false;
-  /** The view of the store was ended. `#source` would now seem to have no more entries. */
+  /** True if the view of the store was ended to free disk space. Reads must fail from then on,
+   * because `#source` would seem to have no more entries. */
   #isCutOff = false;
 
   constructor(
@@ -76,7 +82,9 @@ export class RetainedEntryReader {
     this.#readOn({ entries: [], bytesLeft: bytesMax, readsLeft: readsMax, done });
   }
 
-  /** Call it when the records are released. A read in progress then ends early, without them. */
+  /**
+   * Makes a read in progress end early. Call it when the view of the retained records is released.
+   */
   stop(): void {
     this.#isStopped = true;
   }
@@ -95,7 +103,8 @@ export class RetainedEntryReader {
     const [index] = indexes;
     if (index === undefined) return clock.afterTurn(() => done(null, entries));
     store.readRecords(indexes, slice.bytesLeft, (error, found) => {
-      // The next read meets the error again.
+      // The entries read so far are returned first. The error is not lost, because the next read
+      // meets it again.
       if (error !== null && entries.length > 0) return done(null, entries);
       const taken = this.#take(slice, found);
       this.#pending.splice(0, taken);
@@ -116,11 +125,13 @@ export class RetainedEntryReader {
     }
   }
 
-  /** Adds the entries that fit. @returns how many of the pending ones are finished. */
+  /** Adds those of the `found` entries that fit into the result.
+   * @returns how many of the pending entries are finished */
   #take(slice: Slice, found: readonly (Entry | null)[]): number {
     for (const [at, entry] of found.entries()) {
       if (entry === null) continue;
-      // Counted as it was read, because its batch stays in memory.
+      // The entry counts with its full length, even if most of it is dropped below, because the
+      // buffer that it was read into stays in memory.
       slice.bytesLeft -= entryHeaderBytes + entry.data.length;
       if (slice.bytesLeft < 0 && slice.entries.length > 0) return at;
       const { streams } = this.#pending[at] as RetainedEntry;

@@ -1,22 +1,22 @@
 /**
- * Whom a follower asks for its snapshot. The leader names some servers, and the follower tries them
- * in turn. A snapshot is committed state, so its sender need not lead.
+ * Chooses which server a follower asks for its snapshot. The leader names some servers, and the
+ * follower tries them in turn. A snapshot is committed state, so its sender need not lead.
  *
  * Invariant: a sender is replaced only when it fails or falls silent, never because another server
- * leads. Otherwise a transfer that takes longer than a term would never end.
+ * leads. Otherwise a transfer that takes longer than a Raft term would never end.
  */
 
 import type { Index, MemberId } from '../../raft/types.js';
 import type { PartDeps } from '../part-deps.js';
 
-/** How long a server may take to make its offer, or to get its link back, milliseconds. */
+/** How long the chosen sender may take to offer its snapshot, or to reconnect, milliseconds. */
 const answerMillisMax = 2000;
 
-/** How long it may be silent afterwards, milliseconds. A sender repeats its offer twice in that
- * time (snapshot-sender.ts). */
+/** How long a sender may be silent after its offer, milliseconds. A sender repeats its offer twice
+ * in that time (snapshot-sender.ts). */
 const silenceMillisMax = 12_000;
 
-/** The pause after a failure, milliseconds. */
+/** The pause after a failed transfer before the next sender is asked, milliseconds. */
 const restMillis = 1000;
 
 /** A server that was asked for a snapshot, which must reach at least to `index`. */
@@ -36,12 +36,16 @@ export class SenderChoice {
     this.#deps = deps;
   }
 
-  /** The only server whose snapshot this one accepts; null: none. */
+  /** The only server from which this follower accepts a snapshot now; null if there is none. */
   get sender(): MemberId | null {
     return this.#asked?.sender ?? null;
   }
 
-  /** The leader has repeated its order. @returns whom to ask now; null: nobody */
+  /**
+   * Chooses among the senders that the leader has named. The current sender stays until its time is
+   * up.
+   * @returns whom to ask now; null if nobody
+   */
   choose(index: Index, senders: readonly MemberId[]): Asked | null {
     if (this.#now < this.#nextAt) return this.#asked;
     if (senders.every((id) => this.#tried.has(id))) this.#tried.clear();
@@ -53,12 +57,13 @@ export class SenderChoice {
     return this.#asked;
   }
 
-  /** The sender has sent a frame, or has nothing more to send. */
+  /** Gives the sender more time, because it has sent a frame or has nothing more to send. */
   extendDeadline(): void {
     this.#nextAt = this.#now + silenceMillisMax;
   }
 
-  /** The link to the sender broke. If it is back soon, the transfer continues where it was. */
+  /** Shortens the wait for a sender whose link broke. If the link is back soon, the transfer
+   * continues where it was. */
   linkDown(): void {
     this.#nextAt = Math.min(this.#nextAt, this.#now + answerMillisMax);
   }

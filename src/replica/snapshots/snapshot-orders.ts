@@ -1,14 +1,15 @@
 /**
- * The leader's part in a snapshot. It tells each follower that needs one whom to ask, and learns
- * from the answers how far the transfer has come. It also tells the voters how much of the log to
- * keep, because any of them may lead when the follower has installed its snapshot.
+ * The leader's part in a snapshot. The leader tells each follower that needs a snapshot which
+ * servers to ask (an "order"), and learns from the answers how far the transfer has come. The
+ * leader also tells the voters how much of the log to keep, because any of them may lead when the
+ * follower has installed its snapshot.
  *
  * All messages are repeated, and a transfer depends on none of them. So a new leader continues
- * without knowing what the former one has ordered. The core finds out by itself that a snapshot was
- * installed (raft/replication/replication.ts).
+ * without knowing what the former leader has ordered. The core finds out by itself that a snapshot
+ * was installed (raft/replication/replication.ts).
  *
  * Invariant: while a leader hears of a transfer, all voters that hear this leader keep the log
- * after that snapshot. Otherwise the follower would need another one at once.
+ * after that snapshot. Otherwise the follower would need another snapshot at once.
  */
 
 import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
@@ -18,31 +19,31 @@ import type { MemberRecord } from '../../transport/messages/member-record.js';
 import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-messages.js';
 import type { PartDeps } from '../part-deps.js';
 
-/** How often the orders are repeated, milliseconds. */
+/** How often the leader repeats its messages to followers that need a snapshot, milliseconds. */
 const repeatMillis = 200;
 
-/** How long a server keeps the log for a leader that has fallen silent, milliseconds. The next
- * leader has heard of the transfer by then. */
+/** How long a voter obeys the leader's last request to keep the log for a snapshot transfer,
+ * milliseconds. If that leader has failed, the next leader has heard of the transfer by then. */
 const keepMillis = 10_000;
 
 /** How long a leader waits for gossip to bring the zone of a new server, milliseconds. */
 const zoneMillisMax = 1000;
 
-/** The most followers that an order names. The leader comes in addition. */
+/** The most followers that the leader names as possible senders of a snapshot, besides itself. */
 const followersMax = 2;
 
-/** What a server reports about itself, as far as it decides who sends a snapshot. */
+/** The parts of a server's gossip record that decide whether it should send a snapshot. */
 export type SenderReport = Pick<MemberRecord, 'zone' | 'disk' | 'localHealth'>;
 
 export interface SnapshotOrdersDeps extends PartDeps<'clock' | 'driver'> {
   readonly self: MemberId;
   readonly core: Pick<RaftCore, 'status' | 'termAt'>;
-  /** Null: gossip has not brought it yet. */
+  /** Returns what a member has gossiped about itself; null if its record has not arrived yet. */
   readonly reportOf: (member: MemberId) => SenderReport | null;
   readonly send: (to: MemberId, message: TransferMessage) => void;
 }
 
-/** A follower that needs a snapshot, and its last answer. */
+/** A follower that needs a snapshot: its last progress report, and when the need arose. */
 interface Order extends Omit<MessageOf<'receiving'>, 'type'> {
   readonly orderedAt: number;
 }
@@ -50,17 +51,18 @@ interface Order extends Omit<MessageOf<'receiving'>, 'type'> {
 export class SnapshotOrders {
   readonly #deps: SnapshotOrdersDeps;
   readonly #orders = new Map<MemberId, Order>();
-  /** The last `keep` of a leader, and when it ends, monotonic milliseconds. */
+  /** The index after which a leader last asked this server to keep the log (0: none), and when that
+   * request expires, in monotonic milliseconds. */
   #kept = { index: 0, endsAt: 0 };
   #repeatAt = 0;
-  /** Bytes of the transfers that have ended. */
+  /** The total bytes of the snapshot transfers that have ended. */
   #bytesBefore = 0;
 
   constructor(deps: SnapshotOrdersDeps) {
     this.#deps = deps;
   }
 
-  /** The core requests a snapshot for a follower. */
+  /** Begins to tell follower `to` that it needs a snapshot, as the Raft core requests. */
   order(to: MemberId): void {
     if (this.#orders.has(to)) return;
     const index = this.#deps.core.status().baseIndex;
@@ -68,24 +70,27 @@ export class SnapshotOrders {
     this.#repeatAt = 0;
   }
 
-  /** Handles a follower's answer to its order. */
+  /** Records the progress that a follower reports for its snapshot. */
   answered(from: MemberId, { index, bytes, percent }: MessageOf<'receiving'>): void {
     const order = this.#orders.get(from);
     if (order !== undefined) this.#orders.set(from, { ...order, index, bytes, percent });
   }
 
-  /** Handles the leader's `keep`. */
+  /** Handles the leader's request to keep the log after `index`, for a follower that receives a
+   * snapshot. */
   keep(index: Index): void {
     this.#kept = { index, endsAt: this.#now + keepMillis };
   }
 
-  /** The log must keep the entries after this one. Infinity: no transfer is known. */
+  /** The index after which the log must be kept for snapshot transfers; Infinity if no transfer is
+   * known. */
   keepAfter(): Index {
     const { index, endsAt } = this.#kept;
     return index > 0 && this.#now < endsAt ? index : Number.POSITIVE_INFINITY;
   }
 
-  /** Once a tick. */
+  /** Repeats the leader's messages to followers that need a snapshot, and tells the voters how much
+   * log to keep. Call it once a tick. */
   ticked(): void {
     if (this.#orders.size === 0 || this.#now < this.#repeatAt) return;
     this.#repeatAt = this.#now + repeatMillis;
@@ -104,20 +109,22 @@ export class SnapshotOrders {
     }
   }
 
-  /** The core probes the follower again when it is back. Meanwhile the log is kept for it only as
-   * for any follower that is behind, or a dead one would prevent all compaction. */
+  /** Fails the snapshot of a follower whose link broke; the core probes the follower again when it
+   * is back. Meanwhile the log is kept for it only as for any follower that is behind, or a dead
+   * follower would prevent all compaction. */
   linkDown(to: MemberId): void {
     if (this.#orders.has(to)) this.#deps.driver.input({ type: 'snapshotFailed', to });
   }
 
-  /** The progress of a follower's snapshot; null: it receives none. */
+  /** The progress of a follower's snapshot; null if the follower is not receiving any. */
   statusOf(member: MemberId): SnapshotOnItsWay | null {
     const order = this.#orders.get(member);
     return order?.bytes ? { index: order.index, percent: order.percent } : null;
   }
 
-  /** A count that changes while the follower's transfer makes progress, or one for which it may
-   * have to wait; 0: it needs none. */
+  /** A counter that changes while the follower's snapshot transfer makes progress. Before that
+   * transfer begins, the counter follows the other transfers, for which the follower may have to
+   * wait. 0 if the follower needs no snapshot. */
   snapshotBytes(member: MemberId): number {
     const order = this.#orders.get(member);
     if (order === undefined) return 0;
@@ -162,7 +169,8 @@ function sendersFor(
     const isCurrent = follower?.recentlyActive === true && follower.match >= baseIndex;
     return id !== to && isCurrent && report?.disk === 'well' && report.localHealth === 0;
   });
-  // Servers that join together begin with different followers.
+  // The list is rotated by the receiver's id. Otherwise servers that join together would all ask
+  // the same follower first.
   const first = to % Math.max(1, healthy.length);
   const inTurn = [...healthy.slice(first), ...healthy.slice(0, first)];
   const distanceOf = (id: MemberId): number => (reportOf(id)?.zone === reportOf(to)?.zone ? 0 : 1);

@@ -1,10 +1,10 @@
 /**
  * Asks for a snapshot when the leader says so, and writes it to the disk, beside the log, while the
- * server keeps running. When it is complete and valid, it is passed on to be installed.
+ * server keeps running. When the snapshot is complete and valid, it is passed on to be installed.
  *
- * Invariants: only a server that a leader has named, and that this one has asked, can send it; only
- * data on this disk is acknowledged; one disk operation runs at a time, and no more data waits for
- * it than a correct sender has on its way.
+ * Invariants: only a server that a leader has named, and that this server has asked, can send the
+ * snapshot; only data on this disk is acknowledged; one disk operation runs at a time, and no more
+ * data waits for the disk than a correct sender has in flight.
  */
 
 import type { Usage } from '../../base/metrics/usage.js';
@@ -34,7 +34,7 @@ const noSpace =
   'the disk has no space for the snapshot that this server needs to catch up: enlarge it, or ' +
   'free some space, such as that of old logs (put-out-…)';
 
-/** The offer of a sender. */
+/** A sender's first message, which describes the snapshot that it would send. */
 export type Offer = MessageOf<'offer'>;
 
 /** Why an offer is declined. */
@@ -47,10 +47,12 @@ export interface ReceiverDeps extends PartDeps<'clock' | 'log'> {
   readonly directory: Pick<DataDirectory, 'openIncoming'>;
   readonly snapshots: Pick<SnapshotStore, 'dropIncoming'>;
   readonly send: (to: MemberId, message: TransferMessage) => void;
-  /** The last index of the own log that is committed and on disk, if the offer is accepted; else
-   * why not; null: no answer, because this server must end. */
+  /** Checks an offer. Returns the last index of this server's log that is committed and on disk if
+   * the offer is accepted; otherwise the reason to decline; null if this server must end, and gives
+   * no answer. */
   readonly validate: (offer: Offer) => number | Declined | null;
-  /** A complete snapshot is on disk and closed. Install it, then call `installed`. */
+  /** Called when a complete snapshot is on disk and closed. The owner installs it, then calls
+   * `installed`. */
   readonly arrived: (offer: SnapshotOffer) => void;
 }
 
@@ -59,11 +61,13 @@ interface Receiving {
   readonly offer: SnapshotOffer;
   readonly incoming: IncomingSnapshot;
   readonly progress: TransferProgress;
-  /** The member that sends it, and the number of the transfer; null: none does now. */
+  /**
+   * The member that sends the snapshot, and the number of its transfer; null while nobody sends.
+   */
   sender: { readonly from: MemberId; readonly transfer: number } | null;
-  /** What is on disk. */
+  /** The position up to which the snapshot is on this disk. */
   taken: TransferPosition;
-  /** Where the next part must begin. */
+  /** The position at which the next part from the sender must begin. */
   expected: TransferPosition;
   /** Parts that wait for the disk, in order. */
   waiting: {
@@ -84,12 +88,12 @@ export class SnapshotReceiver {
    * snapshot is being checked on disk. */
   #phase: 'idle' | 'busy' | 'verifying' = 'idle';
   readonly #stopping = new AbortController();
-  /** An unfinished snapshot may be on disk, also from before the start. */
+  /** True if an unfinished snapshot may be on disk, also from before this process started. */
   #mayHaveFiles = true;
-  /** Parts dropped because too many waited. */
+  /** How many parts of snapshots were dropped because too many bytes waited for the disk. */
   #overflows = 0;
   #acceptedIndex: Index = 0;
-  /** A snapshot did not fit, and this server has not caught up since. */
+  /** True if a snapshot did not fit on the disk, and this server has not caught up since. */
   #lacksSpace = false;
 
   constructor(deps: ReceiverDeps) {
@@ -101,7 +105,7 @@ export class SnapshotReceiver {
     return this.#stopping.signal.aborted;
   }
 
-  /** The progress; null: no snapshot is being received. */
+  /** The progress of the snapshot that is being received; null if there is none. */
   get status(): SnapshotOnItsWay | null {
     return this.#receiving?.progress.status ?? null;
   }
@@ -123,10 +127,12 @@ export class SnapshotReceiver {
     return { name: 'snapshot-intake', unit: 'bytes', used, limit: waitingBytesMax, overflows };
   }
 
-  /** Handles the leader's order, and answers it. */
+  /** Handles the leader's message that this server needs a snapshot: asks one of the named senders,
+   * and reports the progress to the leader. */
   needed(leader: MemberId, { index, senders }: MessageOf<'needed'>): void {
     const { send } = this.#deps;
-    // The sender has finished, so its silence is no failure.
+    // The sender is rightly silent while the complete snapshot is verified. Without more time,
+    // another sender would be asked.
     if (this.#phase === 'verifying') this.#choice.extendDeadline();
     const asked = this.#choice.choose(index, senders);
     if (asked !== null) send(asked.sender, { type: 'wanted', index: asked.index });
@@ -155,14 +161,17 @@ export class SnapshotReceiver {
     if (this.#receiving?.sender?.from === member) this.#receiving.sender = null;
   }
 
-  /** The snapshot was installed, or is not needed any more. */
+  /** Lets the receiver continue after the snapshot that arrived was installed, or turned out to be
+   * unnecessary. */
   installed(): void {
     this.#phase = 'idle';
     this.#next();
   }
 
-  /** This server's own state is durable up to `index`. Removes an unfinished snapshot that ends
-   * there or earlier, as after a new leader has sent entries instead. */
+  /**
+   * Handles a checkpoint of this server's own state at `index`. Removes an unfinished snapshot that
+   * ends there or earlier, as after a new leader has sent entries instead.
+   */
   checkpointed(index: Index): void {
     if (index >= this.#acceptedIndex) this.#lacksSpace = false;
     const isNeeded = (this.#receiving?.offer.header.base.index ?? 0) > index;
@@ -176,14 +185,18 @@ export class SnapshotReceiver {
     });
   }
 
-  /** Receives nothing more. What is on disk stays. */
+  /** Stops receiving. The part of a snapshot that is on disk stays, so that a later transfer can
+   * resume. */
   stop(): void {
     this.#stopping.abort();
     this.#next();
   }
 
-  /** Accepts a part that begins where the last one ended. Any other is of an earlier attempt, or
-   * comes after a loss: the sender notices the silence, and offers the snapshot again. */
+  /**
+   * Queues a part for the disk if it begins where the last part ended. Any other part belongs to an
+   * earlier attempt, or follows a lost part, and is ignored: the sender notices the silence, and
+   * offers the snapshot again.
+   */
   #queue(from: MemberId, part: TransferPart, bytes: number): void {
     const receiving = this.#receiving;
     if (receiving === null || receiving.sender?.from !== from) return;

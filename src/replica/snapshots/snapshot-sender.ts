@@ -1,7 +1,7 @@
 /**
  * Sends one snapshot from this server to one follower. It offers the snapshot, begins after what
- * the follower already has, and sends frame by frame within a window and a rate. It takes about
- * half of the event loop's time if there is other work, so that neither starves.
+ * the follower already has, and sends frame by frame within a window and a rate. Sending takes
+ * about half of the event loop's time if there is other work, so that neither starves.
  *
  * Invariant: each frame contains its position, and each offer has a new number, so a follower never
  * accepts a frame after a gap. If the follower is silent, the snapshot is offered again, and
@@ -24,12 +24,12 @@ import type { OutgoingSnapshot, TransferPart } from './outgoing-snapshot.js';
 /** If a follower is silent for this long, the snapshot is offered again, milliseconds. */
 const silenceMillisMax = 5000;
 
-/** A transfer that makes no progress for this long fails, milliseconds: its snapshot makes the
- * store grow. That does not apply while the rate holds it back. */
+/** A transfer that makes no progress for this long fails, milliseconds, because its open snapshot
+ * makes the store grow. Time spent waiting for the rate limit does not count. */
 const stalledMillisMax = 120_000;
 
-/** A transfer is slow if it needs longer than this for so many bytes: under a hundredth of what a
- * local network carries. */
+/** A transfer counts as slow if it needs more than `millis` to send `bytes`: under a hundredth of
+ * what a local network carries. */
 const pace = { millis: 10_000, bytes: 10_000_000 } as const;
 
 export interface TransferDeps extends PartDeps<'clock' | 'log' | 'refs'> {
@@ -43,14 +43,15 @@ export interface TransferEvents {
   send(frame: Uint8Array): boolean;
   /** The round-trip time of a small message to the follower, milliseconds. */
   roundTripMillis(): number;
-  /** The transfer has ended. @param reason why it failed; null: the follower needs no more. */
+  /** Called when the transfer has ended.
+   * @param reason why the transfer failed; null if the follower needs nothing more */
   ended(reason: string | null): void;
 }
 
-/** The transfer since the last offer. */
+/** The state of the transfer since the follower accepted the last offer. */
 interface Sending {
   readonly window: TransferWindow;
-  /** Where the next part begins. */
+  /** The position in the snapshot at which the next frame begins. */
   position: TransferPosition;
   isEnded: boolean;
 }
@@ -60,18 +61,25 @@ export class SnapshotSender {
   readonly #snapshot: OutgoingSnapshot;
   readonly #deps: TransferDeps;
   readonly #events: TransferEvents;
-  /** The number of the last offer. */
+  /** The number of the last offer of the snapshot. Answers with another number are stale. */
   #offer = 0;
   #receivedAt = 0;
   #movedAt = 0;
-  /** When it last kept the pace or waited for the rate, and its bytes then. */
+  /**
+   * When the transfer was last fast enough or held back by the rate limit (monotonic milliseconds),
+   * and the bytes transferred by then.
+   */
   #paced = { at: 0, bytes: 0 };
-  /** Null until the follower has answered the last offer. */
+  /**
+   * The window and position of the transfer; null until the follower has answered the last offer.
+   */
   #sending: Sending | null = null;
   #progress: TransferProgress | null = null;
-  /** A frame is being made. */
+  /** True while the next frame is scheduled or being read. */
   #isBusy = false;
-  /** Until then the next frame need not wait for another turn, monotonic milliseconds. */
+  /**
+   * Until this time, frames are made without yielding to the event loop; monotonic milliseconds.
+   */
   #sliceEndsAt = 0;
   #hasSentAll = false;
   #isClosed = false;
@@ -91,7 +99,9 @@ export class SnapshotSender {
     this.#sendOffer();
   }
 
-  /** Whether it leaves the network and the disk of this server nearly unused. */
+  /**
+   * Whether the transfer is so slow that it leaves this server's network and disk nearly unused.
+   */
   get isSlow(): boolean {
     return this.#deps.clock.monotonicMillis() - this.#paced.at >= pace.millis;
   }
@@ -105,7 +115,10 @@ export class SnapshotSender {
     else this.#fail(message.reason);
   }
 
-  /** Call it every few milliseconds. */
+  /**
+   * Fails a stalled transfer, repeats the offer to a silent follower, or sends the next frame. Call
+   * it every few milliseconds.
+   */
   ticked(): void {
     if (this.#isClosed) return;
     const now = this.#deps.clock.monotonicMillis();
@@ -168,9 +181,12 @@ export class SnapshotSender {
     this.#next();
   }
 
-  /** Makes the next frame, if there is one and it may be sent. A slice of frames begins in a turn
-   * of its own, so all transfers that wait for the rate get a frame. It lasts as long as it has
-   * waited for other work: a busy server has few turns, and one frame in each would take hours. */
+  /**
+   * Makes the next frame, if the window and the rate limit allow it. Each time slice of frames
+   * begins in a new turn of the event loop, so all transfers that wait for the rate limit get a
+   * frame. A slice lasts as long as it had to wait for other work: a busy server has few turns, and
+   * one frame per turn would take hours.
+   */
   #next(): void {
     const sending = this.#sending;
     if (this.#isClosed || this.#isBusy || sending === null || sending.isEnded) return;
@@ -194,14 +210,16 @@ export class SnapshotSender {
     this.#snapshot.read(sending.position, sending.window.frameBytes, (error, part) => {
       this.#isBusy = false;
       if (error !== null) return this.#fail(error.message);
-      // If the snapshot was offered again meanwhile, this part is out of date.
+      // If the snapshot was offered again during the read, this part is out of date and must not be
+      // sent.
       const isTaken = part === null || sending !== this.#sending || this.#send(sending, part);
-      // If the queue is full, the next tick tries again.
+      // If the network's queue is full, an immediate retry would spin. The next call of `ticked`
+      // tries again.
       if (isTaken) this.#next();
     });
   }
 
-  /** Returns false if the network cannot take it now. */
+  /** Sends one frame of the snapshot. Returns false if the network cannot take the frame now. */
   #send(sending: Sending, { body, end }: TransferPart): boolean {
     const { rate, clock } = this.#deps;
     if (this.#isClosed) return true;
@@ -217,19 +235,19 @@ export class SnapshotSender {
   }
 }
 
-/** An answer should come within this and a round trip, milliseconds: a heartbeat interval, a sixth
- * of the shortest election time-out. */
+/** The target queueing delay: a frame should be acknowledged within a round trip plus this time,
+ * milliseconds. The value is a heartbeat interval, a sixth of the shortest election timeout. */
 const delayMillisMax = 50;
 
-/** Limits of the window, bytes. With the lower one, a link of 1 Mbit/s still answers within an
- * election time-out. */
+/** Limits of the flow-control window, bytes. With the lower limit, a link of 1 Mbit/s still answers
+ * within an election timeout. */
 const windowBytesMin = 16 * 1024;
 const windowBytesMax = 4 * 1024 * 1024;
 
-/** The first window, bytes. */
+/** The initial size of the flow-control window, bytes. */
 const windowBytesFirst = 256 * 1024;
 
-/** The largest frame, bytes. Making one takes a millisecond or two of the event loop. */
+/** The largest frame, bytes. Making such a frame takes a millisecond or two of the event loop. */
 const frameBytesMax = 256 * 1024;
 
 interface Frame extends TransferPosition {
@@ -248,13 +266,14 @@ interface Frame extends TransferPosition {
 export class TransferWindow {
   readonly #roundTripMillis: () => number;
   readonly #frames: Frame[] = [];
-  /** Bytes on their way. */
+  /** Bytes that were sent and are not acknowledged yet. */
   #bytes = 0;
   #allowedBytes = windowBytesFirst;
-  /** Answers to frames sent before this say nothing about the present window. */
+  /** When the window last shrank, monotonic milliseconds. Acknowledgements of frames sent before
+   * that time say nothing about the present window. */
   #changedAtMillis = Number.NEGATIVE_INFINITY;
 
-  /** @param roundTripMillis of a small message to the follower. */
+  /** @param roundTripMillis returns the round-trip time of a small message to the follower. */
   constructor(roundTripMillis: () => number) {
     this.#roundTripMillis = roundTripMillis;
   }
@@ -264,7 +283,8 @@ export class TransferWindow {
     return this.#bytes < this.#allowedBytes;
   }
 
-  /** The maximum length of the next frame, bytes. Several fit the window, so it is never empty. */
+  /** The maximum length of the next frame, bytes. Several frames fit into the window, so that data
+   * stays in flight while a frame is acknowledged. */
   get frameBytes(): number {
     return Math.min(frameBytesMax, Math.max(windowBytesMin, Math.floor(this.#allowedBytes / 4)));
   }
@@ -275,8 +295,9 @@ export class TransferWindow {
     this.#bytes += bytes;
   }
 
-  /** The follower has everything up to `position` on its disk. @returns how many bytes that
-   * adds. */
+  /** Records that the follower has everything up to the given position on its disk, and adapts the
+   * window.
+   * @returns the number of newly acknowledged bytes */
   taken({ entriesAfter, fileOffset }: TransferPosition, nowMillis: number): number {
     const left = this.#frames.findIndex(
       (frame) => frame.entriesAfter > entriesAfter || frame.fileOffset > fileOffset,
@@ -294,8 +315,8 @@ export class TransferWindow {
   #adapt(bytes: number, { sentAtMillis }: Frame, nowMillis: number): void {
     const delayMillis = Math.max(0, nowMillis - sentAtMillis - this.#roundTripMillis());
     if (delayMillis <= delayMillisMax) {
-      // Doubles with each round trip, as TCP does at first, and grows more slowly as a queue builds
-      // up: over a long distance, answers reveal the queue late.
+      // The window doubles with each round trip, as in TCP's slow start, but grows more slowly as
+      // the delay rises. Over a long distance, acknowledgements reveal a queue late.
       const grownBytes = bytes * (1 - delayMillis / delayMillisMax);
       this.#allowedBytes = Math.min(windowBytesMax, this.#allowedBytes + grownBytes);
     } else {
@@ -308,8 +329,8 @@ export class TransferWindow {
 
 /**
  * The progress of a snapshot transfer, for operators, computed alike on both ends. The total length
- * of the entries is unknown until they are read. It is estimated from those that came and their
- * share of the log, because entries of one log have similar lengths throughout.
+ * of the entries is unknown until they are read. That length is estimated from the entries sent so
+ * far and their share of the log, because entries of one log have similar lengths throughout.
  */
 export class TransferProgress {
   readonly #index: Index;
@@ -321,7 +342,8 @@ export class TransferProgress {
   #position: TransferPosition;
   #bytes = 0;
 
-  /** @param begun what the follower had before. @param event the message in the log. */
+  /** @param begun the position up to which the follower already had the snapshot
+   * @param event the message under which the progress is logged */
   constructor(
     offer: Pick<SnapshotOffer, 'header' | 'estimatedBytes'>,
     begun: TransferPosition,
@@ -344,7 +366,7 @@ export class TransferProgress {
     this.#lines.moved({ ...logged, ...this.status, bytes: this.#bytes });
   }
 
-  /** How much was transferred since the beginning, entries and file. */
+  /** The bytes transferred so far, of log entries and of the snapshot file together. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -354,11 +376,11 @@ export class TransferProgress {
   }
 
   get status(): SnapshotOnItsWay {
-    // The length of the file is an estimate too.
+    // The percentage stops at 99, because the length of the snapshot file is only an estimate.
     return { index: this.#index, percent: Math.min(99, Math.floor(this.#share() * 100)) };
   }
 
-  /** From 0 to 1. */
+  /** The estimated share of the transfer that is done, from 0 to 1. */
   #share(): number {
     const entriesWanted = this.#index - this.#begun.entriesAfter;
     const entriesCame = this.#position.entriesAfter - this.#begun.entriesAfter;

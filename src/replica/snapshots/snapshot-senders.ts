@@ -1,8 +1,8 @@
 /**
- * Sends snapshots to the members that ask for one, whatever the role of this server. A few run at a
- * time. A request that cannot be served yet gets no answer: the member repeats it, and then asks
- * another server. After a broken link the member's snapshot is kept for a while, and the next
- * transfer continues it.
+ * Sends snapshots to the members that ask for one, whatever the role of this server. A few
+ * transfers run at a time. A request that cannot be served yet gets no answer: the member repeats
+ * it, and then asks another server. After a broken link the member's snapshot is kept for a while,
+ * and the next transfer continues it.
  *
  * Invariant: a snapshot contains only applied entries, and reaches at least as far as requested.
  */
@@ -17,20 +17,26 @@ import type { Peers } from '../links/peers.js';
 import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';
 import { SnapshotSender, type TransferDeps } from './snapshot-sender.js';
 
-/** How many run at once. Each uses all that the network and this server's disk can give. */
+/** The most snapshot transfers that run at full speed at once. Each uses all that the network and
+ * this server's disk can give. */
 const atOnceMax = 2;
 
-/** Slow transfers do not count there, so that a slow follower keeps no other waiting. This many run
- * in all, because each holds a state that makes the store grow. */
+/** The most snapshot transfers at once, including slow ones. Slow transfers do not count towards
+ * `atOnceMax`, so that a slow follower keeps no other waiting. They still need a limit, because
+ * each open snapshot makes the store grow. */
 const withSlowMax = 8;
 
 /** How long a snapshot is kept after its follower's link broke, milliseconds. */
 const unusedMillisMax = 60_000;
 
-/** How often the rate is refilled, milliseconds. The ticks of an idle follower are too rare. */
+/**
+ * How often the token bucket of the rate limit is refilled, milliseconds. The Raft ticks of an idle
+ * follower would be too rare for that.
+ */
 const paceMillis = 10;
 
-/** The burst of the rate, milliseconds: so a late turn of the event loop costs nothing. */
+/** The burst size of the rate limit, as milliseconds of the full rate. With this burst, a late turn
+ * of the event loop costs no throughput. */
 const burstMillis = 50;
 
 export interface SnapshotSendersDeps extends Omit<TransferDeps, 'rate'>, TransferSources {
@@ -39,10 +45,10 @@ export interface SnapshotSendersDeps extends Omit<TransferDeps, 'rate'>, Transfe
   readonly transport: Pick<Transport, 'send' | 'roundTripMillis'>;
 }
 
-/** The snapshot of one follower. */
+/** The snapshot that is kept open for one follower. */
 interface Kept {
   readonly snapshot: OutgoingSnapshot;
-  /** Null: the link broke. */
+  /** The transfer in progress; null after the link to the follower broke. */
   transfer: SnapshotSender | null;
   /** When a transfer last used the snapshot, monotonic milliseconds. */
   usedAt: number;
@@ -85,7 +91,8 @@ export class SnapshotSenders {
     this.#kept.get(from)?.transfer?.answered(message);
   }
 
-  /** The link to a follower broke: it is unknown what has arrived. */
+  /** Stops the transfer to a follower whose link broke. The snapshot is kept, so that the follower
+   * can resume from what has arrived. */
   linkDown(member: MemberId): void {
     const kept = this.#kept.get(member);
     if (kept === undefined) return;

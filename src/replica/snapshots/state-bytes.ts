@@ -21,28 +21,34 @@ import { freeBytesOf, isDiskShort, shortDisk } from '../reads/read-holds.js';
 /** How much is encoded in one turn of the event loop, bytes: a few milliseconds. */
 const bytesPerTurn = 256 * 1024;
 
-/** The store may grow by the length of the spool before one is written, so a fast receiver needs
- * none. But it may take only this share of the free disk, so that the spool still fits. */
+/**
+ * An open snapshot may make the store grow by the size of its unsent rest before that rest is moved
+ * to a temporary file (the spool), so a fast receiver needs no spool. But the growth may take only
+ * this share of the free disk, so that the spool still fits.
+ */
 const growthShareMax = 1 / 8;
 
 /** The state at one moment, as the bytes of a snapshot file. */
 export interface EncodedState {
   readonly header: SnapshotHeader;
-  /** The length of the file, roughly. */
+  /** The estimated length of the snapshot file, bytes. */
   readonly estimatedBytes: number;
-  /** Encodes the file frame by frame. It may throw what a view of the store throws. */
+  /** Encodes the file frame by frame. Iterating may throw ViewEndedError or StoreDamageError. */
   readonly frames: Iterator<Uint8Array>;
   /** Releases the frozen state. Call it once. */
   readonly release: () => void;
 }
 
 export interface StateBytesDeps extends PartDeps<'diskSpace'> {
-  /** See `Store.spareBytes`. */
+  /**
+   * The bytes in the store's files that hold no current row. Open snapshots make this number grow.
+   */
   readonly spareBytes: () => number;
   readonly snapshots: Pick<SnapshotStore, 'newSpool'>;
 }
 
-/** Ends a read. Null bytes: none are encoded yet, so read again in a later turn. */
+/** Receives the result of a read. If both arguments are null, the bytes are not encoded yet: read
+ * again in a later turn of the event loop. */
 export type BytesRead = (error: DiskError | null, bytes: Uint8Array | null) => void;
 
 export class StateBytes {
@@ -53,12 +59,15 @@ export class StateBytes {
   readonly #frames: Uint8Array[] = [];
   #firstOffset = 0;
   #endOffset = 0;
-  /** The bytes from `offset` up to the frames in memory. */
+  /** The temporary file for a slow receiver, which has the snapshot's bytes from `offset` up to the
+   * frames in memory; null if there is none. */
   #spool: { readonly file: Spool; readonly offset: number } | null = null;
   #isFrozen = true;
   #error: DiskError | null = null;
 
-  /** @param state frozen just now */
+  /**
+   * @param state must have been frozen just now, because the store's growth is measured from here
+   */
   constructor(state: EncodedState, deps: StateBytesDeps) {
     this.#state = state;
     this.#deps = deps;
@@ -66,8 +75,8 @@ export class StateBytes {
   }
 
   /**
-   * Drops the frames that the receiver has. A frame is kept until all of it is there, because a
-   * receiver that restarts continues after its last whole frame.
+   * Drops the frames that the receiver has. A frame is kept until all of it is acknowledged,
+   * because a receiver that restarts continues after its last whole frame.
    * @returns false if reading cannot continue at `offset`: those bytes were dropped or never sent
    */
   acknowledge(offset: number): boolean {
@@ -82,7 +91,9 @@ export class StateBytes {
     return true;
   }
 
-  /** Reads at most `bytesMax` bytes from `offset` on. No bytes are the end. */
+  /**
+   * Reads at most `bytesMax` bytes from `offset` on. An empty result marks the end of the snapshot.
+   */
   read(offset: number, bytesMax: number, done: BytesRead): void {
     const wantedEnd = offset + bytesMax;
     if (this.#spool !== null && this.#error === null && offset < this.#firstOffset) {
@@ -97,7 +108,8 @@ export class StateBytes {
     done(null, this.#copy(offset, Math.min(wantedEnd, this.#endOffset)));
   }
 
-  /** Begins the spool if the store grows, and gives up if the disk needs the spool's space. */
+  /** Begins to move the unsent bytes to a temporary file (the spool) if the open snapshot has made
+   * the store grow too much. Fails the snapshot if the disk needs the spool's space. */
   watchDisk(): void {
     if (this.#error !== null) return;
     const freeBytes = freeBytesOf(this.#deps);
@@ -113,7 +125,7 @@ export class StateBytes {
     this.#spoolNext(this.#spool.file);
   }
 
-  /** Releases the state and the spool. @param error what later reads get */
+  /** Releases the frozen state and deletes the temporary file. @param error what later reads get */
   close(error: DiskError = { code: 'ABORT_ERR', message: 'the snapshot is closed' }): void {
     if (this.#error !== null) return;
     this.#error = error;

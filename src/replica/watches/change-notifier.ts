@@ -1,5 +1,5 @@
 /**
- * Notifies clients of changes after each slice of applied entries: records appended to a stream,
+ * Notifies clients of changes after each batch of applied entries: records appended to a stream,
  * changes of watched keys, and changes of users and roles.
  */
 
@@ -12,15 +12,15 @@ import { KeyWatches } from './key-watches.js';
 
 type CommandListener = Parameters<ReplicaApi['onApplied']>[0];
 
-/** The notifications of one server. */
+/** Tells the clients of one server about applied changes of streams, keys, users and roles. */
 export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'> {
   readonly streams: StreamChanges;
   readonly #keys: KeyWatches;
   readonly #commands = new Set<CommandListener>();
   readonly #authListeners = new Set<() => void>();
-  /** Users and roles as they were last reported. */
+  /** Users and roles as they were when the listeners were last called. */
   #auth: AuthState | undefined;
-  /** Null: this server is in no cluster yet. */
+  /** The current state machine; null while this server is in no cluster yet. */
   #machine: Machine | null = null;
 
   constructor({ clock, serving }: LocalReadsDeps) {
@@ -47,8 +47,8 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
     return this.#keys.count;
   }
 
-  /** Whether a client waits for a change. Those of ZooKeeper always count: they read from their own
-   * server, and expect the writes of others there. */
+  /** Whether a client of this server waits for a change. ZooKeeper clients always count: they read
+   * from their own server, and expect to see the writes of other clients there. */
   get hasListeners(): boolean {
     if (this.#keys.count + this.#commands.size > 0 || this.streams.hasListeners) return true;
     return this.#machine?.znodes.listener?.hasClients === true;
@@ -64,12 +64,12 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
     return () => void this.#authListeners.delete(changed);
   }
 
-  /** A command was applied, and nobody has its reply yet. */
+  /** Tells the `onApplied` listeners that a command was applied, before anyone gets its reply. */
   readonly commandApplied: CommandListener = (reply, entry) => {
     if (this.#commands.size > 0) for (const applied of this.#commands) applied(reply, entry);
   };
 
-  /** A slice of entries was applied. */
+  /** Notifies the clients that wait for changes. Call it after each batch of applied entries. */
   applied(): void {
     this.#reportAuth();
     this.streams.applied();

@@ -15,44 +15,51 @@ import type { ClientWatches, WatchListener } from '../api.js';
 import type { PartDeps } from '../part-deps.js';
 import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.js';
 
-/** How long each of the two groups may block the event loop at a time, milliseconds. */
+/** How long the live group of watches, and the catch-up group, may each block the event loop at a
+ * time, milliseconds. */
 const timeSliceMillis = 4;
 
 /** The most watches per catch-up group. Larger groups read the history less often, but move to the
  * live group all at once, which takes some milliseconds. */
 const watchesTogether = 4096;
 
-/** If more watches of a client are behind, `progress` reports no revision. */
+/** If more than this number of a client's watches are behind, `progress` reports no revision. */
 const behindReportedMax = 1000;
 
 /** What `KeyWatches` depends on. */
 export interface KeyWatchesDeps extends PartDeps<'clock'> {
-  /** The changes that this server has applied; null while it has no open store. */
+  /**
+   * Returns the key history that this server has applied; null while the server has no open store.
+   */
   readonly store: () => KeyStoreView | null;
-  /** See `ReadHolds.renew`. */
+  /** Protects the changes from `revision` on against compaction for a limited time
+   * (`ReadHolds.renew`). */
   readonly renewHold: (revision: number) => void;
-  /** Why no watch can begin here now; null when it can. */
+  /** Returns why no watch can begin on this server now; null if watches can begin. */
   readonly error: () => ErrorInfo | null;
 }
 
 /** The key watches of one server. */
 export class KeyWatches {
-  /** How many watches there are. */
+  /** The number of watches of all clients of this server. */
   count = 0;
   readonly #deps: KeyWatchesDeps;
   #live = new WatcherGroup(1);
-  /** The present catch-up group, and the watches that wait for the next one. */
+  /** The group of watches that is catching up on the history now, and the watches that wait for the
+   * next such group. */
   #catchingUp: WatcherGroup | null = null;
   readonly #queue: KeyWatch[] = [];
   #isAwake = false;
-  /** Ends the hold on the changes that the live group has not reported. */
+  /** Lets compaction remove the changes that the up-to-date watches have not been sent yet;
+   * undefined if no changes are protected. */
   #release: (() => void) | undefined;
 
   constructor(deps: KeyWatchesDeps) {
     this.#deps = deps;
   }
 
-  /** The first revision that the live group has not reported completely. */
+  /** The first revision that has not been sent completely to the up-to-date watches (the live
+   * group). */
   get next(): number {
     return this.#live.next;
   }
@@ -62,17 +69,19 @@ export class KeyWatches {
     return new WatchesOfClient(listener, this, this.#deps.error);
   }
 
-  /** Changes may have been applied. */
+  /** Sends newly applied changes to the watches, in a later turn of the event loop. Call it after
+   * each batch of applied entries. */
   applied(): void {
     if (this.#live.index.size === 0) return;
     const { revision = 0, beganAnewAt = 0 } = this.#deps.store() ?? {};
-    // A restore skips revisions: a watch for a skipped one would wait forever.
+    // A restore from a backup skips revisions. Unless all watches are checked again, a watch for a
+    // skipped revision would wait forever.
     if (this.#live.next <= beganAnewAt) this.renewed();
     else if (this.#live.next <= revision) this.#wake();
   }
 
-  /** The history was replaced, and may end elsewhere or be compacted further. Every watch looks up
-   * its position in it again. */
+  /** Makes every watch look up its position again, after a snapshot or a restore has replaced the
+   * key history. The new history may end elsewhere or be compacted further. */
   renewed(): void {
     const all = [...this.#live.disband(), ...(this.#catchingUp?.disband() ?? [])];
     this.#live = new WatcherGroup(1);
@@ -81,7 +90,7 @@ export class KeyWatches {
     if (this.#queue.length > 0) this.#wake();
   }
 
-  /** Sends a watch all changes from its position on. */
+  /** Queues a watch for a catch-up group, which sends it all changes from its position on. */
   enqueue(watch: KeyWatch): void {
     watch.state = 'queued';
     watch.owner.behind.add(watch);
@@ -89,8 +98,9 @@ export class KeyWatches {
     this.#wake();
   }
 
-  /** A watch waits for its client. Its revision may be so large that a compaction would remove
-   * it. */
+  /** Handles a watch that pauses because its client cannot receive. If the watch is at a large
+   * revision, that revision is protected for a while, or a compaction could remove it before the
+   * client has all of it. */
   paused({ next }: KeyWatch): void {
     if (this.#deps.store()?.isLarge(next) === true) this.#deps.renewHold(next);
   }
@@ -124,7 +134,8 @@ export class KeyWatches {
     if (!isLive || !isCaughtUp) this.#wake();
   }
 
-  /** @returns false when the time slice ended before all watches had caught up. */
+  /** Sends past changes to the watches that are behind.
+   * @returns false if the time slice ended before all watches had caught up */
   #catchUp(store: KeyStoreView, timeSlice: TimeSlice): boolean {
     while (this.#catchingUp !== null || this.#queue.length > 0) {
       const group = this.#catchingUp ?? this.#nextGroup(store);
@@ -138,11 +149,14 @@ export class KeyWatches {
     return true;
   }
 
-  /** Makes a group of waiting watches, which starts at the lowest of their positions. */
+  /**
+   * Makes a catch-up group of queued watches. The group starts at the lowest of their positions.
+   */
   #nextGroup(store: KeyStoreView): WatcherGroup {
     const batch = this.#queue.splice(0, watchesTogether);
     for (const watch of batch) {
-      // Its client has seen changes that this store does not have.
+      // A watch inside the revisions that an import skipped must fail, because its client has seen
+      // changes that this store does not have.
       const error = validateHistory(store, watch.next - 1) && validateHistory(store, watch.next);
       if (error !== null && watch.state === 'queued') watch.owner.lost(watch, error);
     }
@@ -163,7 +177,7 @@ export class KeyWatches {
   #dropLost(group: WatcherGroup, oldest: number): void {
     if (group.next >= oldest) return;
     for (const watch of group.disband()) {
-      // The listener of an earlier watch may have cancelled this one.
+      // Ending an earlier watch calls its listener, which may have cancelled this watch.
       if (watch.state === 'over') continue;
       if (watch.next >= oldest) group.add(watch);
       else watch.owner.lost(watch, compactedAway(watch.next, oldest));
@@ -171,10 +185,12 @@ export class KeyWatches {
     group.skipTo(oldest);
   }
 
-  /** Moves a watch that has caught up to the live group, which is not ahead of it. */
+  /** Moves a watch that has caught up into the group of up-to-date watches (the live group), which
+   * is not ahead of the watch. */
   #join(watch: KeyWatch, { revision }: KeyStoreView): void {
     watch.owner.behind.delete(watch);
-    // An empty group has nothing to report about earlier changes.
+    // An empty live group does not follow new revisions, so its position is old. Without the skip,
+    // the group would scan changes that no watch needs.
     if (this.#live.index.size === 0) this.#live.skipTo(revision + 1);
     this.#live.add(watch);
   }

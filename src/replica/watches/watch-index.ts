@@ -8,17 +8,18 @@ import { assert } from '../../base/assert.js';
 import { Rng } from '../../base/rng.js';
 import { type ByteText, hashedCharsMax } from '../../base/text/byte-text.js';
 
-/** The keys of one watch. */
+/** The key or range of keys that one watch covers. */
 export interface Watcher {
   readonly from: ByteText;
-  /** Null: only the key `from`. Else the end of the range, exclusive. */
+  /** The exclusive end of the watched range; null if only the key `from` is watched. */
   readonly end: ByteText | null;
 }
 
 /** Watches by their keys. */
 export class WatchIndex<Who extends Watcher> {
   readonly #keys = new Map<ByteText, Some<Who>>();
-  /** A treap ordered by start; `reach` skips subtrees. Equal ranges share a node. */
+  /** The root of an interval tree for the watches of ranges: a treap ordered by the start of the
+   * range. Equal ranges share a node. */
   #root: Node<Who> | null = null;
   readonly #weights = new Rng(1);
   #size = 0;
@@ -55,7 +56,7 @@ export class WatchIndex<Who extends Watcher> {
     return all;
   }
 
-  /** Changes the watches that have the same keys as this one. */
+  /** Applies `change` to the set of watches that cover the same key or range as `watcher`. */
   #update(watcher: Watcher, change: Change<Who>): void {
     const { from } = watcher;
     const end = watcher.end ?? (from.length > hashedCharsMax ? `${from}\0` : null);
@@ -68,7 +69,9 @@ export class WatchIndex<Who extends Watcher> {
     else this.#keys.set(from, some);
   }
 
-  /** The same for a span in a subtree. @returns the new root of that subtree. */
+  /** Applies `change` to the watches of `span` in a subtree, adding or removing the span's node as
+   * needed.
+   * @returns the new root of the subtree */
   #updated(node: Node<Who> | null, span: Span, change: Change<Who>): Node<Who> | null {
     if (node === null) {
       const [{ from, end }, items] = [span, change(undefined)];
@@ -87,7 +90,8 @@ export class WatchIndex<Who extends Watcher> {
     const child = this.#updated(node[side], span, change);
     node[side] = child;
     if (child === null || child.weight <= node.weight) return measured(node);
-    // A rotation lifts the child above its parent.
+    // The child outweighs its parent, so a rotation lifts the child. Without rotations the tree
+    // would become unbalanced.
     const other = isBefore ? 'right' : 'left';
     node[side] = child[other];
     child[other] = measured(node);
@@ -101,10 +105,10 @@ export const behindAllKeys: ByteText = '\u0100';
 /** One item, or a set of several. */
 export type Some<Item> = Item | Set<Item>;
 
-/** Adds or removes an item. Undefined stands for none. */
+/** A function that adds an item to a set or removes it. Undefined stands for the empty set. */
 type Change<Item> = (some: Some<Item> | undefined) => Some<Item> | undefined;
 
-/** Adds an item. @param some undefined: there is none yet. */
+/** Adds an item to one item or a set. @param some undefined if there is no item yet */
 function withItem<Item extends object>(some: Some<Item> | undefined, item: Item): Some<Item> {
   if (some === undefined) return item;
   return some instanceof Set ? some.add(item) : new Set([some, item]);
@@ -113,7 +117,8 @@ function withItem<Item extends object>(some: Some<Item> | undefined, item: Item)
 /** Removes an item. @returns undefined when none is left. */
 function withoutItem<Item>(some: Some<Item> | undefined, item: Item): Some<Item> | undefined {
   const wasThere = some instanceof Set ? some.delete(item) : some === item;
-  // With too low a `size`, a group would take itself for empty and skip the changes of its watches.
+  // Removing an absent watch would make the index's `size` too low. A group of watches could then
+  // take itself for empty, and skip the changes of its watches.
   assert(wasThere, 'only a watch that is in the index is removed');
   return some instanceof Set && some.size > 0 ? some : undefined;
 }
@@ -131,7 +136,8 @@ interface Span {
 }
 
 interface Node<Item> extends Span {
-  /** Random. No node below has a higher weight, which keeps the tree balanced. */
+  /** The node's random treap priority. No node below has a higher weight, which keeps the tree
+   * balanced. */
   readonly weight: number;
   /** The greatest `end` in this subtree. */
   reach: ByteText;

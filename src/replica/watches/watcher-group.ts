@@ -1,8 +1,9 @@
 /**
- * Reports the history of keys to a group of watches, revision by revision. For each revision it
- * first finds the watches that it concerns, then sends them the changes one after the other. Both
- * steps can pause at any point, so neither a revision of a million changes nor a key with 100,000
- * watches blocks the event loop. A watch that cannot receive now leaves the group at its position.
+ * Reports the history of keys to a group of watches, revision by revision. For each revision the
+ * group first finds the watches that the revision concerns, then sends them the changes one after
+ * the other. Both steps can pause at any point, so neither a revision of a million changes nor a
+ * key with 100,000 watches blocks the event loop. A watch that cannot receive now leaves the group
+ * at its position.
  *
  * Invariant: every watch in the index has received all its changes before `next`. Each change is
  * sent once, in order.
@@ -23,19 +24,24 @@ import type { WatchListener } from '../api.js';
 import { behindAllKeys, type Watcher, WatchIndex } from './watch-index.js';
 
 /** Larger revisions are sent in parts of this size, bytes. A single larger change makes a larger
- * part: it is never separated from its previous value, so no listener has to keep it. */
+ * part: a change is never separated from its previous value, so no listener has to keep half of the
+ * pair. */
 const partBytesMax = 1024 * 1024;
 
-/** How many changes are checked for one watch before it is the next one's turn. */
+/** How many changes are checked for one watch before the next watch is served. */
 const changesAtOnce = 1024;
 
-/** Work between two checks of the clock: about 100 microseconds. */
+/** Units of work between two readings of the clock: about 100 microseconds. One unit is about one
+ * message. */
 const workBetweenClockChecks = 32;
 
-/** This many bytes to send count as much work as one message. */
+/** Sending this many bytes counts as one unit of work in a time slice, as much as one message. */
 const bytesPerWork = 16 * 1024;
 
-/** So many watches are compared with a large deletion for the same work. */
+/**
+ * Comparing this number of watches with a large range deletion counts as one unit of work in a time
+ * slice.
+ */
 const watchesPerWork = 16;
 
 /** A time limit for work that must not block the event loop. */
@@ -61,7 +67,7 @@ export class TimeSlice {
 /** The changes of one revision. */
 interface Revision {
   readonly reader: KeyReader;
-  /** Position of the first change. */
+  /** The position of the revision's first change in the key history. */
   readonly first: number;
 }
 
@@ -71,10 +77,10 @@ interface Interval {
   last: number;
 }
 
-/** What is left of a revision for a watch that paused in it. With this it need not search the rest
- * again at each pause, which would take minutes for a million changes. */
+/** What is left of a revision for a watch that paused in it. With this record the group need not
+ * search the revision again at each pause, which would take minutes for a million changes. */
 interface Rest {
-  /** The offset of the last change that concerns it. */
+  /** The offset in the revision of the last change that concerns the watch. */
   readonly last: number;
   /** The number of changes in the revision. */
   readonly count: number;
@@ -93,7 +99,7 @@ export class WatcherGroup {
     readonly previous: boolean;
     readonly rows: readonly WatchRow[];
     readonly bytes: number;
-    /** The client of the last watch that got it. */
+    /** The client of the last watch that was sent this change. */
     owner: KeyWatch['owner'];
   } | null = null;
 
@@ -117,21 +123,23 @@ export class WatcherGroup {
     this.#concerned.set(watch, { first: skipped, last: rest.last });
   }
 
-  /** Removes a watch of this group, which then needs another one. */
+  /** Removes a watch from this group. The watch gets no more changes until it is added to another
+   * group. */
   remove(watch: KeyWatch): void {
     watch.state = 'queued';
     this.index.remove(watch);
     this.#concerned.delete(watch);
   }
 
-  /** Skips all revisions before this one: none concerns a watch of the group. */
+  /** Skips all revisions before `revision`. The caller knows that none of them concerns a watch of
+   * the group. */
   skipTo(revision: number): void {
     if (revision <= this.#next) return;
     this.#next = revision;
     this.#checkedCount = 0;
   }
 
-  /** Removes all watches. Each keeps its position. */
+  /** Removes and returns all watches of the group. Each watch keeps its position in the history. */
   disband(): readonly KeyWatch[] {
     const all = this.index.all();
     for (const watch of all) {
@@ -143,7 +151,8 @@ export class WatcherGroup {
     return all;
   }
 
-  /** Continues along the history. @returns true at its end, false when the time slice has ended. */
+  /** Sends the group's watches the changes from `next` on.
+   * @returns true at the end of the history, false if the time slice ended first */
   advance(keys: KeyStoreView, timeSlice: TimeSlice): boolean {
     const { history, reader } = keys;
     let first = this.index.size > 0 ? history.positionOf(this.#next) : history.end;
@@ -159,7 +168,8 @@ export class WatcherGroup {
     return true;
   }
 
-  /** Finds the watches of the revision. @returns the position behind it; null when not finished. */
+  /** Finds the watches that the revision `next` concerns.
+   * @returns the position in the history after that revision; null if the time slice ended first */
   #findWatches(
     { history, reader }: KeyStoreView,
     first: number,
@@ -170,7 +180,8 @@ export class WatcherGroup {
       const position = first + offset;
       const entry = position < history.end ? history.entryAt(position) : null;
       if (entry === null || originOf(entry).modRevision > this.#next) return position;
-      // The keys of a large deletion are read only if a watch may want one.
+      // A large range deletion that overlaps no watch is skipped as a whole, because reading all
+      // its keys would take long.
       if (!('now' in entry) && entry.position === position && !this.#watches(entry.span)) {
         this.#checkedCount += entry.count;
         if (timeSlice.did(this.index.size / watchesPerWork)) return null;
@@ -188,7 +199,7 @@ export class WatcherGroup {
     }
   }
 
-  /** Whether any watch has a key in a span. */
+  /** Whether any watch of the group covers a key in the given range. */
   #watches({ from, end }: KeySpan): boolean {
     return this.index.all().some((watch) => {
       return watch.hasKey(from) || (watch.from >= from && (end === null || watch.from < end));
@@ -198,7 +209,8 @@ export class WatcherGroup {
   /** Notifies the watches of the revision. @returns false when the time slice has ended. */
   #report(revision: Revision, timeSlice: TimeSlice): boolean {
     for (const [watch, interval] of this.#concerned) {
-      // If more is left for it, `#reportOne` adds the watch again, behind the others.
+      // The watch can be removed here: if more changes are left for it, `#reportOne` adds it again,
+      // behind the other watches.
       this.#concerned.delete(watch);
       const bytes = this.#reportOne(watch, revision, interval);
       if (timeSlice.did(1 + bytes / bytesPerWork + (interval.last - interval.first) / 16))
@@ -207,7 +219,8 @@ export class WatcherGroup {
     return true;
   }
 
-  /** Sends a watch one message, if it can receive one now. @returns its size, bytes. */
+  /** Sends a watch one message, or pauses the watch if its client cannot receive now.
+   * @returns the size of the message, bytes */
   #reportOne(watch: KeyWatch, { reader, first }: Revision, interval: Interval): number {
     if (!watch.mayBeReported) {
       this.remove(watch);
@@ -239,7 +252,8 @@ export class WatcherGroup {
     return bytes;
   }
 
-  /** Sends a watch the only change of the revision that concerns it. @returns its size, bytes. */
+  /** Sends a watch the only change of the revision that concerns it. @returns the bytes to count as
+   * work. */
   #reportSingle(watch: KeyWatch, reader: KeyReader, position: number): number {
     const { previous, owner } = watch;
     let single = this.#single;
@@ -253,7 +267,8 @@ export class WatcherGroup {
     const { rows, bytes } = single;
     watch.reached(this.#next + 1, 0);
     this.#send(watch, rows, false);
-    // Watches of one client share the message; the next client needs another one.
+    // Watches of one client share the encoded message, so its bytes count as work only once for
+    // each client.
     const isShared = isSame && single.owner === owner;
     single.owner = owner;
     return isShared ? 0 : bytes;
@@ -264,7 +279,8 @@ export class WatcherGroup {
   }
 }
 
-/** The change, and the previous value if that is requested and known. */
+/** The rows to send for a change: the change itself, and the key's previous value if that is
+ * requested and known. */
 function rowsOf(reader: KeyReader, change: KeyChange, withPrevious: boolean): readonly WatchRow[] {
   const { now } = change;
   const row: WatchRow = { kind: now.version > 0 ? 'put' : 'delete', pair: reader.keyValueOf(now) };
@@ -276,9 +292,10 @@ function rowsOf(reader: KeyReader, change: KeyChange, withPrevious: boolean): re
 /** The client of a watch. */
 export interface WatchOwner {
   readonly listener: WatchListener;
-  /** The client's watches that are not in the live group. */
+  /** The client's watches that are not up to date: they are catching up, or wait until the client
+   * can receive. */
   readonly behind: Set<KeyWatch>;
-  /** A watch has left its group, because the client cannot receive now. */
+  /** Called when a watch has left its group, because the client cannot receive now. */
   paused(watch: KeyWatch): void;
   /** Ends a watch that is in no group, because the history lacks its changes. */
   lost(watch: KeyWatch, why: ErrorInfo): void;
@@ -295,12 +312,14 @@ export class KeyWatch implements Watcher {
   readonly end: ByteText | null;
   readonly only: 'put' | 'delete' | null;
   readonly previous: boolean;
-  /** It has received everything before this revision, and perhaps more: see `WatcherGroup.next`. */
+  /** The watch has received everything before this revision. While the watch is in a group, it may
+   * have received more, up to `WatcherGroup.next`. */
   next: number;
-  /** How many changes of revision `next` are done. */
+  /** How many changes of revision `next` were already sent to the watch or skipped. */
   skipped = 0;
   rest: Rest | null = null;
-  /** The group that sends to it. `queued`: needs a group; `waiting`: its client is not ready. */
+  /** The group that sends changes to the watch. `queued`: the watch needs a group; `waiting`: its
+   * client is not ready; `over`: it has ended. */
   state: WatcherGroup | 'queued' | 'waiting' | 'over' = 'waiting';
 
   constructor(id: number, owner: WatchOwner, request: WatchRequest) {
@@ -313,24 +332,24 @@ export class KeyWatch implements Watcher {
     this.next = request.revision;
   }
 
-  /** Whether it can receive something now. */
+  /** Whether the watch's client can receive events now. */
   get mayBeReported(): boolean {
     return this.owner.listener.mayReport(this.id);
   }
 
-  /** Whether it needs this change, the `offset`th of its revision. */
+  /** Whether the watch still needs this change, which is the `offset`th change of its revision. */
   wants({ modRevision, version }: KeyVersion, offset: number): boolean {
     if (modRevision < this.next) return false;
     if (modRevision === this.next && offset < this.skipped) return false;
     return this.only === null || (this.only === 'put') === version > 0;
   }
 
-  /** Whether it watches this key. */
+  /** Whether the watch covers this key. */
   hasKey(key: ByteText): boolean {
     return this.end === null ? key === this.from : key >= this.from && key < this.end;
   }
 
-  /** It has received everything before this position. */
+  /** Records that the watch has received everything before change number `offset` of `revision`. */
   reached(revision: number, offset: number): void {
     assert(revision >= this.next, 'a watch never goes back');
     this.next = revision;
