@@ -142,7 +142,7 @@ export const requestMutants: readonly Mutant[] = [
     name: 'overtaken-request-counts-as-done',
     traps: [42],
     file: 'src/replica/consensus/requests.ts',
-    from: '} else waiting.answer({ ok: false, error: overtaken });',
+    from: '} else waiting.answer({ ok: false, error: leaderChangedError });',
     to: '} else waiting.answer({ ok: true, value: reply as Reply, entry });',
     killer: { file: 'unit/replica/consensus/requests.test.ts', test: 'trap 37' },
     why: 'a write whose entry was overwritten is reported as applied',

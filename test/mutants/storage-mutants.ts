@@ -161,8 +161,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: 'files-gone-ahead-of-the-disk',
     file: 'src/replica/compaction/compactor.ts',
-    from: '    if (askedIndex === 0 || core.status().persisted < askedIndex) return;\n',
-    to: '    if (askedIndex === 0) return;\n',
+    from: '    if (countedIndex === 0 || core.status().persisted < countedIndex) return;\n',
+    to: '    if (countedIndex === 0) return;\n',
     killer: { file: 'unit/replica/compaction/compactor.test.ts', test: 'ahead of its disk' },
     why: 'a compaction deletes records before their trim is durable, and a crash undoes it',
   },
