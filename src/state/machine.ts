@@ -22,7 +22,6 @@ import { type ClusterStage, Lifecycle } from './cluster/lifecycle.js';
 import { MemberListings } from './cluster/member-listings.js';
 import { Members } from './cluster/members.js';
 import { PolicySettings } from './cluster/policy-settings.js';
-import { VersionActive } from './cluster/version-active.js';
 import type { AuthView, Caller } from './commands/auth-commands.js';
 import { needOf } from './commands/built-commands.js';
 import type { Alarm, Listings } from './commands/cluster-commands.js';
@@ -54,6 +53,7 @@ import { type EntryRange, RetainedRanges } from './streams/retained-ranges.js';
 import { RetainedRecords } from './streams/retained-records.js';
 import { StreamTable } from './streams/stream-table.js';
 import { Streams, type StreamsView } from './streams/streams.js';
+import { VersionActive } from './versions.js';
 import { Znodes, type ZnodeView } from './zookeeper/znodes.js';
 
 /** The parts of a machine: one for each kind of state in `stateRows`. */

@@ -11,8 +11,10 @@
  * Source: docs/adr/0011.
  */
 
-import type { Command } from './commands/commands.js';
+import type { VersionCommand } from './commands/cluster-commands.js';
+import type { ApplyMeta, Command, Reply } from './commands/commands.js';
 import { commandFormats } from './formats.js';
+import type { StatePart } from './state-part.js';
 
 /** The versions of the machine that a program supports. */
 export interface MachineVersions {
@@ -33,3 +35,15 @@ export const machineVersions: MachineVersions = {
   newest,
   neededBy: ({ op }) => commandFormats[op].since ?? firstVersion,
 };
+
+/** A snapshot has the version in its header, not in a row. */
+export class VersionActive implements StatePart<VersionCommand> {
+  version = firstVersion;
+
+  apply({ index, term }: ApplyMeta, command: VersionCommand): Reply {
+    if (command.op === 'checkState') return { kind: 'stateChecked', index, term };
+    // Two leaders may have raised it one after the other. It never falls.
+    this.version = Math.max(this.version, command.version);
+    return { kind: 'versionRaised', version: this.version, index, term };
+  }
+}

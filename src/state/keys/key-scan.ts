@@ -11,12 +11,13 @@ import sortedBTree from 'sorted-btree';
 import type { RangeResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { counterMax, keysAnsweredMax } from '../../base/limits.js';
+import { compareBytes } from '../commands/byte-order.js';
 import type { RangeOp } from '../commands/key-commands.js';
 import { liveOf } from './key-index.js';
+import type { KeyReader } from './key-reader.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
 import { compactedAway, type KeyValues, validateHistory } from './key-values.js';
-import { answerBytesOf, fieldOf, isLive, type KeyVersion } from './key-version.js';
-import { ValueOrder } from './value-order.js';
+import { answerBytesOf, fieldOf, inlineBytesMax, isLive, type KeyVersion } from './key-version.js';
 
 /** Returns why the store cannot be read at a revision (0: the current one), or null. */
 export function validateRevision(keys: KeyValues, revision: number): ErrorInfo | null {
@@ -239,4 +240,63 @@ function isAskedFor({ modRevision, createRevision }: KeyVersion, op: RangeOp): b
     createRevision >= minCreateRevision &&
     (maxCreateRevision === 0 || createRevision <= maxCreateRevision)
   );
+}
+
+/** Reading or comparing so many bytes takes as long as reading one short key. */
+const comparedBytesPerKey = 512;
+
+/**
+ * Compares versions of keys by their values, for sorted ranges.
+ *
+ * Invariant: between two calls of `release`, a value is read at most twice, however often it is
+ * compared. The caller limits the memory of that by `takeWork`, or by the size of the range.
+ */
+class ValueOrder {
+  readonly #reader: KeyReader;
+  /** The beginnings of long values decide most comparisons. */
+  readonly #beginnings = new WeakMap<KeyVersion, Uint8Array>();
+  readonly #values = new Map<KeyVersion, Uint8Array>();
+  #bytes = 0;
+
+  constructor(reader: KeyReader) {
+    this.#reader = reader;
+  }
+
+  readonly compare = (a: KeyVersion, b: KeyVersion): number => {
+    const order = compareBytes(this.#beginningOf(a), this.#beginningOf(b));
+    if (order !== 0 || a === b || a.valueBytes <= inlineBytesMax) return order;
+    this.#bytes += Math.min(a.valueBytes, b.valueBytes);
+    return compareBytes(this.#valueOf(a), this.#valueOf(b));
+  };
+
+  /** The work since the last call, in rows of short keys. */
+  takeWork(): number {
+    const work = Math.floor(this.#bytes / comparedBytesPerKey);
+    this.#bytes = 0;
+    return work;
+  }
+
+  /** Drops the whole values. */
+  release(): void {
+    this.#values.clear();
+  }
+
+  #beginningOf(version: KeyVersion): Uint8Array {
+    const known = version.inline ?? this.#beginnings.get(version);
+    if (known !== undefined) return known;
+    const beginning = new Uint8Array(this.#read(version).subarray(0, inlineBytesMax + 1));
+    this.#beginnings.set(version, beginning);
+    return beginning;
+  }
+
+  #valueOf(version: KeyVersion): Uint8Array {
+    const value = this.#values.get(version) ?? this.#read(version);
+    this.#values.set(version, value);
+    return value;
+  }
+
+  #read(version: KeyVersion): Uint8Array {
+    this.#bytes += version.valueBytes;
+    return this.#reader.valueOf(version);
+  }
 }
