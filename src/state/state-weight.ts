@@ -2,8 +2,9 @@
  * Estimates how much memory a command may take, before it is applied.
  */
 
-import type { Command } from './commands/commands.js';
-import { type KeyOp, leavesOf } from './commands/key-commands.js';
+import type { HasStream } from './command-format.js';
+import { type Command, operationsOf } from './commands/commands.js';
+import type { KeyOp } from './commands/key-commands.js';
 import { shortBoundBytesMax } from './keys/key-span.js';
 import { borderCopies } from './rows/sections.js';
 
@@ -12,11 +13,8 @@ const largeBytes = 4096;
 const smallBytes = 512;
 
 /** About the most that a command can add to `Weight.heap`, bytes. */
-export function heapGrowthOf(
-  command: Command | KeyOp,
-  hasStream: (name: string) => boolean,
-): number {
-  const sum = (ops: readonly KeyOp[]): number =>
+export function heapGrowthOf(command: Command | KeyOp, hasStream: HasStream): number {
+  const sum = (ops: readonly (Command | KeyOp)[]): number =>
     ops.reduce((bytes, op) => bytes + heapGrowthOf(op, hasStream), 0);
   switch (command.op) {
     case 'put':
@@ -25,9 +23,8 @@ export function heapGrowthOf(
     case 'putEach':
       return sum(command.puts);
     case 'txn':
-      return sum(leavesOf(command));
     case 'writeOnce':
-      return heapGrowthOf(command.write, hasStream);
+      return sum(operationsOf(command));
     case 'grantLease':
       return smallBytes;
     case 'changeAuth':
@@ -43,9 +40,8 @@ export function heapGrowthOf(
 /** The memory for the long bounds in a command's deletions, bytes. A large deletion keeps its
  * bounds until it is compacted. */
 export function longBoundBytesOf(command: Command | KeyOp): number {
-  if (command.op === 'writeOnce') return longBoundBytesOf(command.write);
-  if (command.op === 'txn') {
-    return leavesOf(command).reduce((bytes, op) => bytes + longBoundBytesOf(op), 0);
+  if (command.op === 'writeOnce' || command.op === 'txn') {
+    return operationsOf(command).reduce((bytes, op) => bytes + longBoundBytesOf(op), 0);
   }
   if (command.op !== 'deleteRange' || command.end === null) return 0;
   const { key, end } = command;

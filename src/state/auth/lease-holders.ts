@@ -13,8 +13,8 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Text } from '../../base/text/byte-text.js';
 import { type AuthState, authNameBytesMax } from '../commands/auth-commands.js';
-import type { Command } from '../commands/commands.js';
-import { leavesOf, type WriteOp } from '../commands/key-commands.js';
+import { type Command, operationsOf } from '../commands/commands.js';
+import type { WriteOp } from '../commands/key-commands.js';
 import { addToCounter, counterAt } from '../rows/counters.js';
 import type { Rows } from '../rows/rows.js';
 import { numberKey, table } from '../rows/tables.js';
@@ -29,7 +29,8 @@ const allowedBytes = { least: 1_000_000, most: 25_000_000 } as const;
 
 const holding = record({ user: text(authNameBytesMax, 'name'), bytes: u32 });
 
-interface HolderParts {
+/** The parts of the machine that are needed to enforce the limits of users. */
+export interface LimitParts {
   readonly rows: Rows;
   readonly auth: { readonly state: AuthState };
 }
@@ -38,9 +39,9 @@ interface HolderParts {
 export class LeaseHolders {
   /** The user of the command that is being applied; undefined: it has none. */
   actor: string | undefined;
-  readonly #parts: HolderParts;
+  readonly #parts: LimitParts;
 
-  constructor(parts: HolderParts) {
+  constructor(parts: LimitParts) {
     this.#parts = parts;
   }
 
@@ -91,8 +92,7 @@ export class LeaseHolders {
 }
 
 function grantsLease(command: Command | WriteOp): boolean {
-  if (command.op === 'writeOnce') return grantsLease(command.write);
-  const ops = command.op === 'txn' ? leavesOf(command) : [command];
+  const ops = operationsOf(command);
   return ops.some((op) => op.op === 'grantLease' || ('ttlMillis' in op && Boolean(op.ttlMillis)));
 }
 

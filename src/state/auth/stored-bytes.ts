@@ -9,8 +9,8 @@
 import type { ErrorInfo } from '../../base/errors.js';
 import { utf8Text } from '../../base/text/byte-text.js';
 import { type AuthState, root, type User } from '../commands/auth-commands.js';
-import type { Command } from '../commands/commands.js';
-import { leavesOf, type WriteOp } from '../commands/key-commands.js';
+import { type Command, operationsOf } from '../commands/commands.js';
+import type { WriteOp } from '../commands/key-commands.js';
 import { weightOf } from '../formats.js';
 import type { Idempotency } from '../idempotency/idempotency.js';
 import { storedBytesOf } from '../keys/key-sections.js';
@@ -123,9 +123,7 @@ export class StoredBytes {
 function storesData(command: Command | WriteOp): boolean {
   // The reply is stored, and that of a deletion can contain the deleted values.
   if (command.op === 'writeOnce') return true;
-  const stores = ({ op }: { readonly op: string }) =>
-    op === 'put' || op === 'add' || op === 'append';
-  return command.op === 'txn' ? leavesOf(command).some(stores) : stores(command);
+  return operationsOf(command).some(({ op }) => op === 'put' || op === 'add' || op === 'append');
 }
 
 function writable({ roles }: AuthState, user: User): readonly (readonly [Space, KeySpan])[] {

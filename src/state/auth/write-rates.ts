@@ -10,11 +10,9 @@
 import { decode, encode, record, u64 } from '../../base/encoding/format.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { utf8Text } from '../../base/text/byte-text.js';
-import type { AuthState } from '../commands/auth-commands.js';
-import type { Command } from '../commands/commands.js';
-import { type KeyOp, leavesOf } from '../commands/key-commands.js';
-import type { Rows } from '../rows/rows.js';
+import { type Command, operationsOf } from '../commands/commands.js';
 import { table } from '../rows/tables.js';
+import type { LimitParts } from './lease-holders.js';
 
 /** A bucket holds as much as the user's limit, and empties in this time, milliseconds. */
 const periodMillis = 60_000;
@@ -27,16 +25,11 @@ const retryAfterMillis = 500;
 
 const bucket = record({ bytes: u64, atMillis: u64 });
 
-interface RateParts {
-  readonly rows: Rows;
-  readonly auth: { readonly state: AuthState };
-}
-
 /** The buckets of a machine's users. */
 export class WriteRates {
-  readonly #parts: RateParts;
+  readonly #parts: LimitParts;
 
-  constructor(parts: RateParts) {
+  constructor(parts: LimitParts) {
     this.#parts = parts;
   }
 
@@ -77,10 +70,8 @@ export class WriteRates {
   }
 }
 
-function putsKeys(command: Command | KeyOp): boolean {
-  if (command.op === 'writeOnce') return putsKeys(command.write);
-  if (command.op === 'txn') return leavesOf(command).some(putsKeys);
-  return command.op === 'put' || command.op === 'putEach' || command.op === 'add';
+function putsKeys(command: Command): boolean {
+  return operationsOf(command).some(({ op }) => op === 'put' || op === 'putEach' || op === 'add');
 }
 
 function keyOf(user: string): string {

@@ -14,8 +14,8 @@ import type { SessionTag } from '../../base/session-tag.js';
 import { sessionTag } from '../command-format.js';
 import { commandFormats } from '../formats.js';
 import type { AuthChange } from './auth-commands.js';
-import type { Command } from './commands.js';
-import { type KeyOp, leavesOf, type TxnOp } from './key-commands.js';
+import { type Command, operationsOf } from './commands.js';
+import type { KeyOp, TxnOp } from './key-commands.js';
 
 /** The version of the layout. */
 const commandVersion = 1;
@@ -95,7 +95,7 @@ export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
   }
   const byStream = new Map<string, RecordContent[]>();
   // All appends to one stream are in one branch, so all of them were executed.
-  for (const op of write.op === 'txn' ? leavesOf(write) : []) {
+  for (const op of operationsOf(write)) {
     if (op.op !== 'append') continue;
     const records = byStream.get(op.stream) ?? [];
     byStream.set(op.stream, records);

@@ -27,7 +27,8 @@ import type {
   VersionCommand,
 } from './cluster-commands.js';
 import type { GroupCommand, GroupReply } from './group-commands.js';
-import type { AppendOp, KeyCommand, PutEach, WriteOp } from './key-commands.js';
+import type { AppendOp, KeyCommand, KeyOp, PutEach, WriteOp } from './key-commands.js';
+import { leavesOf } from './key-commands.js';
 import type { LeaseCommand, LeaseReply } from './lease-commands.js';
 
 /** Appends records to a stream. Reply: `appended`. */
@@ -154,4 +155,11 @@ export interface RecordPosition {
   readonly seq: number;
   readonly index: Index;
   readonly offset: number;
+}
+
+/** The operations of a command, without the idempotency key and the transactions around them. Both
+ * branches of a transaction are included. Any other command is its own only operation. */
+export function operationsOf(command: Command | KeyOp): readonly (Command | KeyOp)[] {
+  const write = command.op === 'writeOnce' ? command.write : command;
+  return write.op === 'txn' ? leavesOf(write) : [write];
 }

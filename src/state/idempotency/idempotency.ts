@@ -21,8 +21,8 @@ import { decode, encode } from '../../base/encoding/format.js';
 import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.js';
 import { type ByteText, byteText, utf8Text } from '../../base/text/byte-text.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
-import type { WriteOp } from '../commands/key-commands.js';
 import { rejected } from '../commands/rejected.js';
+import type { KeyTransactions } from '../keys/key-transaction.js';
 import { reply as replyFormat } from '../reply-format.js';
 import { addToCounter, counterAt } from '../rows/counters.js';
 import { noValue, type Rows, rowsIn } from '../rows/rows.js';
@@ -51,9 +51,7 @@ const outOfRange =
 /** The parts of the machine that execute writes, and keep the rows. */
 interface IdempotencyParts {
   readonly rows: Rows;
-  readonly keys: {
-    write(meta: ApplyMeta, op: WriteOp): Reply;
-  };
+  readonly keys: Pick<KeyTransactions, 'write'>;
 }
 
 /** The idempotency keys of a machine. The id of one is its owner and its text. */

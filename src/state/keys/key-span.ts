@@ -5,14 +5,12 @@
 
 import { firstIndex } from '../../base/collections/search.js';
 import type { KeyRange } from '../../base/data.js';
+import type { RowSpan } from '../../base/store.js';
 import { type ByteText, byteText } from '../../base/text/byte-text.js';
 import { table, withPrefix } from '../rows/tables.js';
 
 /** The keys from `from` to `end`, without `end`; null: to the last key. */
-export interface KeySpan {
-  readonly from: ByteText;
-  readonly end: ByteText | null;
-}
+export type KeySpan = RowSpan;
 
 /** Converts a range to a span. */
 export function spanOf({ key, end }: KeyRange): KeySpan {

@@ -34,8 +34,11 @@ import {
   type WriteOp,
 } from '../commands/key-commands.js';
 import { rejected, rejectedWith } from '../commands/rejected.js';
+import type { Leases } from '../leases/leases.js';
 import { floorAt, numbersBehind } from '../new-cluster.js';
+import type { Groups } from '../queues/groups.js';
 import type { StatePart } from '../state-part.js';
+import type { Streams } from '../streams/streams.js';
 import type { KeyReader } from './key-reader.js';
 import { KeyScan, validateRevision } from './key-scan.js';
 import { SpanSet, spanOf } from './key-span.js';
@@ -65,20 +68,9 @@ const numberCharsMax = 17;
 
 /** The other parts of the machine that operations use. */
 export interface TransactionParts {
-  readonly leases: {
-    readonly size: number;
-    exists(lease: LeaseId): boolean;
-    grant(id: 0, ttlMillis: number, from: number, kind: 'keyLease'): LeaseId;
-    dropUnused(): void;
-  };
-  readonly streams: {
-    validateAppends(appends: readonly AppendOp[]): ErrorInfo | null;
-    appendAll(meta: ApplyMeta, appends: readonly AppendOp[]): readonly AppendOpResult[];
-  };
-  readonly groups: {
-    validateHolder(op: AcknowledgeOp): ErrorInfo | null;
-    acknowledge(op: AcknowledgeOp, seq: number): void;
-  };
+  readonly leases: Pick<Leases, 'size' | 'exists' | 'grant' | 'dropUnused'>;
+  readonly streams: Pick<Streams, 'validateAppends' | 'appendAll'>;
+  readonly groups: Pick<Groups, 'validateHolder' | 'acknowledge'>;
 }
 
 /** Stands in for the log entry of an operation that only reads. */
