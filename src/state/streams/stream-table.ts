@@ -91,23 +91,20 @@ export function firstRows(reader: RowReader, span: RowSpan, limit: number): read
 /** Gives out the numbers of owners, and deletes garbage. */
 export class StreamTable {
   readonly rows: Rows;
-  #lastOwner = shared;
-  /** The numbers of the first span of garbage, and of the next new one. */
-  #firstGarbage = 0;
-  #nextGarbage = 0;
+  #state = { lastOwner: shared, firstGarbage: 0, nextGarbage: 0 };
 
   constructor(rows: Rows) {
     this.rows = rows;
   }
 
   get hasGarbage(): boolean {
-    return this.#firstGarbage < this.#nextGarbage;
+    return this.#state.firstGarbage < this.#state.nextGarbage;
   }
 
   /** Returns the number for a new stream or group. */
   newOwner(): number {
-    this.#lastOwner += 1;
-    return this.#lastOwner;
+    this.#state.lastOwner += 1;
+    return this.#state.lastOwner;
   }
 
   /** Declares all rows of a stream or group garbage. */
@@ -118,38 +115,35 @@ export class StreamTable {
   /** Declares the rows of a span garbage. Nobody may add a row to it afterwards. */
   discard(span: RowSpan): void {
     const { rest } = this.#deleteSome(span, discardedAtOnceMax);
-    if (rest !== null) this.#putGarbage(this.#nextGarbage++, rest);
+    if (rest !== null) this.#putGarbage(this.#state.nextGarbage++, rest);
   }
 
   /** Deletes up to so many rows of garbage. A command that adds rows asks for more than it has
    * added, so that garbage cannot pile up. */
   collect(rowsMax = collectedAtOnceMax): void {
     for (let left = rowsMax; left > 0 && this.hasGarbage; ) {
-      const key = keyOf(shared, section.garbage, this.#firstGarbage);
+      const key = keyOf(shared, section.garbage, this.#state.firstGarbage);
       const { from, end } = decode(garbageSpan, this.rows.get(key) as Uint8Array);
       const span = { from: byteText(from), end: byteText(end) };
       const { deleted, rest } = this.#deleteSome(span, left);
-      if (rest !== null) return this.#putGarbage(this.#firstGarbage, rest);
+      if (rest !== null) return this.#putGarbage(this.#state.firstGarbage, rest);
       this.rows.delete(key);
-      this.#firstGarbage += 1;
+      this.#state.firstGarbage += 1;
       left -= deleted + 1;
     }
   }
 
   freeze(): RowOf<'streamTable'> {
-    const garbage = { firstGarbage: this.#firstGarbage, nextGarbage: this.#nextGarbage };
-    return { kind: 'streamTable', lastOwner: this.#lastOwner, ...garbage };
+    return { kind: 'streamTable', ...this.#state };
   }
 
   restore({ lastOwner, firstGarbage, nextGarbage }: RowOf<'streamTable'>): void {
-    this.#lastOwner = lastOwner;
-    this.#firstGarbage = firstGarbage;
-    this.#nextGarbage = nextGarbage;
+    this.#state = { lastOwner, firstGarbage, nextGarbage };
   }
 
   /** @throws StateRowError when a restored stream or group has a number that was not given out. */
   validateOwner(owner: number): void {
-    if (owner === shared || owner > this.#lastOwner) {
+    if (owner === shared || owner > this.#state.lastOwner) {
       throw new StateRowError('a stream or group with an unknown number');
     }
   }

@@ -38,14 +38,7 @@ export interface Interval {
 /** The marks of one stream. */
 export class TimeIndex {
   readonly #marks: ChunkedList;
-  /** Bytes of all records ever appended, and of those before the first mark. */
-  #totalBytes = 0;
-  #frontBytes = 0;
-  /** The same for the bytes given to `charge`. */
-  #totalCharged = 0;
-  #frontCharged = 0;
-  /** Time of the last entry. */
-  #lastMillis = 0;
+  #counters = { totalBytes: 0, frontBytes: 0, totalCharged: 0, frontCharged: 0, lastMillis: 0 };
 
   constructor(at: StreamRowsAt) {
     this.#marks = new ChunkedList(at, section.marks, 5);
@@ -53,7 +46,7 @@ export class TimeIndex {
 
   /** Bytes of the kept records, including trimmed ones of the first interval. */
   get bytes(): number {
-    return this.#totalBytes - this.#frontBytes;
+    return this.#counters.totalBytes - this.#counters.frontBytes;
   }
 
   /** Estimated bytes on the heap. */
@@ -63,31 +56,31 @@ export class TimeIndex {
 
   /** Estimated bytes of its rows, and those charged to the kept intervals. */
   get rowBytes(): number {
-    return this.#marks.rowBytes + this.#totalCharged - this.#frontCharged;
+    return this.#marks.rowBytes + this.#counters.totalCharged - this.#counters.frontCharged;
   }
 
   /** Adds an entry. `seq` is its first record, `bytes` the size of all its records. */
   append(seq: number, timeMillis: number, bytes: number): void {
     const marks = this.#marks;
-    const hasFallen = timeMillis < this.#lastMillis;
+    const hasFallen = timeMillis < this.#counters.lastMillis;
     if (
       marks.isEmpty ||
       hasFallen ||
       timeMillis >= marks.last(millisColumn) + intervalMillis ||
-      this.#totalBytes >= marks.last(bytesColumn) + intervalBytes ||
+      this.#counters.totalBytes >= marks.last(bytesColumn) + intervalBytes ||
       seq >= marks.last(seqColumn) + intervalRecords
     ) {
       const era = marks.isEmpty ? 0 : marks.last(eraColumn) + Number(hasFallen);
-      marks.push(seq, timeMillis, era, this.#totalBytes, this.#totalCharged);
+      marks.push(seq, timeMillis, era, this.#counters.totalBytes, this.#counters.totalCharged);
     }
-    this.#totalBytes += bytes;
-    this.#lastMillis = timeMillis;
+    this.#counters.totalBytes += bytes;
+    this.#counters.lastMillis = timeMillis;
   }
 
   /** Counts other bytes of the last entry's records, until their interval is trimmed. So a trim
    * knows what it frees without reading any row. */
   charge(bytes: number): void {
-    this.#totalCharged += bytes;
+    this.#counters.totalCharged += bytes;
   }
 
   /** Deletes the intervals that end at or before `seq`, the new first kept record, which must
@@ -95,15 +88,15 @@ export class TimeIndex {
   trim(seq: number): void {
     const marks = this.#marks;
     marks.trim(marks.search((mark) => marks.get(mark, seqColumn) > seq) - 1);
-    this.#frontBytes = marks.get(marks.front, bytesColumn);
-    this.#frontCharged = marks.get(marks.front, chargedColumn);
+    this.#counters.frontBytes = marks.get(marks.front, bytesColumn);
+    this.#counters.frontCharged = marks.get(marks.front, chargedColumn);
   }
 
   /** Deletes all marks, when no record is kept. */
   trimAll(): void {
     this.#marks.trim(this.#marks.end);
-    this.#frontBytes = this.#totalBytes;
-    this.#frontCharged = this.#totalCharged;
+    this.#counters.frontBytes = this.#counters.totalBytes;
+    this.#counters.frontCharged = this.#counters.totalCharged;
   }
 
   /** Returns where the newest intervals begin that have at most `bytesMax` bytes in total. The last
@@ -111,7 +104,9 @@ export class TimeIndex {
   firstWithin(bytesMax: number): number {
     const marks = this.#marks;
     if (marks.isEmpty) return 0;
-    const first = marks.search((at) => this.#totalBytes - marks.get(at, bytesColumn) <= bytesMax);
+    const first = marks.search(
+      (at) => this.#counters.totalBytes - marks.get(at, bytesColumn) <= bytesMax,
+    );
     return marks.get(Math.min(first, marks.end - 1), seqColumn);
   }
 
@@ -136,41 +131,30 @@ export class TimeIndex {
   /** Estimates the bytes of all records before `seq`, a kept record or `nextSeq`. Within an
    * interval, all records count as equally long. */
   bytesBefore(seq: number, nextSeq: number): number {
-    if (seq === nextSeq) return this.#totalBytes;
+    if (seq === nextSeq) return this.#counters.totalBytes;
     const marks = this.#marks;
     const next = marks.search((mark) => marks.get(mark, seqColumn) > seq);
     const [fromSeq, fromBytes] = [marks.get(next - 1, seqColumn), marks.get(next - 1, bytesColumn)];
     const toSeq = next === marks.end ? nextSeq : marks.get(next, seqColumn);
-    const toBytes = next === marks.end ? this.#totalBytes : marks.get(next, bytesColumn);
+    const toBytes = next === marks.end ? this.#counters.totalBytes : marks.get(next, bytesColumn);
     return fromBytes + Math.floor(((toBytes - fromBytes) * (seq - fromSeq)) / (toSeq - fromSeq));
   }
 
   /** Its state on the heap. Later changes do not affect it. */
   freeze(): RowOf<'stream'>['times'] {
-    return {
-      totalBytes: this.#totalBytes,
-      frontBytes: this.#frontBytes,
-      totalCharged: this.#totalCharged,
-      frontCharged: this.#frontCharged,
-      lastMillis: this.#lastMillis,
-      marks: this.#marks.freeze(),
-    };
+    return { ...this.#counters, marks: this.#marks.freeze() };
   }
 
   /** Takes the state of another index. @param keptBelow the stream's `nextSeq`; null: it keeps no
    * record. @throws StateRowError when the marks do not match the stream. */
-  restore(state: RowOf<'stream'>['times'], keptBelow: number | null): void {
+  restore({ marks: list, ...counters }: RowOf<'stream'>['times'], keptBelow: number | null): void {
     const marks = this.#marks;
-    marks.restore(state.marks);
+    marks.restore(list);
     const isSound =
       keptBelow === null
         ? marks.isEmpty
-        : marks.last(seqColumn) < keptBelow && marks.last(bytesColumn) <= state.totalBytes;
+        : marks.last(seqColumn) < keptBelow && marks.last(bytesColumn) <= counters.totalBytes;
     if (!isSound) throw new StateRowError('marks that are not those of the records kept');
-    this.#totalBytes = state.totalBytes;
-    this.#frontBytes = state.frontBytes;
-    this.#totalCharged = state.totalCharged;
-    this.#frontCharged = state.frontCharged;
-    this.#lastMillis = state.lastMillis;
+    this.#counters = counters;
   }
 }
