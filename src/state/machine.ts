@@ -270,7 +270,7 @@ export class Machine {
   /** Uptime at which the log needs the next time checkpoint, so that old records are deleted;
    * null: it needs none. */
   get checkpointDueMillis(): number | null {
-    const withinMillis = this.#parts.streams.readingWithin(this.#appliedIndex);
+    const withinMillis = this.#parts.streams.nextCheckpointWithin(this.#appliedIndex);
     return withinMillis === null ? null : this.#parts.leases.time.uptimeMillis + withinMillis;
   }
 
@@ -414,7 +414,7 @@ export class Machine {
     caller: Caller | null,
   ): Reply {
     const { idempotency, holders } = this.#parts;
-    holders.actor = caller?.name;
+    holders.currentUser = caller?.name;
     if (command.op === 'writeOnce') return idempotency.apply(meta, command, caller?.name);
     if (command.op === 'consume') {
       const { groups, stored } = this.#parts;

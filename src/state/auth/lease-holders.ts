@@ -38,7 +38,7 @@ export interface LimitParts {
 /** The holders of a machine's leases. */
 export class LeaseHolders {
   /** The user of the command that is being applied; undefined: it has none. */
-  actor: string | undefined;
+  currentUser: string | undefined;
   readonly #parts: LimitParts;
 
   constructor(parts: LimitParts) {
@@ -74,7 +74,7 @@ export class LeaseHolders {
 
   /** See `Leases.listener`. */
   granted(lease: LeaseId): void {
-    if (this.actor !== undefined) this.add(lease, this.actor, heldBytes.lease);
+    if (this.currentUser !== undefined) this.add(lease, this.currentUser, heldBytes.lease);
   }
 
   ended(lease: LeaseId): void {

@@ -59,7 +59,7 @@ export class StoredBytes {
   /** The stored bytes of a user; null: the user has no limit for them. */
   of(name: string): number | null {
     if (!this.#parts.auth.state.limits.get(name)?.storedBytes) return null;
-    this.#follow();
+    this.#updateSpans();
     const spans = this.#spans.get(name) ?? [];
     // These have no names that a permission could cover.
     const own = this.#parts.idempotency.bytesOf(name) + this.#parts.holders.bytesOf(name);
@@ -91,7 +91,7 @@ export class StoredBytes {
   /** Call it between two commands, so that the memory for changes stays small. */
   flush(): void {
     if (this.#spans.size === 0) return;
-    this.#follow();
+    this.#updateSpans();
     for (const space of spaces) this.#totals[space].flush();
   }
 
@@ -101,7 +101,7 @@ export class StoredBytes {
   }
 
   /** Tracks the spans of the present users and roles. */
-  #follow(): void {
+  #updateSpans(): void {
     const { auth, store, streams, groups, znodes } = this.#parts;
     const { state } = auth;
     if (state === this.#known) return;

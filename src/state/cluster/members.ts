@@ -52,8 +52,8 @@ export class Members implements StatePart<never, RowsOf<'members'>> {
     for (const member of configuration.members) present.add(member.id);
     for (const { id, peerId, name } of this.members) {
       if (present.has(id)) continue;
-      const isFree = mayRejoin(configuration.reason);
-      this.#tombstones.push({ id, peerId, name, removedAtIndex: index, mayRejoin: isFree });
+      const isEvicted = mayRejoin(configuration.reason);
+      this.#tombstones.push({ id, peerId, name, removedAtIndex: index, mayRejoin: isEvicted });
     }
     this.#newest = { index, configuration };
     const { reason, voters, votersOutgoing, learners, learnersNext } = configuration;

@@ -70,11 +70,11 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
     if (merged.size > policySettingsMax)
       return `a policy has at most ${policySettingsMax} settings`;
     const sorted = [...merged].sort(([one], [other]) => (one < other ? -1 : 1));
-    this.#become({ index, words: sorted.map(([name, value]) => ({ name, value })) });
+    this.#setState({ index, words: sorted.map(([name, value]) => ({ name, value })) });
     return null;
   }
 
-  #become(state: PolicyState): void {
+  #setState(state: PolicyState): void {
     const numberOf = ({ name, initial, least, most }: typeof keyHistorySetting): number => {
       const text = state.words.find((setting) => setting.name === name)?.value ?? '';
       const number = /^\d{1,12}$/.test(text) ? Number(text) : 0;
@@ -92,7 +92,7 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
   restore({ index, words: settings }: RowOf<'policy'>): void {
     const error = settings.length === 0 ? null : validatePolicySettings(settings);
     if (error !== null) throw new StateRowError(error);
-    this.#become({ index, words: settings });
+    this.#setState({ index, words: settings });
   }
 }
 

@@ -54,9 +54,9 @@ export type UntaggedCommand = Tagged extends infer Each
 const placeholder: SessionTag = { session: 0, sequence: 0, acknowledgedBelow: 0 };
 
 /** Adds the session tag. @param tag @default a placeholder */
-export function withTag(order: UntaggedCommand, tag = placeholder): Tagged {
+export function withTag(command: UntaggedCommand, tag = placeholder): Tagged {
   // With the tag last, this takes ten times as long: longer than the encoding of a put.
-  return { tag, ...order };
+  return { tag, ...command };
 }
 
 /** The checked options that make a write idempotent. */

@@ -130,13 +130,13 @@ export class KeyHistory {
 
   /** The position of the first change at or after a revision; `end` when there is none. */
   positionOf(revision: number): number {
-    const { entry } = this.#from(revision);
+    const { entry } = this.#firstFromRevision(revision);
     return entry === null ? this.#end : originOf(entry).position;
   }
 
   /** The cost of all changes before a revision, bytes. */
   costBefore(revision: number): number {
-    return this.#from(revision).costBefore;
+    return this.#firstFromRevision(revision).costBefore;
   }
 
   /** Returns the first revision to compact, with all before it, so that the rest costs at most
@@ -199,7 +199,7 @@ export class KeyHistory {
     this.#rows.put(table.historyIndex + numberKey(start.position), writer.finish());
   }
 
-  #from(revision: number) {
+  #firstFromRevision(revision: number) {
     return this.#first(
       (start) => start.revision >= revision,
       (entry) => originOf(entry).modRevision >= revision,
@@ -219,7 +219,8 @@ export class KeyHistory {
     const late = firstIndex(starts.length, (at) => isLate(starts.at(at) as BlockStart));
     for (let number = Math.max(0, late - 1); number < starts.length; number++) {
       const start = starts.at(number) as BlockStart;
-      const { entries, costs } = number === starts.length - 1 ? this.#open : this.#closed(start);
+      const { entries, costs } =
+        number === starts.length - 1 ? this.#open : this.#closedBlock(start);
       const at = firstIndex(entries.length, (i) => {
         return isWanted(entries[i] as HistoryEntry, costs[i] as number);
       });
@@ -230,7 +231,7 @@ export class KeyHistory {
     return { entry: null, costBefore: this.#cost };
   }
 
-  #closed(start: BlockStart): Block {
+  #closedBlock(start: BlockStart): Block {
     const known = this.#decoded.get(start.position);
     if (known !== undefined) return known;
     const row = this.#rowOf(start);

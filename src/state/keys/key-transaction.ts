@@ -154,8 +154,8 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     this.#copiedBytesLeft = commandBytesMax;
     this.#newLeases = 0;
     // Of two errors of a single put, etcd reports that of the lease.
-    const validateLease = step.op === 'put' ? this.#validateLease(step.put) : null;
-    const error = validateLease ?? this.#errorOf(step) ?? this.#validateWrite();
+    const leaseError = step.op === 'put' ? this.#validateLease(step.put) : null;
+    const error = leaseError ?? this.#errorOf(step) ?? this.#validateWrite();
     this.#returned = null;
     if (this.#written.length > 0) this.#written.length = 0;
     return (

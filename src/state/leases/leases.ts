@@ -173,7 +173,7 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
 
   /** Creates a lease. @param id 0: an unused one, at least `from`. @returns its id. */
   grant(id: LeaseId, ttlMillis: number, from: number, kind: Lease['kind'] = 'lease'): LeaseId {
-    const given = id === 0 ? this.#free(from) : id;
+    const given = id === 0 ? this.#unusedId(from) : id;
     assert(!this.exists(given), 'a lease is granted once');
     this.#table.set({ kind, id: given, ttlMillis, endMillis: null, isExtended: false });
     this.listener?.granted(given);
@@ -403,7 +403,7 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
 
   /** Returns an unused id. It continues after the last chosen one, so that ids which clients chose
    * are skipped only once. */
-  #free(from: number): number {
+  #unusedId(from: number): number {
     let id = Math.max(from, this.#lastGiven + 1);
     while (this.exists(id)) id += 1;
     this.#lastGiven = id;

@@ -179,7 +179,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   store(tag: SessionTag, reply: Reply): void {
     const known = this.#byId.get(tag.session);
     assert(known !== undefined, 'a reply is stored in the session that admitted the command');
-    const session = this.#thawed(known);
+    const session = this.#writable(known);
     assert(tag.sequence === session.nextSequence, 'a session moves by one sequence at a time');
     const kept = this.#keep(tag, reply);
     session.replies.push(kept);
@@ -188,7 +188,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     session.bytes += replyBytes(kept);
     this.#deleteRows(session, tag.acknowledgedBelow);
     forget(session, tag.acknowledgedBelow);
-    this.#use(session);
+    this.#markUsed(session);
     this.#bytes += session.bytes - before;
     if (this.#bytes > repliesBytesMax) this.#makeSpace(session.caller);
   }
@@ -249,7 +249,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
       const message = `the reply of sequence ${sequence} was acknowledged and is forgotten`;
       return rejected('REPLY_FORGOTTEN', message);
     }
-    this.#use(session);
+    this.#markUsed(session);
     const reply = session.replies[sequence - session.firstKept];
     assert(reply !== undefined, 'an unacknowledged reply is kept');
     if (typeof reply !== 'number') return { kind: 'repeat', reply };
@@ -293,7 +293,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   }
 
   /** Returns the session for a change. If it is frozen, a copy takes its place. */
-  #thawed(session: Session): Session {
+  #writable(session: Session): Session {
     if (session.epoch === this.#epoch) return session;
     const copy = { ...session, epoch: this.#epoch, replies: [...session.replies] };
     // A key of a Map that is set again keeps its position.
@@ -302,7 +302,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
   }
 
   /** Makes this session the most recently used one: a Map keeps the order of insertion. */
-  #use(session: Session): void {
+  #markUsed(session: Session): void {
     if (session.id === this.#newest) return;
     this.#byId.delete(session.id);
     this.#byId.set(session.id, session);

@@ -250,7 +250,7 @@ export class Stream {
    * change */
   copy(epoch: number, reader = this.#at.reader): Stream {
     const copy = new Stream(this, epoch, { ...this.#at, reader }, this.views.copy());
-    copy.#take(this.#row());
+    copy.#load(this.#row());
     return copy;
   }
 
@@ -266,7 +266,7 @@ export class Stream {
     if (Math.max(row.id, row.offsets.lastIndex) > lastIndex) {
       throw new StateRowError('a stream with entries after the end of the log');
     }
-    this.#take(row);
+    this.#load(row);
     this.views.restored(this.nextSeq);
   }
 
@@ -286,7 +286,7 @@ export class Stream {
     };
   }
 
-  #take(row: RowOf<'stream'>): void {
+  #load(row: RowOf<'stream'>): void {
     this.#runs.restore(row.offsets);
     this.#marks.restore(row.times, this.firstSeq < this.nextSeq ? this.nextSeq : null);
     this.#fence = row.fence;

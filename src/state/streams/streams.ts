@@ -53,11 +53,11 @@ import { TimeCheckpoints } from './time-checkpoints.js';
 export const locatedRecordsMax = 10_000;
 
 /** Time checkpoints per shortest age limit: records are deleted up to one interval late. */
-const readingPart = 100;
+const checkpointsPerAgeLimit = 100;
 
 /** Shortest and longest interval between time checkpoints, milliseconds. */
-const readingMillisMin = 1000;
-const readingMillisMax = 600_000;
+const checkpointMillisMin = 1000;
+const checkpointMillisMax = 600_000;
 
 /** One time checkpoint applies the age limits of this many streams. The leader writes the next one
  * at once if more are left. */
@@ -122,7 +122,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   /** The shortest age limit. */
   #shortestAgeMillis = Number.POSITIVE_INFINITY;
   /** Whether a stream with an age limit may contain records. */
-  #holdsAging = false;
+  #hasAgingRecords = false;
   /** The sums of the estimates of all streams, except the one that changed last. */
   #heapBytes = 0;
   #storedBytes = 0;
@@ -131,7 +131,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   #epoch = 0;
 
   /** The stream that is being restored, and whether it already has views. */
-  #half: { readonly row: RowOf<'stream'>; readonly stream: Stream; hasViews: boolean } | null =
+  #restoring: { readonly row: RowOf<'stream'>; readonly stream: Stream; hasViews: boolean } | null =
     null;
 
   constructor(parts: StreamParts) {
@@ -201,7 +201,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
         stream.setRetention(change);
         stream.retain(index);
         if (change.ageMillisMax === null) this.#aging.delete(stream.name);
-        else this.#ages(stream.name, change.ageMillisMax);
+        else this.#addAgeLimit(stream.name, change.ageMillisMax);
         return;
       default:
         return unreachable(change);
@@ -232,11 +232,11 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
    * none is needed. Streams without an age limit need them too, because they may get one later.
    * @param appliedIndex the last applied entry.
    */
-  readingWithin(appliedIndex: Index): number | null {
-    const hasNews = this.size > 0 && appliedIndex > this.#timeCheckpoints.lastIndex;
-    if (!hasNews && !this.#holdsAging) return null;
-    const wanted = this.#shortestAgeMillis / readingPart;
-    return Math.min(Math.max(wanted, readingMillisMin), readingMillisMax);
+  nextCheckpointWithin(appliedIndex: Index): number | null {
+    const hasNewEntries = this.size > 0 && appliedIndex > this.#timeCheckpoints.lastIndex;
+    if (!hasNewEntries && !this.#hasAgingRecords) return null;
+    const wanted = this.#shortestAgeMillis / checkpointsPerAgeLimit;
+    return Math.min(Math.max(wanted, checkpointMillisMin), checkpointMillisMax);
   }
 
   /** Lists streams after `after` that begin with `prefix`, at most `limit`. */
@@ -321,12 +321,12 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
         return this.#timeCheckpoints.restore(row);
       case 'stream':
         this.restored(base);
-        this.#half = { row, stream: this.#restoreStream(row), hasViews: false };
+        this.#restoring = { row, stream: this.#restoreStream(row), hasViews: false };
         return;
       case 'views':
-        if (this.#half === null) throw new StateRowError('a part of no stream');
-        this.#half.stream.views.restoreViews(row, !this.#half.hasViews);
-        this.#half.hasViews = true;
+        if (this.#restoring === null) throw new StateRowError('a part of no stream');
+        this.#restoring.stream.views.restoreViews(row, !this.#restoring.hasViews);
+        this.#restoring.hasViews = true;
         return;
       default:
         return unreachable(row);
@@ -334,11 +334,11 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   }
 
   restored({ index }: LogBase): void {
-    const half = this.#half;
-    if (half === null) return;
-    if (!half.hasViews) throw new StateRowError('a stream without views');
-    half.stream.restore(half.row, index);
-    this.#half = null;
+    const restoring = this.#restoring;
+    if (restoring === null) return;
+    if (!restoring.hasViews) throw new StateRowError('a stream without views');
+    restoring.stream.restore(restoring.row, index);
+    this.#restoring = null;
   }
 
   #restoreStream({ name, id, owner, retention }: RowOf<'stream'>): Stream {
@@ -346,7 +346,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     if (last !== undefined && last >= name) throw new StateRowError('a stream out of order');
     this.#parts.streamTable.validateOwner(owner);
     const stream = this.make(name, id, owner);
-    if (retention.ageMillisMax !== null) this.#ages(name, retention.ageMillisMax);
+    if (retention.ageMillisMax !== null) this.#addAgeLimit(name, retention.ageMillisMax);
     return stream;
   }
 
@@ -373,7 +373,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     for (const [name, records] of byStream) {
       nextSeqs.set(
         name,
-        this.#grow(meta, this.#toChange(name, this.find(name), meta.index), records),
+        this.#addRecords(meta, this.#ownOrMake(name, this.find(name), meta.index), records),
       );
     }
     return appends.map((append) => {
@@ -391,8 +391,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     const found = this.find(append.stream);
     const error = this.#validateAppend(append, found);
     if (error !== null) return rejectedWith(meta, error);
-    const stream = this.#toChange(append.stream, found, meta.index);
-    const firstSeq = this.#grow(meta, stream, append.records);
+    const stream = this.#ownOrMake(append.stream, found, meta.index);
+    const firstSeq = this.#addRecords(meta, stream, append.records);
     this.#finish(append, stream, firstSeq);
     const lastSeq = firstSeq + append.records.length - 1;
     return { kind: 'appended', firstSeq, lastSeq, index: meta.index, term: meta.term };
@@ -417,12 +417,16 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return null;
   }
 
-  #toChange(name: string, found: Stream | undefined, index: Index): Stream {
+  #ownOrMake(name: string, found: Stream | undefined, index: Index): Stream {
     return found === undefined ? this.make(name, index) : this.own(found);
   }
 
   /** Adds all records of an entry to a stream. @returns the sequence of the first one. */
-  #grow({ index, timeMillis }: ApplyMeta, stream: Stream, records: readonly Uint8Array[]): number {
+  #addRecords(
+    { index, timeMillis }: ApplyMeta,
+    stream: Stream,
+    records: readonly Uint8Array[],
+  ): number {
     this.#changed.add(stream.name);
     const firstSeq = stream.append(index, timeMillis, records.length, lengthOf(records));
     assert(stream.nextSeq <= counterMax, 'a sequence can be counted');
@@ -455,7 +459,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     if (problem !== null) return rejected(meta, 'BAD_REQUEST', problem);
     const error = validateSameStream(known, name, existedAt) ?? validateChange(known, change);
     if (error !== null) return rejectedWith(meta, error);
-    const stream = this.#toChange(name, known, meta.index);
+    const stream = this.#ownOrMake(name, known, meta.index);
     const { index, term } = meta;
     this.change(stream, change, index);
     return { kind: 'streamChanged', state: stream.state(), index, term };
@@ -489,7 +493,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   #trimOld(): void {
     if (this.#agedName === '') {
       this.#shortestAgeMillis = Number.POSITIVE_INFINITY;
-      this.#holdsAging = false;
+      this.#hasAgingRecords = false;
     }
     for (let aged = 0; aged < agedAtOnceMax; aged++) {
       this.#agedName = this.#aging.nextHigherKey(this.#agedName) ?? '';
@@ -499,7 +503,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
       const seq = stream.offsets.seqFrom(this.#timeCheckpoints.olderBefore(ageMillisMax));
       this.trim(stream.name, seq, this.#timeCheckpoints.lastIndex);
       this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
-      this.#holdsAging ||= seq < stream.nextSeq;
+      this.#hasAgingRecords ||= seq < stream.nextSeq;
     }
   }
 
@@ -518,10 +522,10 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   }
 
   /** Registers the age limit of a stream. */
-  #ages(name: string, ageMillisMax: number): void {
+  #addAgeLimit(name: string, ageMillisMax: number): void {
     this.#aging.set(name, undefined);
     this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
-    this.#holdsAging = true;
+    this.#hasAgingRecords = true;
   }
 }
 

@@ -226,7 +226,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
   /** Begins a new cluster. Clients may have seen later states of the old one, such as a lock that
    * they took. So all sessions end, and zxids continue far above. */
   beginAnew(floor: number): void {
-    this.#use();
+    this.#ensureTree();
     this.#zxid = numbersBehind(this.#zxid, floor);
     let loadLeft = ephemeralLoadMax;
     for (const session of [...this.sessions.values()]) {
@@ -264,7 +264,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
   }
 
   /** Call it before a write that needs no session. The first one stores the fixed nodes. */
-  #use(): void {
+  #ensureTree(): void {
     if (this.#tree !== unusedTree) return;
     // They keep their size, so nothing is reported.
     this.#open(withFixedNodes(new ZnodeTree(this.#parts.rows)));
@@ -281,7 +281,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     if (error !== zkError.none) return this.listener?.written(write, error, none);
     let session = this.sessions.get(write.session);
     if (session === undefined) {
-      this.#use();
+      this.#ensureTree();
       const id = leases.grant(0, Math.max(request.timeoutMillis, leaseTtlMillisMin), index);
       const password = Uint8Array.from(request.password);
       session = { id, password, attachment: 0, sequence: 0, identities: [], owners: [] };
@@ -291,7 +291,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     session.attachment = write.attachment;
     session.sequence = 0;
     this.#identify(session, request.identities, request.caller);
-    this.#hold(session);
+    this.#chargeUser(session);
     const timeoutMillis = leases.renew(session.id);
     this.listener?.connected(session, timeoutMillis);
   }
@@ -326,7 +326,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
   }
 
   /** Counts a session for its user, if it is the first one with a limit. */
-  #hold({ id, caller }: ZnodeSession): void {
+  #chargeUser({ id, caller }: ZnodeSession): void {
     if (caller !== undefined) this.#parts.holders.add(id, caller.name, heldBytes.session);
   }
 
@@ -353,7 +353,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
         error = zkError.authFailed;
       } else {
         this.#identify(session, identities, request.caller ?? session.caller);
-        this.#hold(session);
+        this.#chargeUser(session);
       }
     } else {
       const zxid = this.#zxid + 1;
@@ -383,7 +383,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     { index, term, timeMillis }: ApplyMeta,
     { isSuper, edits }: CommandOf<'editZnodes'>,
   ): Reply {
-    this.#use();
+    this.#ensureTree();
     const context = {
       tree: this.#tree,
       zxid: this.#zxid + 1,
@@ -415,7 +415,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
   #setConfig({ timeMillis }: ApplyMeta, config: { index: Index; data: Uint8Array }): void {
     if (config.index <= this.#configIndex) return;
     this.#configIndex = config.index;
-    this.#use();
+    this.#ensureTree();
     const old = this.#tree.find(configPath) as Znode;
     const changed = { ...old, mzxid: this.#zxid + 1, mtime: timeMillis };
     const node = this.#tree.put(old, changed, config.data);
