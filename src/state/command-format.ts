@@ -1,6 +1,7 @@
 /**
- * Types of the tables that describe commands and snapshot rows. A command has one row: its byte
- * format, its effect on disk and memory use, and the machine version that introduced it.
+ * Types of the tables that describe commands and snapshot rows. Each command has one entry in such
+ * a table: its byte format, its effect on disk and memory use, and the state machine version that
+ * introduced the command.
  */
 
 import {
@@ -15,7 +16,7 @@ import type { SessionTag } from '../base/session-tag.js';
 
 /**
  * The effect of a command on disk and memory use. When space runs out, a leader must still accept
- * commands that free some. It checks this before it appends a command to its log
+ * commands that free some. The leader checks the weight before it appends a command to its log
  * (replica/health/disk-alarm, replica/health/state-quota); what is in the log is always applied.
  *  - `frees`: frees space, or is needed to do so: opening a session, or a placeholder that uses up
  *    the sequence number of a rejected command.
@@ -24,37 +25,42 @@ import type { SessionTag } from '../base/session-tag.js';
  */
 export type CommandWeight = 'frees' | 'keeps' | 'adds';
 
-/** Describes one command. */
+/** Describes one command: its byte format, its effect on space, and the version that added it. */
 export interface CommandFormat<C = never> extends Variant<object> {
-  /** A function where the weight depends on the command, and on whether its stream exists: some
-   * changes create one. */
+  /** Whether the command frees, keeps or adds space. A function if the answer depends on the
+   * command's content, or on whether its stream exists: some changes create the stream. */
   readonly weight: CommandWeight | ((command: C, hasStream: HasStream) => CommandWeight);
-  /** The machine version (versions.ts) that introduced the command. @default the first */
+  /** The state machine version (versions.ts) that introduced the command. @default the first */
   readonly since?: number;
 }
 
-/** Whether a stream of that name exists. */
+/** Tells whether a stream with the given name exists. */
 export type HasStream = (name: string) => boolean;
 
-/** Commands by their `op`. Their type follows from the table (`UnionOf`). */
+/** The formats of some commands, by their `op`. The TypeScript type of the commands is derived from
+ * such a table (`UnionOf`). */
 export type CommandTable = Readonly<Record<string, CommandFormat>>;
 
-/** The table for commands whose type is written by hand, because it is public or recursive. */
+/** A table of formats for commands whose TypeScript type is written by hand, because the type is
+ * public or recursive. */
 export type CommandFormats<C extends { readonly op: string }> = Variants<C, 'op'> & {
   readonly [Op in C['op']]: CommandFormat<Extract<C, { readonly op: Op }>>;
 };
 
-/** Describes one kind of snapshot row. The order of the table is the order of the rows. */
+/** Describes one kind of snapshot row (a record in a snapshot file). A snapshot has its rows in the
+ * order in which their formats are declared. */
 export interface RowFormat extends Variant<object> {
-  /** `once`: a state has exactly one such row. `among`: such rows may be mixed with those of the
-   * kind above. @default any number, after all rows of the kinds above */
+  /** How often and where this kind of row occurs in a snapshot. `once`: exactly one row. `among`:
+   * the rows may be mixed with rows of the kind that is declared just above. @default any number of
+   * rows, after all rows of the kinds above */
   readonly occurs?: 'once' | 'among';
 }
 
-/** Snapshot rows by their `kind`. */
+/** The formats of some snapshot rows, by their `kind`. */
 export type RowTable = Readonly<Record<string, RowFormat>>;
 
-/** The session tag of a command; null: it belongs to no session. */
+/** The format of a command's session tag: the client session and sequence number by which a
+ * repeated command is detected. Null: the command belongs to no session. */
 export const sessionTag: Format<SessionTag | null> = optional(
   record<SessionTag>({ session: u64, sequence: u64, acknowledgedBelow: u64 }),
 );

@@ -1,7 +1,8 @@
 /**
- * The commands and the snapshot rows of all kinds of state in the machine. A new kind needs a line
- * in `stateRows` (snapshot/state-rows.ts), one in `commands`, and one in `MachineParts`
- * (machine.ts), which implements it; the compiler checks that.
+ * Collects the formats of the commands and snapshot rows of all kinds of state (keys, leases,
+ * streams, …) in the state machine. A new kind needs a line in `stateRows`
+ * (snapshots/state-rows.ts), a line in `commands`, and a field in `MachineParts` (machine.ts) that
+ * implements the kind. The compiler checks all three.
  */
 
 import type {
@@ -30,7 +31,7 @@ import { znodeCommands } from './zookeeper/znode-commands.js';
 
 const commands = {
   policy: policyCommands,
-  // No command changes members: configurations do.
+  // Members have no commands: they change only by Raft's configuration entries.
   members: {},
   lifecycle: lifecycleCommands,
   listings: listingCommands,
@@ -48,24 +49,25 @@ const commands = {
   storedRows: {},
 } satisfies Record<Kind, CommandTable>;
 
-/** All kinds, in the order of their rows. */
+/** The names of all kinds of state (keys, leases, …), in the order of their rows in a snapshot. */
 export const kinds = Object.keys(stateRows) as readonly Kind[];
 
 type Op = { [K in Kind]: keyof (typeof commands)[K] }[Kind];
 
-/** Command formats by op. */
+/** The format of every command, by its `op`. */
 export const commandFormats: Readonly<Record<Op, CommandFormat>> = Object.assign(
   {},
   ...Object.values(commands),
 );
 
-/** Row formats by kind of row, in the order of the rows. */
+/** The format of every kind of snapshot row, in the order in which a snapshot has the rows. */
 export const rowFormats: Readonly<Record<StateRow['kind'], RowFormat>> = Object.assign(
   {},
   ...Object.values(stateRows),
 );
 
-/** The kind of state that each command (by op) and each row (by kind of row) belongs to. */
+/** Maps each command (by `op`) and each snapshot row (by `kind`) to the part of the state machine
+ * that handles it, such as `leases`. */
 export const kindOf = {
   command: ownersOf<Op>(commands),
   row: ownersOf<StateRow['kind']>(stateRows),

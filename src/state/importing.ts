@@ -1,10 +1,11 @@
 /**
- * Builds a machine from the users, the leases and the changes of keys of another store, such as
- * etcd, or from ZooKeeper's tree. Every version keeps its numbers. The oldest history is compacted
- * while the changes arrive, so the space that this takes is that of the result.
+ * Builds a state machine from the users, the leases and the changes of keys of another store, such
+ * as etcd, or from ZooKeeper's tree. Every version of a key keeps its revisions and its version
+ * number. The oldest history is compacted while the changes arrive, so the import needs no more
+ * space than its result.
  *
- * Invariant: whatever it is given, the result can be frozen and restored, or it throws
- * StateRowError.
+ * Invariant: whatever the input, either the result can be written to a snapshot and restored, or
+ * the import throws StateRowError.
  */
 
 import type { KeyValue } from '../base/data.js';
@@ -20,7 +21,8 @@ import { ZnodeImporting } from './zookeeper/znode-importing.js';
 
 const noMembers = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], members: [] };
 
-/** The state belongs to no cluster yet (new-cluster.ts). */
+/** The log position of an imported state: index 0 and no members, because the state belongs to no
+ * cluster yet (new-cluster.ts). */
 const base: LogBase = {
   index: 0,
   term: 1,
@@ -31,18 +33,19 @@ const base: LogBase = {
 /** Builds a machine from the data of etcd or ZooKeeper, with their revisions and versions. */
 export class MachineImporting {
   readonly #parts: MachineParts;
-  /** The history is complete from this revision on. */
+  /** The revision from which the imported history of keys has no missing changes. */
   #completeFrom = 0;
-  /** Leases that live keys have, and that were not added. */
+  /** Ids of leases that imported keys are attached to, but that the import has not received. */
   readonly #missingLeases = new Set<LeaseId>();
 
-  /** @param rows their tables must be empty. @default they stay in memory */
+  /** @param rows where the state machine stores its data; must be empty. @default in memory */
   constructor(rows?: Rows) {
     this.#parts = MachineParts.of(base, rows);
     this.#parts.lifecycle.markUsed();
   }
 
-  /** Begins to add ZooKeeper's tree. A session needs its lease first. */
+  /** Begins to import ZooKeeper's tree. The lease of each ZooKeeper session in `passwords` must
+   * have been added before. */
   znodes(
     tree: { readonly zxid: number; readonly nodes: number },
     passwords: ReadonlyMap<LeaseId, Uint8Array>,
@@ -56,7 +59,7 @@ export class MachineImporting {
     this.#parts.auth.restored();
   }
 
-  /** Adds a lease, with its full duration. */
+  /** Adds a lease. Its whole time to live begins again. */
   lease(id: LeaseId, ttlMillis: number): void {
     const { leases } = this.#parts;
     if (id === 0 || leases.exists(id))
@@ -65,7 +68,7 @@ export class MachineImporting {
     leases.grant(id, Math.min(Math.max(ttlMillis, leaseTtlMillisMin), leaseTtlMillisMax), 0);
   }
 
-  /** Adds the next change. A deletion has version 0. */
+  /** Adds the next change of a key, in the order of revisions. A deletion has version 0. */
   change(pair: KeyValue & { readonly subRevision: number }): void {
     const { store, leases } = this.#parts;
     const key = byteText(pair.key);
@@ -79,21 +82,24 @@ export class MachineImporting {
   }
 
   /**
-   * The other store may have gone on after this state, so revisions continue far above.
-   * @param revision that of the other store, at least that of the last change and `compacted`
-   * @param compacted the revision of its last compaction; 0: there was none
-   * @param floor see `numbersBehind`
+   * Completes the import. The source store may have gone on after the exported state, so new
+   * revisions continue far above the imported ones.
+   * @param revision the source's revision: at least that of the last change, and at least
+   * `compacted`
+   * @param compacted the revision of the source's last compaction; 0: there was none
+   * @param floor where new revisions and zxids should begin (`floorAt` in new-cluster.ts)
    */
   finish(revision: number, compacted: number, timeMillis: number, floor: number): Machine {
     const { store, leases, znodes } = this.#parts;
     for (const lease of this.#missingLeases) {
-      // etcd keeps a key for ever if it has lost the lease.
+      // etcd keeps a key for ever if the key's lease is missing. The longest lease imitates that.
       if (!leases.exists(lease)) this.lease(lease, leaseTtlMillisMax);
     }
     const gap = { after: revision, before: numbersBehind(revision, floor) };
     store.replayed(gap, Math.max(compacted, this.#completeFrom));
     znodes.restored();
-    // Without an imported tree, clients may still remember zxids of an earlier cluster.
+    // Clients may still remember zxids of an earlier cluster, and would be refused if zxids began
+    // at 0 again. So zxids also jump ahead when no tree was imported.
     if (znodes.zxid === 0) znodes.beginAnew(floor);
     this.#parts.timeMillis = timeMillis;
     return new Machine(base, this.#parts);

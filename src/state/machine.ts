@@ -1,8 +1,9 @@
 /**
  * The replicated state machine. It applies every committed entry in log order and answers each
- * command with a reply or an error. It never throws because of a command's content: such an error
- * is a result like any other, equal on every replica. It reads no clock: time comes with the
- * entries. An entry that cannot be decoded never gets here, because the runner halts.
+ * command with a reply or an error. The machine never throws because of a command's content: such
+ * an error is a result like any other, equal on every replica. The machine reads no clock: time
+ * comes with the entries. An entry that cannot be decoded never gets here, because the replica
+ * halts first.
  *
  * Invariant: equal sequences of entries, applied to equal states, give equal states and replies.
  */
@@ -56,7 +57,8 @@ import { Streams, type StreamsView } from './streams/streams.js';
 import { VersionActive } from './versions.js';
 import { Znodes, type ZnodeView } from './zookeeper/znodes.js';
 
-/** The parts of a machine: one for each kind of state in `stateRows`. */
+/** The components of the state machine, such as keys, leases and streams: one for each kind of
+ * state in `stateRows`. Each component reaches the others through this object. */
 export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly rows: Rows;
   readonly storedRows: StoredRows;
@@ -81,10 +83,12 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
   readonly timed: readonly Timed[];
   readonly version = new VersionActive();
   timeMillis = 0;
-  /** See `Machine.stopAt`. */
+  /** The key revision at which a point-in-time restore stops applying (`Machine.stopAt`); null: no
+   * such restore is running. */
   lastRevision: number | null = null;
 
-  /** @param rows no part uses them before its first command, or `restored`. @default in memory */
+  /** @param rows the ordered rows in which the parts keep their data. No part uses them before its
+   * first command or its `restored` call. @default in memory */
   constructor(rows = new Rows()) {
     this.rows = rows;
     this.storedRows = new StoredRows(rows);
@@ -104,8 +108,8 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
     this.timed = [this.streams, this.groups, this.idempotency, this.znodes];
   }
 
-  /** The parts of an empty state: they contain only the configuration of `base`.
-   * @param rows must be empty. @default they stay in memory */
+  /** Creates the parts of an empty state, which contains only the Raft configuration of `base`.
+   * @param rows where the parts keep their data; must be empty. @default in memory */
   static of(base: LogBase, rows = new Rows()): MachineParts {
     const parts = new MachineParts(rows);
     const meta = { index: base.configurationIndex, term: base.term, timeMillis: 0 };
@@ -117,7 +121,7 @@ export class MachineParts implements Readonly<Record<Kind, StatePart>> {
 
 /** The state that results from the log, and the queries that readers may run on it. */
 export class Machine {
-  // What readers may use of the parts. Only entries change the state.
+  // These fields are read-only views of the parts, because only log entries may change the state.
   readonly keyChanges: KeyStoreView;
   readonly streams: StreamsView;
   readonly groups: Pick<Groups, 'list' | 'state'>;
@@ -126,10 +130,11 @@ export class Machine {
   readonly auth: AuthView;
   readonly sessions: Pick<Sessions, 'size' | 'callerOf'>;
   readonly members: Pick<Members, 'members' | 'tombstones' | 'history' | 'names'>;
-  /** The size of the changed rows that the store does not have yet. */
+  /** The number and size of the changed rows that are still only in memory, not in the disk
+   * store. */
   readonly rows: Pick<Rows, `${'overlay' | 'unwritten'}${'Bytes' | 'Count'}`>;
   readonly #parts: MachineParts;
-  /** The same, in the order of their rows. */
+  /** All parts of the state machine as a list, in the order of their rows in a snapshot. */
   readonly #all: readonly StatePart[];
   #appliedIndex: Index;
   #appliedTerm: Term;
@@ -170,12 +175,14 @@ export class Machine {
     return this.#parts.timeMillis;
   }
 
-  /** The active version (versions.ts). */
+  /** The active state machine version, which selects the rules for applying entries
+   * (versions.ts). */
   get version(): number {
     return this.#parts.version.version;
   }
 
-  /** Whether the cluster is unused, in use, or given up. */
+  /** Whether the cluster was never used, is in use, or was given up so that its only server can
+   * join another cluster. */
   get stage(): ClusterStage {
     return this.#parts.lifecycle.stage;
   }
@@ -194,19 +201,22 @@ export class Machine {
     if (admission.kind === 'repeat') return admission.reply;
     if (admission.kind === 'rejected') return rejectedWith(meta, admission.error);
     const user = this.#callerFor(tag)?.name ?? '';
-    // Like those of the session, this error does not use up the sequence: the client repeats it.
+    // A rejection by the rate limit is not stored in the session and uses up no sequence number.
+    // Otherwise the client's retry would get the stored error instead of being applied.
     const error = user === '' ? null : rates.validate(user, command, meta.timeMillis);
     if (error !== null) return rejectedWith(meta, error);
     const { writtenBytes } = store;
     const reply = this.#perform(meta, command, tag);
     if (user !== '') rates.add(user, store.writtenBytes - writtenBytes, meta.timeMillis);
-    // An error is stored like any reply: it uses up the sequence, and a repeat must get it too.
+    // An error is stored like any reply: the command has used up its sequence number, and a repeat
+    // of the command must get the same error.
     sessions.store(tag, reply);
     return reply;
   }
 
-  /** Steps that do most of the work of a long command in advance; null: it is short. Readers see
-   * nothing of them. The caller may skip them, or must run all and then apply this command. */
+  /** Returns small steps that do most of the work of a slow command in advance, so that `apply`
+   * does not block the event loop; null: the command is fast. The steps change nothing that readers
+   * see. The caller either skips them, or runs all of them and then applies this command. */
   prepare(command: Command): Iterator<void> | null {
     const part: StatePart = this.#parts[kindOf.command[command.op]];
     const steps = part.prepare?.(command as never, () => this.#isAdmitted(command));
@@ -222,9 +232,10 @@ export class Machine {
 
   /**
    * Begins a new cluster with this state. Clients may have seen later changes of the old cluster,
-   * so revisions, zxids and lease ids continue far above all that it may have used. The history of
-   * keys ends here: a watch or a read that begins at an older revision is rejected with COMPACTED.
-   * @param floor see `numbersBehind`
+   * so revisions, zxids and lease ids continue far above all that the old cluster may have used.
+   * The history of keys ends here: a watch or a read that begins at an older revision is rejected
+   * with COMPACTED.
+   * @param floor where the new numbers should begin (`floorAt` in new-cluster.ts)
    */
   beginAnew(floor: number): void {
     const { store, znodes, leases } = this.#parts;
@@ -233,15 +244,15 @@ export class Machine {
     leases.beginAnew(floor);
   }
 
-  /** For a restore: an entry that makes several revisions is applied only up to this one. No
-   * entry may follow it. */
+  /** Sets the key revision at which a point-in-time restore ends. An entry that would create
+   * several revisions is applied only up to this revision, and no further entry may be applied. */
   stopAt(revision: number): void {
     this.#parts.lastRevision = revision;
   }
 
   /**
-   * Removes some rows that no reader needs any more, such as compacted versions of keys. It takes
-   * about a millisecond, and changes no result. Call it between two entries.
+   * Removes some rows that no reader needs any more, such as compacted versions of keys. A call
+   * takes about a millisecond, and changes no result. Call it only between two log entries.
    * @returns whether there is more to remove
    */
   sweep(): boolean {
@@ -253,7 +264,8 @@ export class Machine {
     this.#advance(meta);
   }
 
-  /** The id and the bounds of a stream. Null: it does not exist. */
+  /** The id of a stream, its first retained sequence number and its next one. Null: the stream does
+   * not exist. */
   stream(name: string): Pick<StreamState, 'id' | 'firstSeq' | 'nextSeq'> | null {
     const stream = this.#parts.streams.find(name);
     return stream === undefined
@@ -261,30 +273,33 @@ export class Machine {
       : { id: stream.id, firstSeq: stream.firstSeq, nextSeq: stream.nextSeq };
   }
 
-  /** The first kept record after a log entry; `nextSeq` when there is none; 1 when the stream does
-   * not exist. */
+  /** The sequence number of a stream's first retained record after log entry `index`. Returns the
+   * stream's `nextSeq` if there is no such record, and 1 if the stream does not exist. */
   firstSeqAfter(stream: string, index: Index): number {
     return this.#parts.streams.find(stream)?.offsets.seqFrom(index + 1) ?? 1;
   }
 
-  /** Uptime at which the log needs the next time checkpoint, so that old records are deleted;
-   * null: it needs none. */
+  /** The cluster uptime at which the leader should log the next time checkpoint (an entry that
+   * records elapsed time), so that old stream records are deleted; null: no checkpoint is
+   * needed. */
   get checkpointDueMillis(): number | null {
     const withinMillis = this.#parts.streams.nextCheckpointWithin(this.#appliedIndex);
     return withinMillis === null ? null : this.#parts.leases.time.uptimeMillis + withinMillis;
   }
 
-  /** Begins to check which of these ranges of the log, in ascending order, contain kept records. */
+  /** Begins to check which of these ranges of the log still contain retained stream records. The
+   * ranges must be in ascending order. */
   countRecords(ranges: readonly EntryRange[]): RetainedRanges {
     return new RetainedRanges(this.#parts.streams.all(), ranges);
   }
 
-  /** The kept records as they are now, whatever is applied later. The caller must release them. */
+  /** Returns a view of the retained records of all streams, which later entries do not change. The
+   * caller must release the view. */
   retainedRecords(): RetainedRecords {
     return new RetainedRecords(this.#parts.streams.view(), this.#appliedIndex);
   }
 
-  /** The estimated size of the state. Each part counts its own as it changes. */
+  /** The estimated size of the whole state: the sum of the running estimates of all parts. */
   get weight(): Weight {
     let [total, heap] = [0, 0];
     for (const { weight } of this.#all) {
@@ -294,7 +309,8 @@ export class Machine {
     return { total, heap };
   }
 
-  /** Whether an idempotent write would only get the reply of an earlier one. */
+  /** Whether a write with an idempotency key would not be executed: the key was used before, so the
+   * write only gets the stored reply, or the key is invalid. */
   isRepeat(command: WriteOnce): boolean {
     return !this.#parts.idempotency.isNew(command, this.#callerFor(command.tag)?.name);
   }
@@ -304,7 +320,8 @@ export class Machine {
     return this.#parts.idempotency.weight.total;
   }
 
-  /** Begins to read a range of keys. Never write to the values of its answer. */
+  /** Begins to read a range of keys in steps. Never modify the values in the answer: they share
+   * memory with the store. */
   scanKeys(op: RangeOp): KeyScan {
     return new KeyScan(this.#parts.store, op, keyAnswerBytesMax, 'sent');
   }
@@ -325,12 +342,14 @@ export class Machine {
     return this.#parts.store.totals.count;
   }
 
-  /** Returns all versions of keys at this moment. The call itself is cheap. */
+  /** Returns a view of all key versions at this moment, which later entries do not change. The call
+   * itself is cheap. */
   freezeKeys(): FrozenKeys {
     return new FrozenKeys(this.#parts.store);
   }
 
-  /** How etcd's clients see the members; a new object after every change. */
+  /** The ids and URLs under which etcd's clients see the members; a new object after every
+   * change. */
   get listings(): Listings {
     return this.#parts.listings.state;
   }
@@ -358,8 +377,8 @@ export class Machine {
     return this.#freeze(this.#all, scope);
   }
 
-  /** Like `freeze`, but in place of the stored rows it returns their changes since the last call.
-   * The caller must write that batch to the store. */
+  /** Like `freeze`, but instead of all rows of the disk store, the result has a batch of the rows
+   * that changed since the last call. The caller must write that batch to the store. */
   takeCheckpoint(): FrozenState & { readonly batch: RowBatch } {
     const { rows, storedRows } = this.#parts;
     const heapParts = this.#freeze(
@@ -427,7 +446,8 @@ export class Machine {
     return reply;
   }
 
-  /** Whether `apply` would pass the command on to be executed. It changes nothing. */
+  /** Whether `apply` would execute the command, rather than reject it for its session, permissions
+   * or limits, or answer it as a repeat. The check changes nothing. */
   #isAdmitted(command: Command): boolean {
     const { tag = null } = command as { readonly tag?: SessionTag | null };
     const { sessions } = this.#parts;
@@ -441,8 +461,8 @@ export class Machine {
     return isChecked ? this.sessions.callerOf(tag.session) : null;
   }
 
-  /** Why permissions, limits, alarms or the end of the cluster forbid a command, or null. They
-   * count as they are at the command's place in the log, not when it was sent. */
+  /** Returns why permissions, limits, alarms or a given-up cluster forbid a command, or null. The
+   * state at the command's position in the log decides, not the state when the command was sent. */
   #validate(command: Command | PutOp, caller: Caller | null): ErrorInfo | null {
     const { auth, stored, alarms, lifecycle, lastRevision } = this.#parts;
     if (this.revision === lastRevision) return { code: 'STOPPING', message: 'the restore ends' };
@@ -452,7 +472,8 @@ export class Machine {
     const ended = lifecycle.validate(command);
     if (ended !== null) return ended;
     const alarm = alarms.validate(command);
-    // What is wrong with a transaction itself is reported first, as in etcd.
+    // If a transaction is malformed and an alarm is raised, the client must get the first of these
+    // errors, as from etcd.
     return alarm && ((command.op === 'txn' && validateKeyOp(command)) || alarm);
   }
 }

@@ -4,9 +4,10 @@
  * last writes is unknown. The history of keys ends here (`Machine.beginAnew`).
  *
  * Invariant: the new cluster never reuses a number (log index, session, lease, revision, zxid) of
- * an earlier one. The state cannot tell which numbers these are: other clusters may have been
- * restored from it, or from a later state. So the numbers continue at the time in microseconds,
- * which no cluster overtakes: it uses less than a million a second. Source: docs/adr/0032.
+ * an earlier cluster. The state cannot tell which numbers these are: other clusters may have been
+ * restored from the same state, or from a later state. So the numbers continue at the time in
+ * microseconds, which no cluster overtakes: a cluster uses less than a million numbers a second.
+ * Source: docs/adr/0032.
  */
 
 import { revisionSkippedMax } from '../base/limits.js';
@@ -14,43 +15,48 @@ import type { Configuration, Index, ReplacedCluster, Term } from '../raft/types.
 import { table } from './rows/tables.js';
 import type { HistoryRow, StateRow } from './snapshots/state-rows.js';
 
-/** A clock that shows less, a time in 2001, was never set. */
+/** A time in 2001, in microseconds since 1970. A clock that shows less was never set. */
 const clockMicrosMin = 1_000_000_000_000_000;
 
-/** Without a clock, new numbers begin at a multiple of this. */
+/** If the clock cannot be trusted, a new cluster's revisions and ids begin at a multiple of
+ * this. */
 const stepNumbers = 1_000_000_000_000;
 
-/** Without a clock, at least this many numbers are skipped: ten days at 100,000 a second. */
+/** If the clock cannot be trusted, a new cluster skips at least this many revisions and ids: enough
+ * for ten days at 100,000 a second. */
 const freeNumbersMin = 100_000_000_000;
 
-/** A number above all that clusters have used until this time, milliseconds since 1970. It is 0 for
- * a time before 2001, or after 2112, which would leave too few safe integers. */
+/** Returns a number above all revisions and ids that any cluster has used until `timeMillis` (since
+ * 1970): that time in microseconds. Returns 0 for a time before 2001, or after 2112, which would
+ * leave too few safe integers. */
 export function floorAt(timeMillis: number): number {
   const micros = Math.floor(timeMillis * 1000);
   return micros >= clockMicrosMin && micros <= revisionSkippedMax ? micros : 0;
 }
 
 /**
- * Returns the first number of the new cluster. It does not go beyond `floor` unless it has to: a
- * later restore would begin below it.
+ * Returns the first revision, zxid or id of a new cluster, far above the old cluster's. The result
+ * exceeds `floor` only if it must, because a later restore would then begin below the result.
  * @param last the last known number of the old cluster
- * @param floor from `floorAt`. If it is not above `last`, a clock is wrong, or was.
+ * @param floor from `floorAt`. If `floor` is not above `last`, some clock is wrong, or was.
  */
 export function numbersBehind(last: number, floor: number): number {
   if (floor > last) return floor;
   return (Math.floor((last + freeNumbersMin) / stepNumbers) + 1) * stepNumbers;
 }
 
-/** Raises a floor, if revisions would otherwise rise by less than `bump`. */
+/** Returns `floor` (the number at which a new cluster's revisions should begin), raised if
+ * necessary so that revisions continue at least `bump` above `revision`. */
 export function bumpedFloor(floor: number, revision: number, bump: number): number {
   return revision + bump > numbersBehind(revision, floor) ? revision + bump : floor;
 }
 
-/** Most replaced clusters that are listed. Each one is the result of a disaster; the limit only
- * keeps the list short. */
+/** The most predecessor clusters that a configuration lists. Each replacement is the result of a
+ * disaster, so the limit only keeps the list short. */
 const replacedMax = 16;
 
-/** Lists the clusters that a new one replaces: the lost ones, then all that those had replaced. */
+/** Lists the predecessors of a new cluster: the `lost` clusters, followed by all clusters that the
+ * old configuration had already replaced. */
 export function replacedBy(
   lost: readonly ReplacedCluster[],
   { replaces = [] }: Configuration,
@@ -58,18 +64,19 @@ export function replacedBy(
   return [...lost, ...replaces].slice(0, replacedMax);
 }
 
-/** How the new cluster begins. */
+/** The log position, time and first member with which a new cluster begins. */
 export interface Beginning {
   readonly index: Index;
   readonly term: Term;
   readonly timeMillis: number;
-  /** One line, for the history of configurations. */
+  /** Why the cluster was created, in one line, for the history of configurations. */
   readonly reason: string;
-  /** The id of its first voter. */
+  /** The member id of the new cluster's first voter. */
   readonly bootstrapMember: number;
 }
 
-/** Converts rows of the old cluster, after `Machine.beginAnew`, into those of the new one. */
+/** Converts the snapshot rows of the old cluster into those of the new cluster: drops members,
+ * client sessions and alarms. Call `Machine.beginAnew` before taking the rows. */
 export function* rowsForNewCluster(
   rows: Iterator<StateRow>,
   { bootstrapMember, ...about }: Beginning,
@@ -97,7 +104,8 @@ export function* rowsForNewCluster(
         if (row.table !== table.sessionReplies.charCodeAt(0)) yield row;
         break;
       case 'lease':
-        // Its holder could not renew it meanwhile, so its full duration begins again.
+        // The holder could not renew the lease while no cluster ran. Without a full new duration,
+        // the lease could expire before the holder reconnects.
         yield { ...row, endMillis: null, isExtended: false };
         break;
       default:

@@ -1,6 +1,6 @@
 /**
- * The byte format of replies. Sessions and idempotency keys store them, and a leader sends them to
- * the server that has forwarded a command.
+ * The byte format of replies. Sessions and idempotency keys store replies in this format, and a
+ * leader sends them to the server that has forwarded a command.
  */
 
 import { record, union } from '../base/encoding/format.js';
@@ -15,7 +15,7 @@ import { keyReplies } from './keys/key-format.js';
 import { streamReplies } from './streams/stream-format.js';
 import { znodeReplies } from './zookeeper/znode-commands.js';
 
-/** A reply of any kind. */
+/** The byte format of the reply to any command. */
 export const reply = union<Reply, 'kind'>(
   'kind',
   {

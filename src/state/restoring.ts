@@ -1,8 +1,8 @@
 /**
- * Rebuilds a machine from the rows of a frozen one. The result has the same hash, and gives the
+ * Rebuilds a state machine from the rows of a snapshot. The result has the same hash, and gives the
  * same replies to all later commands. Rows are checked one by one. Nobody may use the machine
- * before all rows are there and the caller has verified the whole snapshot: it may have been cut
- * off.
+ * before all rows are there and the caller has verified the whole snapshot: the snapshot may have
+ * been cut off.
  */
 
 import { PackedRows } from '../base/encoding/packed-rows.js';
@@ -13,10 +13,11 @@ import { Rows } from './rows/rows.js';
 import { type FrozenState, type StateRow, StateRowError } from './snapshots/state-rows.js';
 import type { StatePart } from './state-part.js';
 
-/** The rank of each kind of row. Ranks never fall along a state; kinds of one rank may be mixed. */
+/** The position of each kind of row in a snapshot's order. A row must not have a lower rank than
+ * the row before it; kinds with equal ranks may be mixed. */
 const rankOf = new Map<string, number>();
 
-/** Kinds that have exactly one row in a state. */
+/** The kinds of rows that occur exactly once in a snapshot. */
 const onlyOnce = new Set<string>();
 
 for (const [kind, { occurs }] of Object.entries(rowFormats)) {
@@ -24,20 +25,20 @@ for (const [kind, { occurs }] of Object.entries(rowFormats)) {
   if (occurs === 'once') onlyOnce.add(kind);
 }
 
-/** A machine that is being restored. */
+/** Builds a state machine from the rows of a snapshot, one row at a time. */
 export class MachineRestoring {
   readonly #base: LogBase;
   readonly #parts: MachineParts;
   readonly #keepRun: (run: Uint8Array) => void;
-  /** The kinds of `onlyOnce` that have arrived. */
+  /** The kinds of rows that must occur exactly once, and have been received. */
   readonly #once = new Set<string>();
   #rank = 0;
 
   /**
-   * @param frozen the data that is in no row.
-   * @param rows those of the machine. @default they stay in memory
-   * @param keepRun writes a run of stored rows to the store under `rows`, before `finish` is
-   * called. @default they are put into `rows`
+   * @param frozen the snapshot's header: log position, time and version
+   * @param rows where the new machine keeps its data. @default in memory
+   * @param keepRun writes a packed sequence of rows to the disk store below `rows`, before `finish`
+   * is called. @default the rows are put into `rows`
    */
   constructor(
     { base, timeMillis, version }: Omit<FrozenState, 'rows' | 'done'>,
@@ -51,8 +52,9 @@ export class MachineRestoring {
     this.#parts.version.version = version;
   }
 
-  /** Restores the next row. The machine keeps no view of the row's bytes.
-   * @throws StateRowError when the row contradicts earlier ones; WireError for a broken run. */
+  /** Restores the next snapshot row. The machine keeps no reference to the row's bytes.
+   * @throws StateRowError when the row contradicts earlier ones; WireError for damaged packed
+   * rows. */
   take(row: StateRow): void {
     const rank = rankOf.get(row.kind) as number;
     if (rank < this.#rank || this.#once.has(row.kind)) {

@@ -1,9 +1,10 @@
 /**
- * The interface of every kind of state in the machine, such as streams, keys, leases or
- * sessions. The machine passes each command and row to the kind that it belongs to (formats.ts).
+ * The interface of every kind of state in the machine, such as streams, keys, leases or sessions.
+ * The machine passes each command and row to the kind that owns it (formats.ts).
  *
  * Invariant: all state depends on the log alone. Equal entries give equal states and replies on
- * every server. Only the rows of keys may differ, because each server sweeps at its own pace.
+ * every server. Only the rows of keys may differ, because each server removes compacted versions at
+ * its own pace.
  */
 
 import type { LogBase } from '../raft/types.js';
@@ -12,61 +13,74 @@ import type { StateRow } from './snapshots/state-rows.js';
 
 /** The estimated size of a part of the state, bytes. */
 export interface Weight {
-  /** All that it keeps, in the store and on the heap. */
+  /** All bytes that the part keeps, in the disk store and on the heap. */
   readonly total: number;
-  /** The share in the JavaScript heap. */
+  /** The bytes of `total` that are in the JavaScript heap. */
   readonly heap: number;
 }
 
-/** Which rows of the store a frozen state contains. `replicated`: only those that are equal on
- * servers with equal states. */
+/** Selects the rows of the disk store that a snapshot of the state contains. `replicated`: only the
+ * rows that are equal on all servers with equal states, so that hashes can be compared. */
 export type FreezeScope = 'all' | 'replicated';
 
-/** The state of a part at one moment. */
+/** A point-in-time copy of one part of the state machine, as snapshot rows. */
 export interface FrozenPart {
-  /** Creates the rows on demand. They stay the same, whatever is applied later. */
+  /** The snapshot rows, created on demand. Entries that are applied later do not change them. */
   readonly rows: Iterable<StateRow>;
   /** Must be called when the rows are not needed any more. @default nothing to release */
   readonly done?: () => void;
 }
 
-/** The rows of several lists, one list after the other. */
+/** Concatenates several lists of snapshot rows, lazily. */
 export function* chained(lists: Iterable<Iterable<StateRow>>): Generator<StateRow> {
   for (const rows of lists) yield* rows;
 }
 
-/** One kind of replicated state. It must depend on the log alone. */
+/** One kind of replicated state, such as keys or leases. Its content must depend on the log
+ * alone. */
 export interface StatePart<C extends Command = never, Row extends StateRow = never> {
-  /** Applies one of its commands. An error changes nothing. @default it has none */
+  /** Applies a command of this part. A rejected command changes nothing. @default the part has no
+   * commands */
   apply?(meta: ApplyMeta, command: C): Reply;
-  /** Steps that shorten the next call of `apply`, and change nothing that anyone can see; null: it
-   * is short anyway. A command that will be rejected gets none, or a client could repeat it to
-   * stall the cluster. @param isAdmitted false if the machine will reject it @default null */
+  /**
+   * Returns steps that do work of the next `apply` in advance, without any visible change; null:
+   * the command is fast anyway. A command that will be rejected must get no steps, or a client
+   * could repeat the command to stall the cluster.
+   * @param isAdmitted returns false if the machine will reject the command
+   * @default null
+   */
   prepare?(command: C, isAdmitted: () => boolean): Iterator<void> | null;
-  /** Writes the rows of its tables whose changes it has collected in memory. It is called before
-   * the rows are read as a whole, or taken as a batch. @default it writes rows at once */
+  /** Writes out row changes that the part has buffered in memory. Called before a snapshot or a
+   * checkpoint reads the rows. @default the part writes rows at once */
   flush?(): void;
-  /** See `Machine.sweep`. @default it removes rows at once */
+  /** Removes a few obsolete rows, and returns whether more are left (`Machine.sweep`). @default the
+   * part removes rows at once */
   sweep?(): boolean;
-  /** Returns the present state. The call itself is cheap. @default it has no rows */
+  /** Returns a point-in-time copy of the part for a snapshot. The call itself is cheap. @default
+   * the part has no snapshot rows */
   freeze?(scope: FreezeScope): FrozenPart;
   /**
-   * Restores the next row; rows come in the order of their table. It keeps no view of the row's
-   * bytes.
-   * @param base describes the log of the frozen machine.
+   * Restores the next snapshot row; rows come in the order of `stateRows`. The part must keep no
+   * reference to the row's bytes.
+   * @param base the log position of the snapshot.
    * @throws StateRowError when the row contradicts earlier ones.
    */
   restore?(row: Row, base: LogBase): void;
-  /** Called after the last row. @throws StateRowError when rows of this part are missing. */
+  /** Called after the last row of a snapshot was restored. @throws StateRowError when rows of this
+   * part are missing. */
   restored?(base: LogBase): void;
-  /** Its size. @default little, because it has a limit of its own */
+  /** The estimated size of the part. @default negligible, because the part has a limit of its
+   * own */
   readonly weight?: Weight;
 }
 
-/** A part of the machine that counts in uptime (leases/leases.ts). */
+/** A part of the state machine that has deadlines in cluster uptime. Uptime advances by time
+ * checkpoints: log entries in which the leader records elapsed time (leases/leases.ts). */
 export interface Timed {
-  /** Whether any duration begins with the next time checkpoint, and when the next one ends. */
+  /** Tells the leader when to log the next time checkpoint. `hasFresh`: some duration waits for a
+   * checkpoint in order to begin. `nextEndMillis`: the uptime of the earliest deadline; null:
+   * none. */
   readonly deadlines: { readonly hasFresh: boolean; readonly nextEndMillis: number | null };
-  /** Applies a time checkpoint. */
+  /** Advances the part to this cluster uptime: new durations begin, and elapsed ones end. */
   expire(uptimeMillis: number): void;
 }

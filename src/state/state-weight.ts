@@ -8,11 +8,12 @@ import type { KeyOp } from './commands/key-commands.js';
 import { shortBoundBytesMax } from './keys/key-span.js';
 import { borderCopies } from './rows/sections.js';
 
-/** More than the weight of a stream or a user, and of a lease, bytes. */
+/** Upper estimates of heap memory in bytes: the first for a stream or a user, the second for a
+ * lease. */
 const largeBytes = 4096;
 const smallBytes = 512;
 
-/** About the most that a command can add to `Weight.heap`, bytes. */
+/** Estimates the most JavaScript heap that applying a command can add to the state, in bytes. */
 export function heapGrowthOf(command: Command | KeyOp, hasStream: HasStream): number {
   const sum = (ops: readonly (Command | KeyOp)[]): number =>
     ops.reduce((bytes, op) => bytes + heapGrowthOf(op, hasStream), 0);
@@ -37,8 +38,8 @@ export function heapGrowthOf(command: Command | KeyOp, hasStream: HasStream): nu
   }
 }
 
-/** The memory for the long bounds in a command's deletions, bytes. A large deletion keeps its
- * bounds until it is compacted. */
+/** Estimates the memory, in bytes, that unusually long start and end keys of a command's range
+ * deletions will take. A large deletion keeps both keys in memory until it is compacted. */
 export function longBoundBytesOf(command: Command | KeyOp): number {
   if (command.op === 'writeOnce' || command.op === 'txn') {
     return operationsOf(command).reduce((bytes, op) => bytes + longBoundBytesOf(op), 0);

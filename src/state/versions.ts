@@ -1,9 +1,9 @@
 /**
- * Versions of the machine, which define how log entries are applied. Every server reports the
- * newest version that it supports. When all members support a new one, the leader activates it by a
- * log entry (cluster/membership/planner/versions.ts). Only then are its commands accepted
- * (cluster/membership/version-gate.ts). So an older server never gets an entry that it does not
- * know; if it does, it stops before it applies it.
+ * Versions of the state machine, which define how log entries are applied. Every server reports the
+ * newest version that it supports. When all members support a new version, the leader activates
+ * that version by a log entry (cluster/membership/planner/versions.ts). Only then are its commands
+ * accepted (cluster/membership/version-gate.ts). So an older server never gets an entry that it
+ * does not know; if such an entry arrives anyway, the server stops instead of applying it.
  *
  * A new command declares its version in its format (`since`). Where the behaviour of an existing
  * command changes, `apply` must check the active version and keep the old behaviour below it,
@@ -27,7 +27,8 @@ export interface MachineVersions {
 /** The version at the beginning of every log: that of release 0.1.0. */
 export const firstVersion = 1;
 
-/** Raise it when you add a command or change the behaviour of `apply`. */
+/** The newest state machine version that this program supports. Raise the number when you add a
+ * command or change the behaviour of `apply`. */
 const newest = 1;
 
 /** The versions that this program supports. */
@@ -36,13 +37,14 @@ export const machineVersions: MachineVersions = {
   neededBy: ({ op }) => commandFormats[op].since ?? firstVersion,
 };
 
-/** A snapshot has the version in its header, not in a row. */
+/** Holds the active state machine version. A snapshot has the version in its header, not in a
+ * row. */
 export class VersionActive implements StatePart<VersionCommand> {
   version = firstVersion;
 
   apply({ index, term }: ApplyMeta, command: VersionCommand): Reply {
     if (command.op === 'checkState') return { kind: 'stateChecked', index, term };
-    // Two leaders may have raised it one after the other. It never falls.
+    // Two successive leaders may both have proposed a version. The later entry must not lower it.
     this.version = Math.max(this.version, command.version);
     return { kind: 'versionRaised', version: this.version, index, term };
   }

@@ -13,14 +13,14 @@ import { kindOf, weightOf } from '../formats.js';
 import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
-/** Two for each member of a large cluster. */
+/** The most alarms that can be raised at once: both types for each member of a large cluster. */
 const alarmsMax = 128;
 
-/** The alarms of a machine. */
+/** The part of the state machine that stores etcd's alarms, and rejects the writes they forbid. */
 export class Alarms implements StatePart<SetAlarm, RowOf<'alarm'>> {
   #raised: readonly Alarm[] = [];
 
-  /** The oldest first. */
+  /** The alarms that are raised now, the oldest first. */
   get raised(): readonly Alarm[] {
     return this.#raised;
   }

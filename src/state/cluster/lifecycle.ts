@@ -16,8 +16,9 @@ import { rejected } from '../commands/rejected.js';
 import type { RowOf } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
-/** The commands that store nothing of a user. Servers and idle clients send them by themselves.
- * Every other command counts as a write, also one that is added later. */
+/** The commands that store no user data, and so leave a cluster unused. Servers and idle clients
+ * send these commands by themselves. Every other command, including any added later, counts as a
+ * write. */
 const housekeeping: ReadonlySet<string> = new Set<Command['op']>([
   'registerSession',
   'registerCaller',
@@ -35,10 +36,12 @@ export const givenUpError: ErrorInfo = {
   message: 'this server gives up its unused cluster, to join another one: connect again',
 };
 
-/** The stage of a cluster. It changes only once: from `unused` to one of the others. */
+/** Whether a cluster was never used, is in use, or was given up by its only server. The stage
+ * changes only once: from `unused` to one of the others. */
 export type ClusterStage = 'unused' | 'used' | 'givenUp';
 
-/** Only a cluster that is not in use has a row. So a restored or imported one counts as used. */
+/** Tracks whether the cluster was ever used. Only a cluster that is not in use has a snapshot row
+ * for its stage, so a restored or imported cluster counts as used. */
 export class Lifecycle implements StatePart<GiveUp, RowOf<'unused'>> {
   #stage: ClusterStage = 'used';
 
@@ -46,22 +49,23 @@ export class Lifecycle implements StatePart<GiveUp, RowOf<'unused'>> {
     return this.#stage;
   }
 
-  /** Begins with the empty state of `base`. A cluster that one server created has index 1 there. */
+  /** Sets the stage of an empty state. The cluster is unused only if a single server has just
+   * created it: the log then begins at index 1, with one member. */
   begin({ index, configuration }: LogBase): void {
     if (index === 1 && configuration.members.length === 1) this.#stage = 'unused';
   }
 
-  /** The cluster has another member, or data from elsewhere. */
+  /** Marks the cluster as used, because it has got a second member, or imported data. */
   markUsed(): void {
     if (this.#stage === 'unused') this.#stage = 'used';
   }
 
-  /** Returns why a command must not be carried out, or null. */
+  /** Returns the error for a write to a cluster that was given up; otherwise null. */
   validate(command: Command | PutOp): ErrorInfo | null {
     return this.#stage === 'givenUp' && isWrite(command) ? givenUpError : null;
   }
 
-  /** A command was carried out. */
+  /** Notes that a command has succeeded. The first successful write marks the cluster as used. */
   succeeded(command: Command | PutOp): void {
     if (this.#stage === 'unused' && isWrite(command)) this.#stage = 'used';
   }
@@ -83,7 +87,8 @@ export class Lifecycle implements StatePart<GiveUp, RowOf<'unused'>> {
 }
 
 function isWrite(command: Command | PutOp): boolean {
-  // A server lists its own URLs for etcd's clients. A second listing announces another member.
+  // A server registers its own URLs for etcd's clients unasked, which must not make the cluster
+  // used. A list with a second entry means that someone is adding a member.
   if (command.op === 'setListings') return command.listings.length > 1;
   return !housekeeping.has(command.op);
 }

@@ -1,14 +1,16 @@
 /**
- * Whether a removed member may rejoin by itself. It may if the planner evicted it (dead for too
- * long, stuck, replaced). It may not if an operator removed it, or if it left by its own request.
+ * Whether a removed member may rejoin by itself. The member may if the leader evicted it
+ * automatically (dead for too long, stuck, replaced). The member may not if an operator removed it,
+ * or if it left by its own request.
  *
- * The configuration's reason ends with a mark if the member may rejoin. No server name can be at
- * that place, so all servers read the same from the log.
+ * The configuration's reason ends with a mark if the member may rejoin. A server's name never
+ * stands at the end of a reason, so a name cannot imitate the mark.
  */
 
 const mark = '; it may join again';
 
-/** Returns the reason of a change by which the planner evicts a member. */
+/** Marks the reason of a configuration change as an automatic eviction, after which the member may
+ * rejoin. */
 export function evictionReason(reason: string): string {
   return reason + mark;
 }

@@ -1,6 +1,7 @@
 /**
- * The ids and URLs under which etcd's clients see the members. The machine only stores them.
- * Whoever changes them has read them before, and tries again if another change came first.
+ * The ids and URLs under which etcd's clients see the members. The machine only stores them. A
+ * change is a compare-and-set: the writer reads the list first, and tries again if another change
+ * came first.
  */
 
 import type { Listings, SetListings } from '../commands/cluster-commands.js';
@@ -9,11 +10,11 @@ import { rejected } from '../commands/rejected.js';
 import type { RowOf } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
-/** The listings of a machine. */
+/** The part of the state machine that stores the member list for etcd's clients. */
 export class MemberListings implements StatePart<SetListings, RowOf<'listings'>> {
   #state: Listings = { index: 0, listings: [] };
 
-  /** A new object after every change. */
+  /** The present member list for etcd's clients; a new object after every change. */
   get state(): Listings {
     return this.#state;
   }

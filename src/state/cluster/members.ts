@@ -1,7 +1,7 @@
 /**
  * The directory of members according to the applied log: present members, former members, and the
- * history of configurations. It is for people and removed servers, and decides nothing: the Raft
- * core uses each configuration as soon as it is in the log, before it is committed.
+ * history of configurations. The directory informs people and removed servers, and decides nothing:
+ * the Raft core uses each configuration as soon as it is in the log, before it is committed.
  */
 
 import type {
@@ -20,7 +20,7 @@ import { mayRejoin } from './may-rejoin.js';
 /** Most configurations in the history. The oldest are deleted first. */
 export const historyRowsMax = 256;
 
-/** Members, tombstones and history of a machine. */
+/** The present members, the removed members (tombstones) and the history of configurations. */
 export class Members implements StatePart<never, RowsOf<'members'>> {
   #newest: ConfigurationAt | null = null;
   readonly #tombstones: Tombstone[] = [];
@@ -75,8 +75,8 @@ export class Members implements StatePart<never, RowsOf<'members'>> {
     return new Map([...this.#tombstones, ...this.members].map(({ id, name }) => [id, name]));
   }
 
-  /** Copies only the history, which is short: tombstones are only ever added. The newest
-   * configuration is in no row. */
+  /** Returns the rows for a snapshot. Only the short history is copied: tombstones are only ever
+   * appended, so their count is enough. The newest configuration is in the snapshot's header. */
   freeze(): FrozenPart {
     return { rows: rowsOf(this.#tombstones, this.#tombstones.length, [...this.#history]) };
   }

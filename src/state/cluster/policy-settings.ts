@@ -1,8 +1,8 @@
 /**
- * The operator's policy in the log: named settings, such as `voters` = `5`. The machine
- * interprets only those for the history and for containers; `membership` reads the others. A
- * setting that this version does not know is kept for servers that do. The machine checks only the
- * syntax and the total size, with the same result on every replica.
+ * The operator's policy in the log: named settings, such as `voters` = `5`. The machine interprets
+ * only the settings for the history of keys and for container znodes; cluster/membership reads the
+ * others. A setting that this version does not know is kept for servers that do. The machine checks
+ * only the syntax and the total size, with the same result on every replica.
  */
 
 import { containerSetting, keyHistorySetting } from '../../base/limits.js';
@@ -22,13 +22,13 @@ const valueCharsMax = 128;
 const namePattern = /^[a-z][a-z0-9-]*$/;
 const valuePattern = /^[!-~]*$/;
 
-/** The policy of a machine. */
+/** The part of the state machine that stores the operator's cluster-wide settings. */
 export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
   #state: PolicyState = { index: 0, words: [] };
   #historyMib = keyHistorySetting.initial;
   #containerMillis = containerSetting.initial;
 
-  /** Most memory of the history of keys, MiB. */
+  /** The most space that the history of keys may take before it is compacted, in MiB. */
   get historyMib(): number {
     return this.#historyMib;
   }
@@ -38,7 +38,8 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
     return this.#containerMillis;
   }
 
-  /** The policy; a new object after every change. */
+  /** The operator's settings, with the index of their last change; a new object after every
+   * change. */
   get state(): PolicyState {
     return this.#state;
   }
@@ -58,7 +59,8 @@ export class PolicySettings implements StatePart<SetPolicy, RowOf<'policy'>> {
       : rejected(meta, 'BAD_REQUEST', error);
   }
 
-  /** Changes settings; an empty value removes one. @returns why not, or null when it is done. */
+  /** Changes settings; an empty value removes a setting. @returns an error message; null:
+   * success */
   #set(index: number, settings: readonly PolicySetting[]): string | null {
     const error = validatePolicySettings(settings);
     if (error !== null) return error;

@@ -1,7 +1,7 @@
 /**
- * Users, roles and permissions, with their formats: the commands that change them, and what other
- * commands need. One set of users counts for all protocols. They behave as in etcd. Source: its
- * files `auth/store.go` and `apply/apply_auth.go`.
+ * Users, roles and permissions, with their formats: the commands that change them, and the
+ * permissions that other commands need. All protocols share one set of users. Users and roles
+ * behave as in etcd. Source: etcd's files `auth/store.go` and `apply/apply_auth.go`.
  */
 
 import type { KeyRange } from '../../base/data.js';
@@ -30,7 +30,8 @@ export const root = 'root';
 /** Longest name of a user or a role, UTF-8 bytes. */
 export const authNameBytesMax = 1024;
 
-/** Longest first key and end of a permission, bytes. Both must fit into one row of a snapshot. */
+/** The longest start key and the longest end key of a permission's range, in bytes. Both keys must
+ * fit into one row of a snapshot. */
 export const permissionKeyBytesMax = 8192;
 
 /** Whether a text is a password hash of bcrypt. */
@@ -38,36 +39,39 @@ export function isPasswordHash(text: string): boolean {
   return /^\$2[aby]\$(?:0[4-9]|[12]\d|3[01])\$[./A-Za-z0-9]{53}$/.test(text);
 }
 
-/** Who makes a request. */
+/** The authenticated user who makes a request. */
 export interface Caller {
-  /** Empty: nobody has logged in. */
+  /** The user's name; empty: the client has not logged in. */
   readonly name: string;
-  /** `User.passwordIndex` at the login. 0: a certificate has proved the name. */
+  /** The user's `passwordIndex` at the time of the login, so that a new password invalidates the
+   * login. 0: a client certificate has proved the name. */
   readonly passwordIndex: Index;
 }
 
-/** The caller of a session. */
+/** The user on whose behalf the commands of a client session are applied. */
 export interface SessionCaller extends Caller {
-  /** A server numbers its writes, for clients without sessions. @default the client does */
+  /** True if a server owns the session, and numbers the writes of clients whose protocol has no
+   * sessions. @default the client owns the session */
   readonly isHeldByServer?: boolean | undefined;
 }
 
 /** A caller who has not logged in. */
 export const anonymous: Caller = { name: '', passwordIndex: 0 };
 
-/** What has permissions besides keys. Each has its own names. The order is part of the format. */
+/** The namespaces, besides keys, for which permissions can be granted. The order is part of the
+ * stored format. */
 export const spaces = ['streams', 'groups', 'znodes', 'actions'] as const;
 
-/** One of `spaces`. */
+/** A namespace for permissions other than keys, such as `streams`. */
 export type Space = (typeof spaces)[number];
 
-/** The names in the space `actions`: what operators do. A backup is none of them. It contains the
- * key that signs tokens, so it needs root. */
+/** The operator's actions for which a permission can be granted, in the namespace `actions`. Taking
+ * a backup is not listed: a backup contains the key that signs tokens, so it needs root. */
 export const actions = ['alarms', 'members', 'metrics', 'policy', 'storage'] as const;
 
 /** A range of keys, or of other names as UTF-8. */
 export interface NameRange extends KeyRange {
-  /** @default they are keys */
+  /** The namespace of the names in the range. @default the range is one of keys */
   readonly space?: Space;
 }
 
@@ -76,33 +80,35 @@ export interface Permission extends NameRange {
   readonly access: 'read' | 'write' | 'readWrite';
 }
 
-/** The permissions for keys. etcd knows no others. */
+/** Selects the permissions that are about keys. etcd's API knows no other permissions. */
 export function forKeys(all: readonly Permission[]): readonly Permission[] {
   return all.filter(({ space }) => space === undefined);
 }
 
-/** Whether a permission may have this range: it must contain a key. */
+/** Whether a permission may have this range: the range must not be empty. */
 export function isValidRange({ key, end }: KeyRange): boolean {
   return key.length > 0 && (end === null || end.length === 0 || compareBytes(key, end) < 0);
 }
 
 /** A user. */
 export interface User {
-  /** The bcrypt hash of the password. Empty: none fits. Null: the user can never have one. */
+  /** The bcrypt hash of the password. Empty: no password matches. Null: the user was created
+   * without a password, and can never have one. */
   readonly hash: string | null;
-  /** The log entry that set the password; 1 if it was imported. Older logins are not valid. */
+  /** Index of the log entry that set the password; 1 for an imported user. Older logins are not
+   * valid. */
   readonly passwordIndex: Index;
-  /** Sorted. */
+  /** The names of the user's roles, sorted. */
   readonly roles: readonly string[];
 }
 
-/** What one user may use; 0: any amount. They count while authentication is on. */
+/** The resource limits of one user; 0: unlimited. They apply only while authentication is on. */
 export interface Limits {
-  /** At each server. */
+  /** The most requests a second that the user may send to each server. */
   readonly requestsPerSecond: number;
-  /** The size of all keys, streams and znodes that the user may write. */
+  /** The most bytes in all keys, streams and znodes for which the user has write permission. */
   readonly storedBytes: number;
-  /** Open watches and follows at each server. */
+  /** The most watches and stream follows that the user may have open at each server. */
   readonly watches: number;
 }
 
@@ -114,14 +120,15 @@ interface ByName<Value> {
   entries(): Iterable<[string, Value]>;
 }
 
-/** Users and roles at one moment. It never changes: each change creates a new one. */
+/** All users and roles at one moment. The object is immutable: each change creates a new object. */
 export interface AuthState {
   /** The key that signs tokens; null: authentication is off. */
   readonly tokenKey: Uint8Array | null;
-  /** Counts changes as etcd does: from 1, and without those that turn authentication on. */
+  /** Counts the changes of users and roles as etcd does: from 1, and without counting the enabling
+   * of authentication. */
   readonly revision: number;
   readonly users: ByName<User>;
-  /** Of the users who have any. */
+  /** The resource limits by user name. Users without any limit are absent. */
   readonly limits: ByName<Limits>;
   /** The permissions of each role, sorted by their first key. */
   readonly roles: ByName<readonly Permission[]>;
@@ -133,16 +140,18 @@ export interface AuthReport {
   readonly users: readonly {
     readonly name: string;
     readonly hasPassword: boolean;
-    /** @default none */
+    /** The user's resource limits. @default the user has none */
     readonly limits?: Limits;
-    /** The present use of that limit. @default the user has no such limit */
+    /** The bytes that count towards the user's limit of stored bytes. @default the user has no such
+     * limit */
     readonly storedBytes?: number;
     readonly roles: readonly string[];
   }[];
   readonly roles: readonly { readonly name: string; readonly permissions: readonly Permission[] }[];
 }
 
-/** Makes the report of a state. @param storedBytesOf see `AuthView` */
+/** Lists users and roles for an operator, without secrets.
+ * @param storedBytesOf returns the bytes that count towards a user's limit; null: no limit */
 export function authReport(
   { tokenKey, users, roles, limits: all }: AuthState,
   storedBytesOf?: AuthView['storedBytesOf'],
@@ -164,26 +173,28 @@ export type Access = { readonly access: 'read' | 'write' } & (
   | { readonly lease: LeaseId | 'all' }
 );
 
-/** What a request needs: the role root, or a login and each access of a list. */
+/** The authorization that a request needs: the role root, or a login plus every access in a
+ * list. */
 export type Need = 'root' | readonly Access[];
 
-/** The read-only part of users and roles. */
+/** Read-only access to users and roles, with the check of permissions. */
 export interface AuthView {
   readonly state: AuthState;
-  /** See `Limits`; null: the user has no such limit. */
+  /** Returns the bytes that count towards a user's `Limits.storedBytes`; null: the user has no such
+   * limit. */
   readonly storedBytesOf: (name: string) => number | null;
   /** Why a caller may not do something: UNAUTHENTICATED, LOGIN_EXPIRED or PERMISSION_DENIED. Null:
    * the caller may, or authentication is off. */
   denial(caller: Caller, need: Need): ErrorInfo | null;
 }
 
-/** The name of a user or a role. */
+/** The byte format of the name of a user or a role. */
 export const authName = text(authNameBytesMax, 'name');
 
-/** See `User.hash`. */
+/** The byte format of a bcrypt password hash. */
 export const passwordHash = text(60, 'password hash');
 
-/** See `AuthState.tokenKey`. */
+/** The byte format of the secret key that signs login tokens. */
 export const tokenKey = bytes(64, 'token key');
 
 /** The format of a caller. */
@@ -212,7 +223,7 @@ const someLimits = record<Partial<Limits>>({
 });
 
 const changes = {
-  /** No effect if it is on already. */
+  /** Turns authentication on. No effect if authentication is on already. */
   enable: { code: 1, body: record({ tokenKey }) },
   disable: { code: 2, body: record({}) },
   addUser: { code: 3, body: record({ user: authName, hash: optional(passwordHash) }) },
@@ -224,7 +235,7 @@ const changes = {
   deleteRole: { code: 9, body: record({ role: authName }) },
   grantPermission: { code: 10, body: record({ role: authName, permission }) },
   revokePermission: { code: 11, body: record({ role: authName, range: record<NameRange>(range) }) },
-  /** The other limits stay as they are. */
+  /** Sets some limits of a user. Limits that are not given stay as they are. */
   setLimits: { code: 12, body: record({ user: authName, limits: someLimits }) },
 };
 
@@ -244,7 +255,8 @@ const adding: readonly AuthChange['kind'][] = [
 export const authCommands = {
   changeAuth: {
     code: 50,
-    // An operator must be able to lock out the user who has filled the disk.
+    // Changes that add nothing count as `frees`, so that they are accepted when the disk is full.
+    // Otherwise an operator could not lock out the user who has filled the disk.
     weight: ({ change }: { change: AuthChange }) =>
       adding.includes(change.kind) ? 'adds' : 'frees',
     body: record({ tag: sessionTag, change }),
@@ -254,7 +266,8 @@ export const authCommands = {
 /** Changes users or roles. Reply: `authChanged`. */
 export type ChangeAuth = UnionOf<'op', typeof authCommands>;
 
-/** Why a change was not made, in one line for an operator. The order is part of the format. */
+/** The reasons for which a change of users or roles can fail, each with a message for the operator.
+ * The order is part of the stored format. */
 export const authErrorMessages = {
   noRootUser: 'there is no user root: add it first',
   noRootRole: 'the user root does not have the role root: grant it first',
@@ -270,7 +283,7 @@ export const authErrorMessages = {
   permissionNotGranted: 'the role has no permission for exactly these names',
 };
 
-/** One of the names of `authErrorMessages`. */
+/** The reason why a change of users or roles has failed: a key of `authErrorMessages`. */
 export type AuthError = keyof typeof authErrorMessages;
 
 const authError = word(Object.keys(authErrorMessages) as AuthError[]);
@@ -280,11 +293,11 @@ export const authReplies = {
   authChanged: { code: 50, body: record({ ...logPosition, error: optional(authError) }) },
 };
 
-/** One of `authReplies`. */
+/** The reply to a change of users or roles. */
 export type AuthReply = UnionOf<'kind', typeof authReplies>;
 
-/** What a request is mainly about: the first keys, stream or znodes that it writes, or else that it
- * reads. */
+/** Returns what a request is mainly about, given the permissions that it needs: the first range of
+ * keys, streams or znodes that the request writes, or else the first range that it reads. */
 export function mainRangeOf(need: Need): NameRange | undefined {
   let read: NameRange | undefined;
   for (const one of need === 'root' ? [] : need) {
@@ -296,32 +309,32 @@ export function mainRangeOf(need: Need): NameRange | undefined {
   return read;
 }
 
-/** The need to read a range. */
+/** The access that a request needs in order to read a range of names. */
 export function toRead(range: NameRange): Access {
   return { access: 'read', range };
 }
 
-/** The need to write a range. */
+/** The access that a request needs in order to write a range of names. */
 export function toWrite(range: NameRange): Access {
   return { access: 'write', range };
 }
 
-/** The range of one name. */
+/** The range that contains only the given name, in a namespace such as `streams`. */
 export function named(space: Exclude<Space, 'actions'>, name: string): NameRange {
   return { space, key: utf8Bytes(name), end: null };
 }
 
-/** The range of one action. */
+/** The permission range that stands for one operator's action, such as `members`. */
 export function action(name: (typeof actions)[number]): NameRange {
   return { space: 'actions', key: utf8Bytes(name), end: null };
 }
 
-/** The need to renew or revoke a lease, or to attach a key to it. */
+/** The access that a request needs to renew or revoke a lease, or to attach a key to the lease. */
 export function toUseLease(lease: LeaseId): Access {
   return { access: 'write', lease };
 }
 
-/** The need to add or remove members, or to move the leadership. */
+/** The permissions that a request needs to add or remove members, or to transfer the leadership. */
 export function toChangeMembers(): Need {
   return [toWrite(action('members'))];
 }

@@ -1,7 +1,7 @@
 /**
- * Builds commands that the client library and the front ends both need: writes with a fence, a
- * condition or an idempotency key, ranges that take several answers, and the permissions that all
- * these need. So they mean the same in every protocol.
+ * Builds commands that the client library and the servers' protocol handlers both need: writes with
+ * a fence, a condition or an idempotency key, ranges that take several answers, and the permissions
+ * that all these need. So these commands mean the same in every protocol.
  */
 
 import type {
@@ -53,9 +53,11 @@ export type UntaggedCommand = Tagged extends infer Each
 /** Placeholder for the tag that a command gets when it is sent. */
 const placeholder: SessionTag = { session: 0, sequence: 0, acknowledgedBelow: 0 };
 
-/** Adds the session tag. @param tag @default a placeholder */
+/** Adds to a command its session tag: the client session and the sequence number.
+ * @param tag @default a placeholder, to be replaced when the command is sent */
 export function withTag(command: UntaggedCommand, tag = placeholder): Tagged {
-  // With the tag last, this takes ten times as long: longer than the encoding of a put.
+  // The tag must come first. With the tag after the spread, V8 takes ten times as long to build the
+  // object: longer than the encoding of a put.
   return { tag, ...command };
 }
 
@@ -66,9 +68,9 @@ interface Once {
 }
 
 /**
- * Applies the idempotency key of a write, if it has one.
- * @param call the kind of write, and `target` its stream or key. An idempotency key only counts
- *   among writes with the same ones, so the stored reply always fits the call.
+ * Wraps a write in a `writeOnce` command if the options have an idempotency key.
+ * @param call the kind of write, and `target` its stream or key. An idempotency key only matches
+ * among writes with equal `call` and `target`, so the stored reply always fits the call.
  */
 export function once(
   write: WriteOp,
@@ -82,7 +84,8 @@ export function once(
   return { op: 'writeOnce', key: joinBytes([head, tail]), ttlMillis, write };
 }
 
-/** The write, done only if the key has the expected mod revision; undefined: always. */
+/** Wraps a write in a transaction that executes it only if the key has the `expected` mod revision.
+ * Without `expected`, returns the write unchanged. */
 export function conditional(
   op: PutOp | DeleteRangeOp,
   expected: number | null | undefined,
@@ -99,7 +102,8 @@ export function conditional(
   return { op: 'txn', compares: [compare], success: [op], failure: [actual] };
 }
 
-/** The operation, done only while the fence is held; undefined: always. */
+/** Wraps a write in a transaction that executes it only while the lock key in `fence` still exists
+ * as it was created. Without `fence`, returns the write unchanged. */
 export function fenced<Op extends WriteOp>(op: Op, fence: Claim | undefined): Op | TxnOp {
   if (fence === undefined) return op;
   const { key, createRevision: number } = fence;
@@ -107,14 +111,14 @@ export function fenced<Op extends WriteOp>(op: Op, fence: Claim | undefined): Op
   return { op: 'txn', compares: [compare], success: [op], failure: [] };
 }
 
-/** The error of a write whose fence does not hold. */
+/** The error for a write that was refused because the writer has lost its lock or leadership. */
 export function fenceLost(): QuorateError {
   const message = 'the lock or leadership that protects this write is lost: nothing was written';
   return new QuorateError('FENCED', message);
 }
 
-/** The result of a write, with or without conditions; an error if one of them did not hold; null
- * for a reply of another kind. */
+/** Extracts the result of a write from its reply, also if `conditional` or `fenced` has wrapped the
+ * write. Returns an error if a condition did not hold, and null for a reply of another kind. */
 export function resultOf<Result extends PutResult | AddResult | DeleteRangeResult>(
   reply: Reply | KeyResult,
   kind: Result['kind'],
@@ -122,7 +126,8 @@ export function resultOf<Result extends PutResult | AddResult | DeleteRangeResul
   if (reply.kind === kind) return reply as Result;
   if (reply.kind !== 'txn') return null;
   const [first] = reply.results;
-  // Only a fence that does not hold has an empty result.
+  // Only the failure branch of `fenced` is empty, so a failed transaction without results means
+  // that the lock was lost.
   if (first === undefined) return reply.succeeded ? null : fenceLost();
   if (first.kind !== 'range') return resultOf(first, kind);
   if (reply.succeeded) return null;
@@ -131,7 +136,7 @@ export function resultOf<Result extends PutResult | AddResult | DeleteRangeResul
   return new QuorateError('CONFLICT', `${stands}: the condition does not hold`, { expected });
 }
 
-/** Reads all current keys of a range, ascending. */
+/** Builds the operation that reads all current keys of a range, in ascending order. */
 export function wholeRange({ key, end }: KeyRange): RangeOp {
   return {
     op: 'range',
@@ -151,7 +156,7 @@ export function wholeRange({ key, end }: KeyRange): RangeOp {
 }
 
 /**
- * The request for the rest of a range, after an answer that did not hold all of it.
+ * Builds the request for the next page of a range, after an answer that had only the keys `found`.
  * @returns null if nothing is left.
  */
 export function restOf(op: RangeOp, found: readonly KeyValue[]): RangeOp | null {
@@ -174,8 +179,8 @@ export function keyAfter(key: Uint8Array): Uint8Array | null {
   return next.length === 0 ? null : next;
 }
 
-/** The first key after all that begin with `prefix`. Empty (to the end) if there is none: for the
- * empty prefix, and for one of 0xff bytes only. */
+/** The first key after all keys that begin with `prefix`. The result is empty, which means "no
+ * upper end", for an empty prefix and for a prefix of only 0xff bytes. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let at = prefix.length - 1; at >= 0; at--) {
     const byte = prefix[at] as number;
@@ -194,18 +199,19 @@ export function prefixed(space: Space, prefix: string): NameRange {
   return { space, key, end: prefixEnd(key) };
 }
 
-/** The need to be a consumer of a group, or to pause, resume or delete it. */
+/** The access that a request needs to consume from a group, or to pause, resume or delete it. */
 export function toConsume({ stream, group }: GroupName): readonly Access[] {
   return [toRead(named('streams', stream)), toWrite(named('groups', group))];
 }
 
-/** What a command or a read needs, whichever branches it takes. What is not listed needs root. */
+/** The permissions that a command or a read needs, for all branches of a transaction. Commands
+ * without a rule here need the role root. */
 export function needOf(op: Command | UntaggedCommand | KeyOp): Need {
   const all: Access[] = [];
   return addAccess(op, all) ? all : 'root';
 }
 
-/** @returns false: the operation needs root */
+/** Adds to `all` the access that an operation needs. @returns false if the operation needs root */
 function addAccess(op: Command | UntaggedCommand | KeyOp, all: Access[]): boolean {
   switch (op.op) {
     case 'range':
@@ -238,7 +244,8 @@ function addAccess(op: Command | UntaggedCommand | KeyOp, all: Access[]): boolea
   }
 }
 
-/** @returns null: the operation needs root */
+/** The access needed by the operations that `addAccess` does not handle itself; null: the operation
+ * needs root. */
 function otherAccess(op: Command | UntaggedCommand | KeyOp): readonly Access[] | null {
   switch (op.op) {
     case 'grantLease':
@@ -257,7 +264,8 @@ function otherAccess(op: Command | UntaggedCommand | KeyOp): readonly Access[] |
       return [
         ...toConsume(op),
         ...(op.trims ? [toWrite(named('streams', op.stream))] : []),
-        // The owner of a lease could not renew it if it held the records of another user.
+        // Receiving records needs permission for the lease. Otherwise a user could attach records
+        // to another user's lease, whose owner could then no longer renew it.
         ...(op.limit > 0 ? [toUseLease(op.lease)] : []),
       ];
     case 'acknowledge':
@@ -276,5 +284,6 @@ function otherAccess(op: Command | UntaggedCommand | KeyOp): readonly Access[] |
   }
 }
 
-/** A linearizable read of this is only a barrier. */
+/** An empty transaction. A linearizable read with it returns no data, and only waits until the
+ * server has applied all committed entries. */
 export const noKeys = { op: 'txn', compares: [], success: [], failure: [] } as const;

@@ -1,6 +1,6 @@
 /**
  * The order of keys: they are compared byte by byte, and a prefix comes before longer keys. Unlike
- * the order of strings, it is the same on every server and in every language.
+ * the order of strings, this order is the same on every server and in every language.
  */
 
 /** Below 0 when `a` comes before `b`, 0 when they are equal, above 0 when it comes after. */
@@ -13,7 +13,7 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** The order of a sorted tree whose keys are all strings, or all numbers. */
+/** A comparator for sorted trees whose keys are all strings, or all numbers. */
 export function ascending<Key extends string | number | bigint>(a: Key, b: Key): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;

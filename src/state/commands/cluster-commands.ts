@@ -20,89 +20,97 @@ import { commandBytesMax } from '../../base/limits.js';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 import { sessionCaller } from './auth-commands.js';
 
-/** The commands about sessions. `frees`, because a client needs a session to free space. The number
- * of sessions is limited. */
+/** The commands that open and close client sessions. They count as `frees`, so they are accepted
+ * when space has run out: a client needs a session to delete data. The number of sessions is
+ * limited. */
 export const sessionCommands = {
-  /** Opens a session. Reply: `session`. Untagged: a repeat opens another, unused session. */
+  /** Opens a session. Reply: `session`. The command itself belongs to no session, so a repeat opens
+   * a second session, which stays unused. */
   registerSession: { code: 1, weight: 'frees', body: record({}) },
-  /** Opens a session whose commands need the permissions of a caller when they are applied. Those
-   * of other sessions need none. Reply: `session`. */
+  /** Opens a session for a user, whose permissions are checked when the session's commands are
+   * applied. Commands of sessions from `registerSession` are not checked. Reply: `session`. */
   registerCaller: { code: 51, weight: 'frees', body: record({ caller: sessionCaller }) },
   /** Closes a session and deletes its stored replies. */
   closeSession: { code: 2, weight: 'frees', body: record({ session: u64 }) },
 } satisfies CommandTable;
 
-/** One of `sessionCommands`. */
+/** A command that opens or closes a client session. */
 export type SessionCommand = UnionOf<'op', typeof sessionCommands>;
 
-/** One setting of the operator's policy, such as `voters` = `5`. `membership` interprets it. */
+/** One setting of the operator's policy, such as `voters` = `5`. Most settings are interpreted by
+ * cluster/membership. */
 export interface PolicySetting {
   readonly name: string;
-  /** Empty in a command: removes the setting, so its default applies again. */
+  /** The setting's value. An empty value in a command removes the setting, so its default
+   * applies. */
   readonly value: string;
 }
 
-/** A list of settings. The machine's own limits are lower. */
+/** The byte format of a list of policy settings. The state machine enforces lower limits than
+ * this. */
 export function policySettings(count: Format<number>, bytesMax: number) {
   const setting = { name: text(bytesMax, 'name'), value: text(bytesMax, 'value') };
   return list(count, record<PolicySetting>(setting), 0xffff, 'words');
 }
 
-/** The command about the policy. */
+/** The command that changes the operator's policy: the cluster-wide settings. */
 export const policyCommands = {
-  /** Changes settings; others keep their values. It needs no session, because a repeat has no
-   * further effect. */
+  /** Changes the given settings; others keep their values. The command needs no session, because a
+   * repeat has no further effect. */
   setPolicy: {
     code: 6,
     weight: 'keeps',
     body: record({
-      /** Index at which the policy must have been set last (0: never), else CONFLICT; null: any. */
+      /** The log index at which the policy must have been changed last (0: never), or the command
+       * fails with CONFLICT; null: no check. */
       expectedIndex: optional(u64),
       words: policySettings(u32, commandBytesMax),
     }),
   },
 } satisfies CommandTable;
 
-/** One of `policyCommands`. */
+/** The command that changes settings of the operator's policy. */
 export type SetPolicy = UnionOf<'op', typeof policyCommands>;
 
-/** The commands about the machine itself. Only the leader proposes them. */
+/** The commands about the state machine itself. Only the leader proposes them. */
 export const versionCommands = {
-  /** Activates a version of the machine (versions.ts), once every member supports it. Reply:
-   * `versionRaised`. */
+  /** Activates a version of the state machine (versions.ts), once every member supports that
+   * version. Reply: `versionRaised`. */
   raiseVersion: { code: 64, weight: 'keeps', body: record({ version: u64 }) },
-  /** Makes every member hash its state at this entry (replica/health/state-check). It changes
-   * nothing. Reply: `stateChecked`. */
+  /** Makes every member hash its state at this entry (replica/health/state-check). The command
+   * changes nothing. Reply: `stateChecked`. */
   checkState: { code: 65, weight: 'keeps', body: record({}) },
 } satisfies CommandTable;
 
-/** One of `versionCommands`. */
+/** A command that raises the state machine version, or makes the members compare their states. */
 export type VersionCommand = UnionOf<'op', typeof versionCommands>;
 
-/** The command about the life of the cluster. Only its single server proposes it. */
+/** The command that gives up an unused cluster. Only the cluster's single server proposes it. */
 export const lifecycleCommands = {
-  /** Gives up a cluster that was never used: from here on it rejects writes (cluster/lifecycle.ts).
-   * CONFLICT if it was used. Reply: `givenUp`. */
+  /** Gives up a cluster that was never used: from here on the cluster rejects writes
+   * (cluster/lifecycle.ts). CONFLICT if the cluster was used. Reply: `givenUp`. */
   giveUp: { code: 66, weight: 'frees', body: record({}) },
 } satisfies CommandTable;
 
-/** One of `lifecycleCommands`. */
+/** The command that gives up an unused cluster, so that its server can join another cluster. */
 export type GiveUp = UnionOf<'op', typeof lifecycleCommands>;
 
-/** Ids have 64 bits without a sign, as in etcd. */
+/** The byte format of a member id in etcd's API: an unsigned 64-bit integer. */
 const id: Format<bigint> = {
   write: (writer, value) => writer.i64(BigInt.asIntN(64, value)),
   read: (reader) => BigInt.asUintN(64, BigInt(reader.i64())),
 };
 
-/** `NOSPACE` rejects new leases and writes of keys. `CORRUPT` also rejects deletions, compactions
- * and revocations. `member` is any number; it is only shown. */
+/** The fields of an etcd alarm. `NOSPACE` rejects new leases and writes of keys. `CORRUPT` also
+ * rejects deletions, compactions and revocations. `member` may be any number, and is only
+ * displayed. */
 export const alarm = { type: word(['NOSPACE', 'CORRUPT'] as const), member: id };
 
-/** The values of `alarm`. */
+/** An etcd alarm: its type, and the member for which it was raised. */
 export type Alarm = Pick<SetAlarm, keyof typeof alarm>;
 
-/** The command about alarms. `frees`, because an alarm may reject the commands that free space. */
+/** The command about etcd's alarms. It counts as `frees`, so it is accepted when space has run out:
+ * the alarm that it clears may be blocking the commands that free space. */
 export const alarmCommands = {
   /** Raises or clears an alarm. TOO_LARGE if too many are raised. */
   setAlarm: {
@@ -112,10 +120,11 @@ export const alarmCommands = {
   },
 } satisfies CommandTable;
 
-/** One of `alarmCommands`. */
+/** The command that raises or clears an etcd alarm. */
 export type SetAlarm = UnionOf<'op', typeof alarmCommands>;
 
-/** Most listings, most URLs of each kind in one, and the longest URL in bytes. */
+/** Limits for etcd's member list: the most members, the most peer URLs and client URLs of one
+ * member, and the longest URL in bytes. */
 export const listingLimits = { listings: 256, urls: 16, urlBytes: 300 } as const;
 
 const url = text(listingLimits.urlBytes, 'URL');
@@ -123,48 +132,53 @@ const urls = list(u16, url, listingLimits.urls, 'URLs');
 
 const listing = record({
   id,
-  /** Empty: the member was announced, and has not joined yet. */
+  /** The peer id of the member's server. Empty: the member was added through etcd's API, and its
+   * server has not joined yet. */
   peerId: url,
-  /** Empty: the member's addresses are shown. */
+  /** The peer URLs to show. Empty: the member's actual addresses are shown. */
   peerUrls: urls,
   clientUrls: urls,
-  /** It was announced as a learner, and nobody has promoted it. */
+  /** True if the member was added as a learner through etcd's API, and has not been promoted
+   * there. */
   isLearner: flag,
 });
 
-/** How a member is shown to etcd's clients. It has no effect on the membership. */
+/** The id and URLs under which etcd's clients see a member. They do not affect Raft's
+ * membership. */
 export type Listing = ValueOf<typeof listing>;
 
-/** All listings, and the entry that set them; 0: none has. */
+/** The fields of etcd's member list: the index of the log entry that set the list (0: never set),
+ * and the id and URLs of each member. */
 export const listings = {
   index: u64,
   listings: list(u16, listing, listingLimits.listings, 'members'),
 };
 
-/** The values of `listings`. */
+/** The member list as etcd's clients see it, with the index of the log entry that set the list. */
 export type Listings = Pick<SetListings, keyof typeof listings>;
 
-/** The command about listings. */
+/** The command that sets the member list that etcd's clients see. */
 export const listingCommands = {
-  /** Replaces all listings. CONFLICT unless `index` is that of the present ones. */
+  /** Replaces the whole list. CONFLICT unless `index` is the log index of the present list. */
   setListings: { code: 41, weight: 'keeps', body: record({ tag: sessionTag, ...listings }) },
 } satisfies CommandTable;
 
-/** One of `listingCommands`. */
+/** The command that replaces the member list that etcd's clients see. */
 export type SetListings = UnionOf<'op', typeof listingCommands>;
 
-/** The replies to all these commands. */
+/** The formats of the replies to commands about sessions, policy, alarms, member lists and
+ * versions. */
 export const clusterReplies = {
   session: { code: 1, body: record({ ...logPosition, session: u64 }) },
   closed: { code: 2, body: record(logPosition) },
   policySet: { code: 7, body: record(logPosition) },
   alarmSet: { code: 40, body: record({ ...logPosition, wasRaised: flag }) },
   listingsSet: { code: 41, body: record(logPosition) },
-  /** `version`: the active one. */
+  /** The reply to `raiseVersion`, with the state machine version that is active afterwards. */
   versionRaised: { code: 64, body: record({ ...logPosition, version: u64 }) },
   stateChecked: { code: 65, body: record(logPosition) },
   givenUp: { code: 66, body: record(logPosition) },
 };
 
-/** One of `clusterReplies`. */
+/** A reply to a command about sessions, policy, alarms, member lists or versions. */
 export type ClusterReply = UnionOf<'kind', typeof clusterReplies>;

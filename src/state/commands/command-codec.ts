@@ -1,7 +1,8 @@
 /**
  * Encodes machine commands as they are in log entries: op u8 · version u8 · body. The tables of the
- * machine's kinds of state describe the bodies (state/formats.ts). Byte fields are views. Only
- * WireError is thrown. The machine checks the contents of a command (names, sizes of keys).
+ * machine's kinds of state describe the bodies (state/formats.ts). The byte fields of a decoded
+ * command share memory with the input. Only WireError is thrown. The machine checks the contents of
+ * a command (names, sizes of keys).
  */
 
 import { assert } from '../../base/assert.js';
@@ -17,23 +18,24 @@ import type { AuthChange } from './auth-commands.js';
 import { type Command, operationsOf } from './commands.js';
 import type { KeyOp, TxnOp } from './key-commands.js';
 
-/** The version of the layout. */
+/** The version of the byte layout of commands. It is the second byte of every encoded command. */
 const commandVersion = 1;
 
-/** Bytes of op and version. */
+/** The length of an encoded command's header: one byte for the op, one for the layout version. */
 const headBytes = 2;
 
 const writer = new ByteWriter();
 const readBody = bodyReader<Command>('op', commandFormats, 'a command');
 
 /**
- * Writes a command. The bytes never change, and share a slab with their neighbours.
- * @throws WireError when it takes more than `commandBytesMax`, holds more than `batchRecordsMax`
- * records, or a number is no safe integer.
+ * Encodes a command. The returned bytes never change, and share a buffer with other commands.
+ * @throws WireError when the command takes more than `commandBytesMax`, holds more than
+ * `batchRecordsMax` records, or a number is no safe integer.
  */
 export function encodeCommand(command: Command): Uint8Array {
   const { code, body } = commandFormats[command.op];
-  // A command that failed half-way may have left its bytes.
+  // The writer is shared. An earlier call that threw half-way may have left bytes in it, which
+  // would end up in front of this command.
   writer.discard();
   writer.u8(code);
   writer.u8(commandVersion);
@@ -58,7 +60,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
   return command;
 }
 
-/** Like `decodeCommand`, but it returns the error. */
+/** Like `decodeCommand`, but returns a WireError instead of throwing it. */
 export function tryDecodeCommand(bytes: Uint8Array): Command | WireError {
   try {
     return decodeCommand(bytes);
@@ -68,8 +70,8 @@ export function tryDecodeCommand(bytes: Uint8Array): Command | WireError {
   }
 }
 
-/** The change of users or roles in an encoded command; null: it is another command, or one that
- * this version cannot read, and so never applies. */
+/** Returns the change of users or roles in an encoded command. Null: the bytes are another command,
+ * or a command that this version cannot decode and therefore never applies. */
 export function authChangeIn(bytes: Uint8Array): AuthChange | null {
   if (bytes[0] !== commandFormats.changeAuth.code) return null;
   const command = tryDecodeCommand(bytes);
@@ -82,7 +84,8 @@ export interface RecordContent {
   readonly key: string | undefined;
 }
 
-/** Returns record `offset` (from 0) of a stream; null: `onlyRecords` has removed it. */
+/** Returns record number `offset` (from 0) among those that one command appends to `stream`; null:
+ * the record was removed from the command by `onlyRecords`. */
 export type RecordsOfCommand = (stream: string, offset: number) => RecordContent | null;
 
 /** Finds the records in an encoded command. @throws WireError as `decodeCommand` does. */
@@ -94,7 +97,8 @@ export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
     return (_, offset) => (records[offset] === undefined ? null : { data: records[offset], key });
   }
   const byStream = new Map<string, RecordContent[]>();
-  // All appends to one stream are in one branch, so all of them were executed.
+  // The entry does not say which branch was executed. But all appends to one stream must be in one
+  // branch, so if a stream has records from this entry, all its appends were executed.
   for (const op of operationsOf(write)) {
     if (op.op !== 'append') continue;
     const records = byStream.get(op.stream) ?? [];
@@ -105,9 +109,9 @@ export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
 }
 
 /**
- * Reduces a transaction to its appends to these streams. `recordsIn` finds their records as before,
- * but the result must never be applied.
- * @returns `bytes` itself if it is another command, or if nothing is saved.
+ * Shrinks an encoded transaction to its appends to the given streams, to save space in the log.
+ * `recordsIn` finds these records as before, but the result must never be applied.
+ * @returns `bytes` itself if the command is no transaction, or if no space would be saved.
  * @throws WireError as `decodeCommand` does.
  */
 export function onlyRecords(bytes: Uint8Array, streams: readonly string[]): Uint8Array {
@@ -120,7 +124,8 @@ export function onlyRecords(bytes: Uint8Array, streams: readonly string[]): Uint
   return reduced.length < bytes.length ? reduced : bytes;
 }
 
-/** The nesting stays, because one list of all appends might be longer than a list may be. */
+/** Strips a transaction of everything but its appends to `streams`. The nesting stays, because a
+ * flat list of all appends might exceed the format's limit for a list. */
 function onlyAppends({ success, failure }: TxnOp, streams: ReadonlySet<string>): TxnOp {
   const kept = (op: KeyOp): readonly KeyOp[] => {
     if (op.op === 'txn') return [onlyAppends(op, streams)];
@@ -134,7 +139,8 @@ function onlyAppends({ success, failure }: TxnOp, streams: ReadonlySet<string>):
   };
 }
 
-/** Replaces the tag in the bytes of a command that has one. */
+/** Overwrites the session tag of an encoded command in place. The command must already have a
+ * tag. */
 export function retag(command: Uint8Array, tag: SessionTag): void {
   assert(command[headBytes] === 1, 'only a command with a tag can have another');
   command.set(encode(sessionTag, tag), headBytes);

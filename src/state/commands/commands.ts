@@ -1,6 +1,7 @@
 /**
- * The commands of the replicated machine and their replies, as plain data. `wire` encodes them,
- * clients send them, and front ends translate to them. Payload bytes are not interpreted here.
+ * The commands of the replicated state machine and their replies, as plain data. Clients send these
+ * commands, the handlers of each protocol translate requests to them, and command-codec.ts encodes
+ * them. Payload bytes are not interpreted here.
  */
 
 import type {
@@ -36,30 +37,32 @@ export interface Append extends AppendOp {
   readonly tag: SessionTag | null;
 }
 
-/** Applies a write unless one with the same idempotency key was applied before. The reply is that
- * of the first write. */
+/** Applies a write unless a write with the same idempotency key was applied before. The reply is
+ * that of the first write. */
 export interface WriteOnce {
   readonly op: 'writeOnce';
   readonly tag: SessionTag | null;
-  /** At most `idempotencyKeyBytesMax` (base/limits). */
+  /** The idempotency key: at most `idempotencyKeyBytesMax` bytes (base/limits). */
   readonly key: Uint8Array;
-  /** How long the key is kept at least. */
+  /** How long the idempotency key is remembered at least. */
   readonly ttlMillis: number;
   readonly write: WriteOp;
 }
 
 /** Changes of a stream other than appends. */
 export type StreamChange =
-  /** Closes the newest view for ever; no effect if it is closed already. `view`: CONFLICT unless
-   * that is the newest view; null: no check. Creates the stream, empty, if it does not exist. */
+  /** Closes the stream's newest view (range of records) for ever; no effect if it is closed
+   * already. If `view` is not null, CONFLICT unless `view` is the newest. Creates a missing stream,
+   * empty. */
   | { readonly kind: 'seal'; readonly view: number | null }
-  /** Opens view `after` + 1. CONFLICT unless `after` is the newest view and sealed. NOT_FOUND if
-   * the stream does not exist. */
+  /** Opens view number `after` + 1, so that the stream accepts records again. CONFLICT unless
+   * `after` is the newest view and sealed. NOT_FOUND if the stream does not exist. */
   | { readonly kind: 'openView'; readonly after: number }
-  /** Deletes the records below `beforeSeq`, for ever; above the end it deletes all. NOT_FOUND if
-   * the stream does not exist. */
+  /** Deletes the records below `beforeSeq`, for ever; a `beforeSeq` beyond the end deletes all
+   * records. NOT_FOUND if the stream does not exist. */
   | { readonly kind: 'trim'; readonly beforeSeq: number }
-  /** Sets the retention; limits are at least 1. Creates the stream if it does not exist. */
+  /** Sets how many records, bytes or milliseconds the stream retains; each limit is at least 1.
+   * Creates the stream if it does not exist. */
   | ({ readonly kind: 'setRetention' } & Retention);
 
 /** Deletes a stream with its records, groups, delays, views, fence and retention. Reply:
@@ -70,7 +73,7 @@ export interface DeleteStream extends SameStream {
   readonly stream: string;
 }
 
-/** Changes a stream. Reply: `streamChanged`. */
+/** Seals or trims a stream, opens its next view, or sets its retention. Reply: `streamChanged`. */
 export interface ChangeStream extends SameStream {
   readonly op: 'changeStream';
   readonly tag: SessionTag | null;
@@ -109,7 +112,8 @@ export interface ApplyMeta {
   readonly timeMillis: number;
 }
 
-/** The entry that applied the command. A repeat returns that of the first time. */
+/** The position of the log entry that applied a command. The reply to a repeated command has the
+ * position of the first execution. */
 interface Done {
   readonly index: Index;
   readonly term: Term;
@@ -117,11 +121,11 @@ interface Done {
 
 /** Replies to `StreamCommand`. */
 export type StreamReply =
-  /** Sequence numbers of the first and the last record; streams count from 1. */
+  /** The reply to an append: the sequence numbers of its first and last record, counted from 1. */
   | ({ readonly kind: 'appended'; readonly firstSeq: number; readonly lastSeq: number } & Done)
-  /** `state`: the state right after the change. */
+  /** The reply to a change of a stream, with the stream's state right after the change. */
   | ({ readonly kind: 'streamChanged'; readonly state: StreamState } & Done)
-  /** How many kept records and how many groups were deleted with it. */
+  /** The reply to the deletion of a stream: how many records and consumer groups were deleted. */
   | ({ readonly kind: 'streamDeleted'; readonly records: number; readonly groups: number } & Done);
 
 /** The reply to a command that was rejected. */
@@ -132,11 +136,12 @@ export type PutReply = (PutResult & { readonly revision: number } & Done) | Reje
 
 /** Replies to `KeyCommand`. */
 export type KeyReply =
-  /** `revision`: that of this change, or the store's current one if nothing changed. */
+  /** The reply to a write. `revision` is the revision of this change, or the store's current
+   * revision if nothing changed. */
   | ((PutResult | AddResult | DeleteRangeResult | TxnResult) & { readonly revision: number } & Done)
-  /** The reply of each put, in their order. */
+  /** The reply to `PutEach`: one reply for each put, in the order of the puts. */
   | ({ readonly kind: 'putEach'; readonly replies: readonly PutReply[] } & Done)
-  /** `revision`: the oldest one that can still be read. */
+  /** The reply to a compaction. `revision` is the oldest revision that can still be read. */
   | ({ readonly kind: 'compacted'; readonly revision: number } & Done);
 
 /** The reply to a command, or the error if it was rejected. */
@@ -150,7 +155,8 @@ export type Reply =
   | ClusterReply
   | Rejection;
 
-/** The place of a record in the log: it is record number `offset`, from 0, of entry `index`. */
+/** Where the stream record `seq` is in the Raft log: it is the stream's record number `offset`,
+ * from 0, in log entry `index`. */
 export interface RecordPosition {
   readonly seq: number;
   readonly index: Index;

@@ -1,7 +1,8 @@
 /**
  * Commands of consumer groups and their replies. A group is a named reader of one stream. The
  * cluster stores its position and shares the records among its consumers. A consumer is identified
- * by a lease: it holds a delivered record until it acknowledges or releases it, or its lease ends.
+ * by a lease: the consumer holds a delivered record until it acknowledges or releases the record,
+ * or its lease ends.
  * Source: docs/adr/0022.
  */
 
@@ -21,72 +22,81 @@ import {
 import { leasesPerCommandMax } from '../../base/limits.js';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 
-/** The machine's own limit for names is lower. */
+/** The byte format of the name of a stream or group. The state machine enforces a lower limit. */
 const name = text(1024, 'name');
 
-/** The fields of `GroupName`. */
+/** The byte formats of the two names that identify a consumer group. */
 export const groupName = { stream: name, group: name };
 
 const retry = record<RecordRetry>({ seq: u64, delayMillis: u64 });
 
 const ofGroup = record({ tag: sessionTag, ...groupName });
 
-/** The commands about groups. */
+/** The formats of the commands about consumer groups. */
 export const groupCommands = {
   /**
-   * Ends deliveries of a consumer, and then delivers more records to it. Reply: `delivered`.
-   * LEASE_NOT_FOUND; NOT_FOUND if the group does not exist; FENCED if the consumer does not hold a
-   * record that it acknowledges. NOT_FOUND also if a group of this name was deleted while the lease
-   * held records of it. A command without results gets TOO_LARGE or STATE_FULL instead of an empty
-   * reply if a limit keeps records from it.
+   * Acknowledges or releases records that a consumer holds, and then delivers more records to the
+   * consumer. Reply: `delivered`. Errors: LEASE_NOT_FOUND; FENCED if the consumer does not hold a
+   * record that it acknowledges; NOT_FOUND if the group does not exist, or if a group of this name
+   * was deleted while the lease held its records. A command that only asks for records gets
+   * TOO_LARGE or STATE_FULL, instead of an empty reply, if a limit prevents any delivery.
    */
   consume: {
     code: 30,
-    // Not `adds`: consumers must be able to empty a queue when memory is short.
+    // The weight is never `adds`, which is rejected when space is short. Consumers could then not
+    // empty the queue that takes the space.
     weight: ({ limit }: { readonly limit: number }) => (limit === 0 ? 'frees' : 'keeps'),
     body: record({
       tag: sessionTag,
       ...groupName,
       lease: u64,
-      /** Creates the group if it does not exist. It begins at this record, but not before the first
-       * kept one and not after the next new one. Null: the group must exist. */
+      /** Creates the group if it does not exist. The group begins at this sequence number, but not
+       * before the first retained record and not after the next new record. Null: the group must
+       * exist. */
       createAt: optional(u64),
-      /** Records that are done. The group never gets them again. */
+      /** Sequence numbers of the records that the consumer has finished. They are never delivered
+       * again. */
       acknowledged: numbers,
-      /** Records that the consumer has not begun. These deliveries are not counted. */
+      /** Sequence numbers of records that the consumer gives back without having begun them. These
+       * deliveries do not count as attempts. */
       returned: numbers,
       retries: list(u16, retry, leasesPerCommandMax, 'retries'),
-      /** Trims the stream up to the first record that one of its groups has not acknowledged. */
+      /** If true, the stream is trimmed up to the first record that some group has not
+       * acknowledged. */
       trims: flag,
       /** The most records to deliver, and never more than `deliveredAtOnceMax` (base/limits). */
       limit: u64,
-      /** The leader sets it while the quota is reached: see `openAtLimitMax`. @default false */
+      /** Set by the leader while the cluster's storage quota is reached. The group may then have
+       * only `openAtLimitMax` unacknowledged records. @default false */
       isFull: maybe(flag),
     }),
   },
-  /** Deletes a group, but no record. NOT_FOUND if it does not exist. */
+  /** Deletes a consumer group, but none of the stream's records. NOT_FOUND if there is no such
+   * group. */
   deleteGroup: { code: 31, weight: 'frees', body: ofGroup },
-  /** `consume` still takes the results of a paused group, but delivers nothing. Reply of both:
-   * `groupChanged`, also if it was so before. NOT_FOUND if the group does not exist. */
+  /** Pauses a group: `consume` still accepts acknowledgements, but delivers nothing. The reply to
+   * pausing and resuming is `groupChanged`, also if nothing changed. NOT_FOUND without such a
+   * group. */
   pauseGroup: { code: 32, weight: 'keeps', body: ofGroup },
-  // A paused queue cannot be emptied.
+  // Resuming counts as `frees`, so it is accepted when space is short. Otherwise a paused queue
+  // could never be emptied.
   resumeGroup: { code: 34, weight: 'frees', body: ofGroup },
 } satisfies CommandTable;
 
-/** Their replies. */
+/** The formats of the replies to commands about consumer groups. */
 export const groupReplies = {
-  /** `seqs`: the records that the consumer holds now, ascending. A record that was delivered before
-   * comes alone. `deliveries`: how often each of them was delivered, including this time. */
+  /** The reply to `consume`. `seqs`: the newly delivered records, ascending. A redelivered record
+   * always comes alone. `deliveries`: how often each record was delivered, including this time. */
   delivered: { code: 30, body: record({ ...logPosition, seqs: numbers, deliveries: u64 }) },
   groupDeleted: { code: 31, body: record(logPosition) },
   groupChanged: { code: 32, body: record(logPosition) },
 };
 
-/** One of `groupCommands`. */
+/** A command about a consumer group. */
 export type GroupCommand = UnionOf<'op', typeof groupCommands>;
 
-/** The command of a consumer. */
+/** The command by which a consumer acknowledges records and asks for more. */
 export type Consume = Extract<GroupCommand, { readonly op: 'consume' }>;
 
-/** One of `groupReplies`. */
+/** A reply to a command about a consumer group. */
 export type GroupReply = UnionOf<'kind', typeof groupReplies>;

@@ -15,14 +15,14 @@ import { utf8Bytes } from '../../base/text/utf8.js';
 export interface PutOp {
   readonly op: 'put';
   readonly key: Uint8Array;
-  /** `key` is only a prefix: the number of the new revision is added to it (`sequentialKey`). So
-   * the key is new and sorts after all earlier ones. CONFLICT if someone wrote a key with that
-   * number by hand. */
+  /** If set, `key` is only a prefix, to which the number of the new revision is appended
+   * (`sequentialKey`). So the key is new, and sorts after all earlier keys with the prefix.
+   * CONFLICT if someone has already written that key by hand. */
   readonly sequential?: true;
-  /** Null: keep the current value; NOT_FOUND if the key does not exist. */
+  /** The new value. Null: keep the current value; NOT_FOUND if the key does not exist. */
   readonly value: Uint8Array | null;
-  /** 0: no lease. Null: keep the current one; NOT_FOUND if the key does not exist. LEASE_NOT_FOUND
-   * if there is no such lease. */
+  /** The lease to attach the key to; LEASE_NOT_FOUND if there is no such lease. 0: no lease. Null:
+   * keep the key's current lease; NOT_FOUND if the key does not exist. */
   readonly lease: LeaseId | null;
   /** Attaches the key to a new lease of this duration, instead of `lease`. That lease also ends
    * when it has no keys any more. */
@@ -32,19 +32,21 @@ export interface PutOp {
 }
 
 /** Adds to the whole number that a key contains as decimal text; a missing key counts as 0. The key
- * keeps its lease. CONFLICT if it contains something else, TOO_LARGE beyond ±(2⁵³−1). */
+ * keeps its lease. CONFLICT if the value is no such number, TOO_LARGE if the sum is beyond
+ * ±(2⁵³−1). */
 export interface AddOp {
   readonly op: 'add';
   readonly key: Uint8Array;
-  /** May be negative. */
+  /** The number to add. It may be negative. */
   readonly amount: number;
-  /** As in a put, but only if this creates the key. */
+  /** A time to live for the key, as in a put. It applies only if this operation creates the key. */
   readonly ttlMillis?: number;
 }
 
 /**
- * A key that must still be the one created at a revision. The holder of a lock attaches it to a
- * write: once the key is deleted, nothing is written.
+ * Proof that a writer still holds a lock: the lock's key, which must still exist with the given
+ * create revision. The holder attaches the claim to a write. Once the key is deleted, the write
+ * fails.
  */
 export interface Claim {
   readonly key: Uint8Array;
@@ -55,42 +57,45 @@ export interface Claim {
 }
 
 /** Appends records to a stream, all or none, with consecutive sequence numbers. In a transaction,
- * the conditions see the streams as they were before it, and all appends to one stream must be in
- * the same branch. */
+ * the conditions see the streams as they were before the transaction, and all appends to one stream
+ * must be in the same branch. */
 export interface AppendOp {
   readonly op: 'append';
-  /** Name of the stream; `log` is the default one. */
+  /** The name of the stream. The default stream is called `log`. */
   readonly stream: string;
   readonly records: readonly Uint8Array[];
-  /** The key of each of the records. */
+  /** A key that all these records get, by which they can be looked up. @default no key */
   readonly key?: string;
-  /** Consumer groups get the records only after this time. */
+  /** Consumer groups get the records only after this delay. @default no delay */
   readonly delayMillis?: number;
-  /** If one of them does not hold, nothing is appended. */
+  /** Conditions of the append. If any condition does not hold, nothing is appended. */
   readonly conditions?: AppendConditions;
 }
 
-/** Conditions of an append; null: not checked. */
+/** Conditions under which records are appended. A condition that is null is not checked. */
 export interface AppendConditions {
-  /** The expected sequence of the first record. CONFLICT, with the actual one, if it differs. */
+  /** The sequence number that the first record must get. Otherwise the append fails with CONFLICT,
+   * which reports the actual number. */
   readonly expectSeq: number | null;
-  /** The writer's fencing token, from 1 on. FENCED if the stream has seen a greater one. A greater
-   * one than the stream's becomes active with the append. */
+  /** The writer's fencing token, from 1 on. FENCED if the stream has seen a greater token.
+   * Otherwise the append makes this token the stream's current token. */
   readonly fence: number | null;
-  /** The view that the records are meant for, from 1 on. SEALED, with its end if still known, when
-   * it is closed; CONFLICT when it does not exist yet. */
+  /** The number of the view (range of the stream) that the records are meant for, from 1 on. SEALED
+   * if that view is closed, with its end if still known; CONFLICT if the view does not exist
+   * yet. */
   readonly view: number | null;
   /** A key that must still exist as it was created: a lock that the writer holds. Else FENCED. */
   readonly claim?: Claim;
-  /** The last kept record with the key of the append; 0: there is none. CONFLICT, with the actual
-   * one, if it differs. */
+  /** The expected sequence number of the last retained record with this append's key; 0: no such
+   * record. Otherwise the append fails with CONFLICT, which reports the actual number. */
   readonly lastOfKey?: number;
-  /** See `SameStream` (commands.ts). */
+  /** A log index at which the stream existed. NOT_FOUND if the stream was deleted since, even if a
+   * new stream has its name (`SameStream` in base/data.ts). */
   readonly existedAt?: number;
 }
 
-/** Acknowledges a record of a consumer group (group-commands.ts). FENCED unless the lease holds
- * it. */
+/** Acknowledges a record of a consumer group (group-commands.ts). FENCED unless `lease` currently
+ * holds the record. */
 export interface AcknowledgeOp {
   readonly op: 'acknowledge';
   readonly stream: string;
@@ -109,46 +114,51 @@ export interface DeleteRangeOp extends KeyRange {
 /** Reads the keys of a range. */
 export interface RangeOp extends KeyRange {
   readonly op: 'range';
-  /** The revision to read; 0: the current one. COMPACTED if it is older than the last compaction,
-   * FUTURE_REVISION if it is newer than the store. */
+  /** The revision to read; 0: the current revision. COMPACTED if the revision is older than the
+   * last compaction, FUTURE_REVISION if it is newer than the store. */
   readonly revision: number;
   /** Most keys in the result; 0: only limited by `keysAnsweredMax` and the size of a reply. */
   readonly limit: number;
   readonly sortBy: SortTarget;
   readonly descending: boolean;
-  /** Leaves the values empty. */
+  /** If true, the result has the keys with empty values. */
   readonly keysOnly: boolean;
-  /** Returns only `count`. */
+  /** If true, the result has only the number of keys. */
   readonly countOnly: boolean;
-  /** Inclusive bounds of revisions; 0: no bound. They do not affect `count`. */
+  /** Filters keys by their revisions. The bounds are inclusive; 0: no bound. The filters do not
+   * affect the result's `count`. */
   readonly minModRevision: number;
   readonly maxModRevision: number;
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
-  /** It reads a page of a list. The server keeps the revision of the first page for a while, and
-   * answers the next ones even if it is compacted. Transactions ignore this. @default it does
-   * not */
+  /** Marks the read as one page of a longer listing. The server keeps the revision of the first
+   * page readable for a while, so later pages succeed even after a compaction. Transactions ignore
+   * this field. @default the read is no page */
   readonly page?: 'first' | 'next';
-  /** Only for a server's own reads, because it is not encoded. */
+  /** Options for reads that a server makes for itself. They are not encoded, so clients cannot set
+   * them. */
   readonly local?: LocalRange;
 }
 
-/** Reads more than a reply can hold, or the store as a range in a transaction has seen it. The
- * reader holds its revision itself. */
+/** Options for a server's own range reads: to read more than a reply can hold, or to see the store
+ * as an operation in the middle of a transaction saw it. Unless `needsHold` is set, the reader
+ * itself must protect the revision from compaction. */
 export interface LocalRange {
-  /** Replace the limits of a reply. */
+  /** The most keys and bytes in the result, instead of the usual limits of a reply. */
   readonly keysMax: number;
   readonly bytesMax: number;
-  /** So many changes of the revision after `revision` count too. */
+  /** The read also sees this many changes of the revision that follows the requested revision. */
   readonly changes: number;
-  /** The server holds the revision for the next page. @default the reader holds it itself */
+  /** If true, the server protects the revision from compaction until the next page is read.
+   * @default the reader does that itself */
   readonly needsHold?: boolean;
-  /** The reader ignores `count`, which in the past costs a step for each change since. */
+  /** If true, the keys need not be counted. At a past revision, counting costs a step for each
+   * later change. */
   readonly noCount?: boolean;
 }
 
-/** A condition of a transaction: every key of the range must meet it. If the range has no keys,
- * each number counts as 0, and a comparison with a value fails. */
+/** A condition of a transaction: every key of the range must meet the condition. If the range has
+ * no keys, each number counts as 0, and a comparison with a value fails. */
 export interface Compare extends KeyRange {
   readonly relation: '=' | '!=' | '<' | '>';
   readonly target:
@@ -176,31 +186,32 @@ export interface TxnOp {
 /** Operations that a transaction may contain. */
 export type KeyOp = WriteOp | RangeOp | AcknowledgeOp;
 
-/** Operations that have a reply of their own. */
+/** The write operations. Each can also be a command by itself, with a reply of its own. */
 export type WriteOp = PutOp | AddOp | DeleteRangeOp | AppendOp | TxnOp;
 
-/** Compacts: reads below `revision` fail with COMPACTED from now on; reads at it still work.
- * COMPACTED if it is not above the last compaction, FUTURE_REVISION if above the store's. */
+/** Compacts the history of keys: from now on, reads below `revision` fail with COMPACTED. The
+ * command fails with COMPACTED unless `revision` is above the last compaction, and with
+ * FUTURE_REVISION if `revision` is above the store's revision. */
 export interface CompactKeysOp {
   readonly op: 'compactKeys';
   readonly revision: number;
 }
 
-/** Continues far above the revision of another store, and compacts all before; nothing happens if
- * the store is there already. BAD_REQUEST above `revisionSkippedMax` (base/limits). The reply is
- * `compacted`, with the store's revision. */
+/** Makes the store's revision jump far above `revision`, which another store has reached, and
+ * compacts all earlier history. No effect if the store is that far already. BAD_REQUEST above
+ * `revisionSkippedMax` (base/limits). The reply is `compacted`, with the store's revision. */
 export interface SkipRevisionsOp {
   readonly op: 'skipRevisions';
   readonly revision: number;
 }
 
-/** Most puts of a `PutEach`. */
+/** The most puts that one `PutEach` command may carry. */
 export const putsTogetherMax = 128;
 
 /**
- * Puts that only share a log entry. Each has its own revision, and succeeds or fails by itself.
- * None may keep or ask for the previous value, so the work and the reply are small. Reply:
- * `putEach`.
+ * Independent puts that share a log entry. Each put has its own revision, and succeeds or fails by
+ * itself. No put may keep or ask for the previous value, so the work and the reply are small.
+ * Reply: `putEach`.
  */
 export interface PutEach {
   readonly op: 'putEach';
@@ -208,7 +219,7 @@ export interface PutEach {
   readonly puts: readonly PutOp[];
 }
 
-/** Operations that are also commands. */
+/** The operations on keys that are also commands, with their session tag. */
 export type KeyCommand = (
   | PutOp
   | AddOp
@@ -220,7 +231,7 @@ export type KeyCommand = (
   readonly tag: SessionTag | null;
 };
 
-/** Enough for the largest revision. */
+/** The width of the number in a sequential key: enough decimal digits for the largest revision. */
 const sequenceDigits = 16;
 
 /** Returns the key of a sequential put at a revision. The number has a fixed width, so that keys
@@ -235,7 +246,7 @@ export function isReadOnly(op: KeyOp): boolean {
   return op.success.every(isReadOnly) && op.failure.every(isReadOnly);
 }
 
-/** The operations in all branches, in order, without the transactions around them. */
+/** Flattens a transaction: returns the operations of all its branches, at any depth, in order. */
 export function leavesOf(op: KeyOp): readonly Exclude<KeyOp, TxnOp>[] {
   return op.op === 'txn' ? [...op.success, ...op.failure].flatMap(leavesOf) : [op];
 }

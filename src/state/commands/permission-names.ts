@@ -15,18 +15,19 @@ import { compareBytes } from './byte-order.js';
 /** What a permission can be for. */
 export const permissionKinds = ['keys', 'locks', 'elections', ...spaces] as const;
 
-/** One name, or all names with a prefix. */
+/** What a permission covers, as people write it: one name, or all names with a prefix. */
 export interface Names {
   readonly on: (typeof permissionKinds)[number];
-  /** As a prefix, it may be empty. */
+  /** The name or the prefix. Only a prefix may be empty, which covers all names. */
   readonly name: Uint8Array;
   readonly isPrefix: boolean;
 }
 
-/** All names come after the byte 0, and a permission cannot begin with an empty one. */
+/** The start of the range that covers all names: the byte 0, because the range of a permission
+ * cannot begin with an empty key. */
 const firstName = Uint8Array.of(0);
 
-/** The range of a permission for these names. */
+/** Converts a name or a prefix to the range of keys that a permission stores. */
 export function rangeOfNames({ on, name, isPrefix }: Names): NameRange {
   if (on === 'locks' || on === 'elections') {
     const kind = utf8Bytes(on === 'locks' ? 'lock/' : 'election/');
@@ -37,7 +38,8 @@ export function rangeOfNames({ on, name, isPrefix }: Names): NameRange {
   return { key, end: isPrefix ? prefixEnd(name) : null, ...(on !== 'keys' && { space: on }) };
 }
 
-/** The inverse of `rangeOfNames`. Null: the range has another end, as etcdctl can give it. */
+/** Converts the range of a permission back to a name or a prefix. Null: the range is neither, which
+ * is possible with etcdctl. */
 export function namesOfRange({ space, key, end }: NameRange): Names | null {
   const on = space ?? 'keys';
   if (end === null) return { on, name: key, isPrefix: false };
@@ -49,7 +51,8 @@ export function namesOfRange({ space, key, end }: NameRange): Names | null {
   return { on: kind === 'lock' ? 'locks' : 'elections', name: textBytes(rest), isPrefix: !ending };
 }
 
-/** Why a permission for these names would allow nothing, one line; null: it may allow something. */
+/** Returns in one line why a permission for these names could never allow anything; null: it
+ * can. */
 export function validateNames({ on, name, isPrefix }: Names): string | null {
   const text = decodeUtf8(name) ?? '';
   if (name.length === 0) return isPrefix ? null : 'the name is empty: for all names, use a prefix';

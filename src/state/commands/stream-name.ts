@@ -1,6 +1,7 @@
 /**
  * Valid names of streams: text that fits on one line of a terminal and in one path segment of a log
- * message. The machine checks a name when it creates the stream; front ends may check it before.
+ * message. The machine checks a name when it creates the stream; protocol handlers may check the
+ * name earlier.
  */
 
 import { streamNameBytesMax } from '../../base/limits.js';

@@ -6,13 +6,13 @@ import { decode, encode, u64 } from '../../base/encoding/format.js';
 import type { RowReader } from '../../base/store.js';
 import type { Rows } from './rows.js';
 
-/** The number in a row. */
+/** Reads the counter that is stored under `key`; 0 if the row is missing. */
 export function counterAt(rows: RowReader, key: string): number {
   const row = rows.get(key);
   return row === null ? 0 : decode(u64, row);
 }
 
-/** Adds to the number in a row, or subtracts from it. @returns the result */
+/** Adds `amount`, which may be negative, to the counter under `key`. @returns the new value */
 export function addToCounter(rows: Rows, key: string, amount: number): number {
   const sum = counterAt(rows, key) + amount;
   if (sum === 0) rows.delete(key);

@@ -1,9 +1,10 @@
 /**
- * A cache with a limit for its bytes. It has two generations: when the young one is full, the old
- * one is dropped. So a hit costs one lookup, and what was used recently stays.
+ * A cache with a limit for its bytes. It has two generations: when the young generation is full,
+ * the old generation is dropped. So a hit costs one lookup, and what was used recently stays.
  */
 
-/** It holds at most about `bytesMax`, and always the item that was added last. */
+/** A cache of recently used items. It holds at most about `bytesMax` bytes, but always the item
+ * that was added last. */
 export class RecentlyUsed<Key, Item> {
   readonly #generationBytesMax: number;
   #young = new Map<Key, { readonly item: Item; readonly bytes: number }>();
@@ -21,7 +22,7 @@ export class RecentlyUsed<Key, Item> {
     return old && this.add(key, old.item, old.bytes);
   }
 
-  /** Adds or replaces an item, and returns it. @param bytes its memory, with that of the key */
+  /** Adds or replaces an item, and returns the item. @param bytes the memory of item and key */
   add(key: Key, item: Item, bytes: number): Item {
     this.#youngBytes += bytes - (this.#young.get(key)?.bytes ?? 0);
     this.#young.set(key, { item, bytes });

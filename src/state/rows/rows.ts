@@ -1,7 +1,8 @@
 /**
- * The rows of a machine: those in the store, with the changes that are not written there yet. The
- * machine writes to a sorted overlay in memory. Its owner regularly takes the overlay as a batch,
- * and writes it to the store. A read tries the overlay, then the batches, then the store.
+ * The ordered key-value rows in which the state machine keeps its data: the rows in the disk store,
+ * plus the changes that are not written there yet. The machine writes to a sorted overlay in
+ * memory. The replica regularly takes the overlay as a batch, and writes the batch to the store. A
+ * read tries the overlay, then the batches, then the store.
  *
  * Invariant: no read depends on when batches are taken or written.
  */
@@ -19,27 +20,27 @@ import type {
 } from '../../base/store.js';
 import { ascending } from '../commands/byte-order.js';
 
-/** Changed rows by key; null: deleted. */
+/** The new values of changed rows, sorted by key. A null value marks a deleted row. */
 type Changes = InstanceType<typeof sortedBTree.default<string, Uint8Array | null>>;
 
 /** Estimated bytes in V8 of a changed row, without its key and value. */
 const changeCost = 160;
 
-/** `rowsIn` reads one row at first, because many readers want no more. Then it reads more at a
- * time, up to this many rows, or about this many bytes. */
+/** The most rows, and about the most bytes, that `rowsIn` reads ahead in one scan. Its first scan
+ * reads a single row, because many callers want no more. */
 const pageRowsMax = 256;
 const pageBytes = 256 * 1024;
 
-/** The value of a row whose key says everything. */
+/** The empty value, for rows whose key holds all the information. */
 export const noValue = new Uint8Array(0);
 
-/** Changes that the store does not have yet. */
+/** A batch of changed rows that must be written to the disk store. */
 export interface RowBatch {
   readonly changes: RowChanges;
-  /** Their estimated memory. */
+  /** The estimated memory of the changes, in bytes. */
   readonly bytes: number;
-  /** Call it when the store has them. Batches must be written in the order in which they were
-   * taken. */
+  /** Must be called once the store has the changes. Batches must be written in the order in which
+   * they were taken. */
   readonly written: () => void;
 }
 
@@ -48,7 +49,7 @@ const noRows: StoreView = { get: () => null, scan: () => {}, release: () => {} }
 /** A store without rows, for a machine that keeps all its rows in memory. */
 const noStore: ReadableStore = { ...noRows, view: () => noRows };
 
-/** The rows of one machine. */
+/** The ordered key-value rows of a state machine: a disk store, overlaid with unwritten changes. */
 export class Rows implements RowReader {
   readonly #store: ReadableStore;
   #overlay = noChanges();
@@ -58,7 +59,7 @@ export class Rows implements RowReader {
   #batchBytes = 0;
   #reader: RowReader;
 
-  /** @param store @default none: all rows stay in memory */
+  /** @param store the disk store below the changes. @default none: all rows stay in memory */
   constructor(store: ReadableStore = noStore) {
     this.#store = store;
     this.#reader = layered(store, [this.#overlay]);
@@ -74,12 +75,12 @@ export class Rows implements RowReader {
     return this.#overlayBytes + this.#batchBytes;
   }
 
-  /** The number of rows in `overlayBytes`. */
+  /** The number of rows that changed since the last `takeBatch`. */
   get overlayCount(): number {
     return this.#overlay.size;
   }
 
-  /** The number of rows in `unwrittenBytes`. */
+  /** The number of changed rows that the store does not have yet, including those being written. */
   get unwrittenCount(): number {
     return this.#batches.reduce((count, batch) => count + batch.size, this.#overlay.size);
   }
@@ -92,8 +93,8 @@ export class Rows implements RowReader {
     this.#reader.scan(...scan);
   }
 
-  /** Adds or replaces a row. It keeps `value`, which must never change, and should not be a view of
-   * a much larger buffer. */
+  /** Adds or replaces a row. `value` is not copied, so it must never change, and should not be a
+   * view of a much larger buffer. */
   put(key: string, value: Uint8Array): void {
     this.#change(key, value);
   }
@@ -103,7 +104,7 @@ export class Rows implements RowReader {
     this.#change(key, null);
   }
 
-  /** Returns the rows at this moment. Later changes do not affect them. The call is cheap. */
+  /** Returns a read-only view of the rows, which later changes do not affect. The call is cheap. */
   view(): StoreView {
     const stored = this.#store.view();
     const reader = layered(stored, [...this.#batches, this.#overlay.clone()]);
@@ -114,7 +115,8 @@ export class Rows implements RowReader {
     };
   }
 
-  /** Returns the changes since the last call. They stay readable here while they are written. */
+  /** Returns the rows that changed since the last call, as a batch to write to the store. Reads
+   * still see these changes while the batch is being written. */
   takeBatch(): RowBatch {
     const [batch, bytes] = [this.#overlay, this.#overlayBytes];
     this.#batches.push(batch);
@@ -131,14 +133,15 @@ export class Rows implements RowReader {
   }
 
   #change(key: string, value: Uint8Array | null): void {
-    // A replaced value still counts: it may share its buffer with others that are needed.
+    // The bytes of a replaced value are not subtracted: the value may share its buffer with values
+    // that are still needed, so its memory is not freed.
     const isNew = this.#overlay.set(key, value);
     this.#overlayBytes += (isNew ? changeCost + key.length : 0) + (value?.length ?? 0);
   }
 }
 
-/** Yields the rows of a span by ascending key. It reads some rows ahead, and keeps nothing open in
- * between, so the caller may take its time, and may change rows that it has received. */
+/** Yields the rows of a key range in ascending order. The generator reads some rows ahead and keeps
+ * no cursor open, so the caller may take its time, and may change rows that it has received. */
 export function* rowsIn(
   reader: RowReader,
   span: RowSpan,
@@ -159,7 +162,7 @@ export function* rowsIn(
   }
 }
 
-/** The first key of a span, or the last one; null: it has no row. */
+/** The first key in a range of rows, or the last key if `descending`; null: the range is empty. */
 export function firstKeyIn(
   reader: RowReader,
   span: RowSpan,
@@ -177,12 +180,12 @@ function noChanges(): Changes {
   return new sortedBTree.default(undefined, ascending);
 }
 
-/** Reads `bottom` with layers of changes on top of it, the oldest first. */
+/** Returns a reader of `bottom` with layers of changes on top. `layers` has the oldest first. */
 function layered(bottom: RowReader, layers: readonly Changes[]): RowReader {
   return layers.reduce((below: RowReader, changes) => new Layer(below, changes), bottom);
 }
 
-/** Rows with changes on top of them. */
+/** Reads the rows of another reader as if a set of changes had been applied to them. */
 class Layer implements RowReader {
   readonly #below: RowReader;
   readonly #changes: Changes;
@@ -210,7 +213,8 @@ class Layer implements RowReader {
     let change = nextChange();
     if (change === null) return this.#below.scan(span, direction, take, use);
     let isWanted = true;
-    /** Passes the changes that come before a key; null: all. */
+    /** Passes to `take` the changed rows that precede `key` in scan order; null: all remaining
+     * ones. */
     const passChanges = (key: string | null): void => {
       for (; isWanted && change !== null; change = nextChange()) {
         if (key !== null && (isAscending ? change[0] >= key : change[0] <= key)) return;

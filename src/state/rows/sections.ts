@@ -1,7 +1,8 @@
 /**
- * Divides the rows of a table into sections of a few hundred neighbours, and keeps the sums of each
- * in memory: about one byte for each row. So a span is measured by reading only the two sections at
- * its ends. The sections are stored in a table of their own, by their first keys.
+ * Divides the rows of a table into sections of a few hundred adjacent rows, and keeps the sums
+ * (such as count and bytes) of each section in memory: about one byte for each row. So a key range
+ * is measured by reading only the two sections at its ends. The sections are stored in a table of
+ * their own, by their first keys.
  *
  * Invariant: the sections cover all possible keys, without overlaps.
  */
@@ -14,31 +15,34 @@ import { ascending } from '../commands/byte-order.js';
 import { type Rows, rowsIn } from './rows.js';
 import { withPrefix } from './tables.js';
 
-/** Estimated bytes in V8 of a section without its first key. */
+/** Estimated heap bytes of one section (a summary of adjacent rows), without its first key. */
 const sectionCost = 200;
 
-/** How often that key may be in memory. One deletion can change all sections. The next checkpoint
- * then copies each of these keys into the key of a row, and into the batch. */
+/** How many copies of a section's first key may be in memory at once. One deletion can change all
+ * sections. The next checkpoint then copies each first key into a row key, and into the write
+ * batch. */
 export const borderCopies = 3;
 
-/** Neighbouring rows, and what is known about them. */
+/** A section: a key range of adjacent rows, together with a summary of these rows. */
 export type SectionOf<Summary> = Summary & {
   readonly from: ByteText;
-  /** Where the next section begins; null: this is the last. */
+  /** The first key of the next section; null: this section is the last. */
   end: ByteText | null;
 };
 
-/** Describes the sections of a table. */
+/** Describes how the sections (summaries of adjacent rows) of one table are summed and stored. */
 export interface SectionTable<Sum extends string, Summary> {
-  /** The letter of the table in which they are stored. */
+  /** The one-letter key prefix under which the sections themselves are stored. */
   readonly letter: string;
-  /** The numbers of a summary that add up. A split copies the rest of it. */
+  /** The fields of a summary that are sums over its rows. A split divides these fields between the
+   * two sections, and copies all other fields. */
   readonly sums: readonly Sum[];
   readonly empty: Summary;
   readonly format: Format<Summary>;
 }
 
-/** The sections of one table. Whoever changes one must call `changed`. */
+/** The sections of one table: key ranges with sums over their rows. Code that modifies a section
+ * must call `changed`, or the modification is never stored. */
 export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
   readonly #rows: Rows;
   readonly #table: SectionTable<Sum, Summary>;
@@ -46,9 +50,9 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     undefined,
     ascending,
   );
-  /** Sections that differ from their rows. */
+  /** The sections that were modified since `flush` last stored them. */
   readonly #changed = new Set<SectionOf<Summary>>();
-  /** The last one that was found. Writes and scans often stay in one. */
+  /** The section that `of` found last. Successive writes and scans often stay in one section. */
   #last: SectionOf<Summary>;
   #heapBytes = 0;
 
@@ -73,12 +77,12 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     return this.#last;
   }
 
-  /** The section before this one, unless it is the first. */
+  /** The section just before the given section; undefined for the first section. */
   before({ from }: SectionOf<Summary>): SectionOf<Summary> | undefined {
     return this.#byFirstKey.nextLowerPair(from)?.[1];
   }
 
-  /** The sections that overlap a span. None may be split or merged meanwhile. */
+  /** Yields the sections that overlap a key range. No section may be split or merged meanwhile. */
   *within(
     { from, end }: RowSpan,
     direction: 'ascending' | 'descending' = 'ascending',
@@ -95,8 +99,8 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     }
   }
 
-  /** The section in which the running total of `weightOf` passes `offset`, and the rest of that
-   * offset within it. It reads no row. */
+  /** Adds up `weightOf` from the first section on, and returns the section in which the sum passes
+   * `offset`, with the part of `offset` that falls into this section. No row is read. */
   seek(offset: number, weightOf: (section: Summary) => number) {
     let rest = offset;
     for (const section of this.#byFirstKey.values()) {
@@ -110,7 +114,8 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     this.#changed.add(section);
   }
 
-  /** Begins a new section at `border`. @param lower the sums of the rows below it in its section */
+  /** Splits the section that contains `border`, so that a new section begins at `border`.
+   * @param lower the sums over the section's rows below `border` */
   split(border: ByteText, lower: Readonly<Pick<Summary, Sum>>): void {
     const section = this.of(border);
     const upper = { ...section, from: border };
@@ -121,7 +126,7 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     this.#changed.add(section).add(upper);
   }
 
-  /** Makes a section a part of the one before it. */
+  /** Merges the section `upper` into `lower`, which must be the section just before it. */
   merge(lower: SectionOf<Summary>, upper: SectionOf<Summary>): void {
     this.#addTo(lower, upper, 1);
     lower.end = upper.end;
@@ -141,7 +146,7 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
     this.#changed.clear();
   }
 
-  /** Reads the sections from their rows. @returns the sums of all */
+  /** Loads the sections from the store. @returns the sums over all sections */
   load(): Summary {
     const { letter, format, empty } = this.#table;
     const all = { ...empty };
@@ -165,22 +170,23 @@ export class Sections<Sum extends string, Summary extends Record<Sum, number>> {
   }
 }
 
-/** The part of a span that lies in a section. */
+/** The intersection of a key range with the key range of a section. */
 export function overlap(span: RowSpan, section: RowSpan): RowSpan {
   const beginsLast = span.from > section.from;
   const endsFirst = span.end !== null && (section.end === null || span.end < section.end);
   return { from: beginsLast ? span.from : section.from, end: endsFirst ? span.end : section.end };
 }
 
-/** Whether a section lies inside a span. */
+/** Whether the key range of `section` lies completely inside the first range. */
 export function contains({ from, end }: RowSpan, section: RowSpan): boolean {
   return from <= section.from && (end === null || (section.end !== null && section.end <= end));
 }
 
-/** A border between two neighbouring keys: the shortest prefix of `next` that is above `last`. */
+/** Returns a short separator between two adjacent keys: the shortest prefix of `next` that sorts
+ * after `last`. */
 export function shortestAbove(last: ByteText, next: ByteText): ByteText {
   let common = 0;
   while (last[common] === next[common]) common += 1;
-  // Not a slice, which would keep all of a long key in memory.
+  // The concatenation forces a copy. A plain slice would keep all of a long key in memory.
   return ` ${next.slice(0, common + 1)}`.slice(1);
 }

@@ -1,6 +1,7 @@
 /**
- * Deadlines in the store, for things whose number only the quota limits. Like those of leases
- * (leases/lease-table.ts), they count in the time of time checkpoints. Each has two rows:
+ * Deadlines that are kept in the disk store, for things too numerous for memory. Like the deadlines
+ * of leases (leases/lease-table.ts), they are measured by time checkpoints: log entries in which
+ * the leader records elapsed time. Each deadline has two rows:
  *
  *     table · "i" · id        → its end; 0: its duration has not begun
  *     table · "e" · end · id  → its duration
@@ -15,33 +16,36 @@ import type { ByteText } from '../../base/text/byte-text.js';
 import { firstKeyIn, type Rows, rowsIn } from './rows.js';
 import { numberInKey, numberKey, withPrefix } from './tables.js';
 
-/** One time checkpoint begins at most this many durations, and ends as many. That takes about
- * 20 ms. The next one follows at once. */
+/** The most deadlines that one time checkpoint (a log entry that advances time) starts, and the
+ * most that it ends. That takes about 20 ms. If more are due, the next checkpoint follows at
+ * once. */
 const changedAtOnceMax = 1000;
 
-/** An id counts as one more for each such number of bytes. */
+/** Towards `changedAtOnceMax`, a deadline counts once more for each this many bytes of its id. */
 const idBytesPerChange = 1000;
 
 const notBegun = 0;
 
-/** The position of the end and of the id in a key of the second kind. */
+/** The offsets of the end time and of the id in a row key of the form `table · "e" · end · id`. */
 const [endAt, idAt] = [2, 10];
 
-/** The deadlines in one table. */
+/** A set of deadlines by id, stored in the rows of one table. */
 export class StoredDeadlines {
   readonly #rows: Rows;
   readonly #byId: string;
   readonly #byEnd: string;
-  /** The rows whose duration has not begun, and the others. */
+  /** The key ranges of the deadlines whose duration has not begun yet, and of those that are
+   * running. */
   readonly #fresh: RowSpan;
   readonly #begun: RowSpan;
-  /** What the getters have found; undefined: they must look again. */
+  /** Cached results of `hasFresh` and `nextEndMillis`; undefined: the rows must be read again. */
   #hasFresh: boolean | undefined;
   #nextEndMillis: number | null | undefined;
-  /** The last time checkpoint has left durations to begin. Only the leader's timing uses it. */
+  /** True if the last time checkpoint could not start all waiting durations. The flag only makes
+   * the leader log the next checkpoint at once, and is no part of the replicated state. */
   #isBehind = false;
 
-  /** @param table its letter */
+  /** @param table the one-letter key prefix of the rows that hold the deadlines */
   constructor(rows: Rows, table: string) {
     this.#rows = rows;
     this.#byId = `${table}i`;
@@ -50,7 +54,8 @@ export class StoredDeadlines {
     this.#begun = { from: this.#fresh.end as string, end: withPrefix(this.#byEnd).end };
   }
 
-  /** Whether any duration begins with the next time checkpoint. */
+  /** Whether some duration has not begun yet, and waits for the next log entry that advances
+   * time. */
   get hasFresh(): boolean {
     this.#hasFresh ??= this.#firstEndIn(this.#fresh) !== null;
     return this.#hasFresh;
@@ -67,7 +72,8 @@ export class StoredDeadlines {
     return this.#rows.get(this.#byId + id) !== null;
   }
 
-  /** Adds a deadline, or replaces the one with this id. */
+  /** Adds a deadline, or replaces the deadline with this id. The duration begins at the next
+   * `expire`. */
   set(id: ByteText, ttlMillis: number): void {
     this.delete(id);
     this.#put(id, notBegun, encode(u64, ttlMillis));
@@ -85,16 +91,18 @@ export class StoredDeadlines {
     else if (endMillis === this.#nextEndMillis) this.#nextEndMillis = undefined;
   }
 
-  /** Applies a time checkpoint: fresh durations begin. Then it yields the ids that have ended, the
-   * earliest first. The caller must delete or replace each one, and may stop early. */
+  /** Advances the time to `nowMillis`: starts the durations that have not begun, then yields the
+   * ids whose deadlines have passed, the earliest first. The caller must delete or replace each
+   * yielded deadline, and may stop early. */
   *expire(nowMillis: number): Generator<ByteText> {
     if (this.hasFresh) this.#begin(nowMillis);
     this.#isBehind = this.hasFresh;
-    // Time checkpoints are whole milliseconds, so a deadline is still valid at its end.
+    // Logged times are rounded to whole milliseconds. Ending a deadline in its last millisecond
+    // could therefore end it early.
     if ((this.nextEndMillis ?? nowMillis) >= nowMillis) return;
     const ended = { from: this.#begun.from, end: this.#byEnd + numberKey(nowMillis) };
     for (const [key] of this.#someIn(ended)) {
-      // The caller may have changed it since it was read.
+      // Rows are read ahead, so the caller may have deleted or replaced this deadline meanwhile.
       if (this.#rows.get(key) !== null) yield key.slice(idAt);
     }
   }
@@ -113,7 +121,8 @@ export class StoredDeadlines {
     this.#rows.put(this.#byEnd + numberKey(endMillis) + id, duration);
   }
 
-  /** The first rows of a span: as many as one time checkpoint may change. */
+  /** Yields the first rows of a key range: as many as one log entry may change
+   * (`changedAtOnceMax`). */
   *#someIn(span: RowSpan): ReturnType<typeof rowsIn> {
     let changes = 0;
     for (const row of rowsIn(this.#rows, span)) {

@@ -1,5 +1,6 @@
 /**
- * Copies the rows of the store into a snapshot, in runs, and checks those that come back.
+ * Copies the rows of the disk store into a snapshot, packed into runs of consecutive rows, and
+ * checks such runs when a snapshot is restored.
  */
 
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
@@ -10,10 +11,11 @@ import type { FreezeScope, FrozenPart, StatePart } from '../state-part.js';
 import type { Rows } from './rows.js';
 import { allTables, replicatedTables } from './tables.js';
 
-/** Only a run of one row is longer, bytes. */
+/** The most bytes in a run (consecutive rows packed together). Only a single long row exceeds
+ * this. */
 const runBytesMax = 32 * 1024;
 
-/** The rows of all tables, as a part of the state. */
+/** The part of the state machine that puts the rows of the disk store into snapshots. */
 export class StoredRows implements StatePart<never, RowOf<'stored'>> {
   readonly #rows: Rows;
   /** The key of the last restored row. */
@@ -31,7 +33,7 @@ export class StoredRows implements StatePart<never, RowOf<'stored'>> {
     };
   }
 
-  /** Only checks a run. `MachineRestoring` knows where its rows go. */
+  /** Checks that the packed rows are in order. Storing them is left to `MachineRestoring`. */
   restore({ table, run }: RowOf<'stored'>): void {
     for (const [key, value] of new PackedRows([run])) {
       const isInOrder = key > this.#last && key >= allTables.from && key.charCodeAt(0) === table;
@@ -41,7 +43,8 @@ export class StoredRows implements StatePart<never, RowOf<'stored'>> {
   }
 }
 
-/** Where a run ends depends on the rows alone, because the digest of the state covers the runs. */
+/** Packs the rows of these key ranges into runs for a snapshot. Where a run ends must depend on the
+ * rows alone, because servers compare a hash that covers the runs. */
 function* runsIn(view: RowReader, spans: readonly RowSpan[]): Generator<RowOf<'stored'>> {
   const run = new ByteWriter(8 * runBytesMax, runBytesMax / 2);
   for (const span of spans) {

@@ -5,30 +5,30 @@
 
 import type { RowSpan } from '../../base/store.js';
 
-/** The letter of each table. */
+/** The tables of the disk store. Each table is the rows whose keys begin with its letter. */
 export const table = {
   /** The newest version of each key. */
   keys: 'k',
-  /** Sections of neighbouring keys, with their numbers and sizes. */
+  /** Summaries of ranges of adjacent keys: how many keys each range has, and their size. */
   keySections: 'c',
   /** The changes of keys, in blocks. */
   history: 'h',
-  /** Where each block of changes begins. */
+  /** The position and revision at which each block of the history of keys begins. */
   historyIndex: 'i',
   /** The keys of each lease. */
   leaseKeys: 'l',
-  /** Long values of keys. New ones are appended, and LMDB fills its pages only when rows come after
-   * all others. So this table is the last. */
+  /** Long values of keys. New values are appended, and LMDB fills its pages completely only when
+   * rows are added after all others. So this table must sort last. */
   values: '~',
-  /** The indexes of streams, the open records of groups, and delays. */
+  /** The indexes of streams, the unacknowledged records of consumer groups, and delivery delays. */
   streams: 'x',
   /** The nodes of ZooKeeper's tree. */
   znodes: 'z',
-  /** Their long data. */
+  /** The data of znodes, if too long for the znode's own row. */
   znodeData: 'd',
-  /** Their long ACLs. */
+  /** The ACLs of znodes, if too long for the znode's own row. */
   znodeAcls: 'a',
-  /** Sections of neighbouring znodes, with their numbers and sizes. */
+  /** Summaries of ranges of adjacent znodes: how many znodes each range has, and their size. */
   znodeSections: 'n',
   /** The ephemeral znodes of each session. */
   ephemerals: 'e',
@@ -36,18 +36,18 @@ export const table = {
   znodeDeadlines: 't',
   /** Idempotency keys with their replies. */
   replies: 'r',
-  /** When they end. */
+  /** When each idempotency key expires. */
   replyDeadlines: 'q',
-  /** The long replies that sessions store. */
+  /** Long replies that client sessions keep in order to answer repeated commands. */
   sessionReplies: 's',
-  /** The leases of users with a limit. */
+  /** Which user created each lease, for users who have a limit of stored bytes. */
   leaseHolders: 'o',
-  /** How much these users have written lately. */
+  /** How much each user with a limit of stored bytes has written recently. */
   writeRates: 'w',
 } as const;
 
-/** The rows of these tables depend on how far a server has removed old versions of keys. So they
- * differ between servers with equal states. The rows of all other tables must not. */
+/** The rows of these tables depend on how far a server has removed old versions of keys. So these
+ * rows may differ between servers with equal states. The rows of all other tables must be equal. */
 const localTables: readonly string[] = [
   table.keys,
   table.keySections,
@@ -57,7 +57,8 @@ const localTables: readonly string[] = [
   table.values,
 ];
 
-/** The keys that begin with `prefix`, which must begin with the letter of a table. */
+/** The range of all row keys that begin with `prefix`. The prefix must begin with a table's
+ * letter. */
 export function withPrefix(prefix: string): RowSpan {
   let last = prefix.length - 1;
   while (prefix[last] === '\xff') last -= 1;
@@ -65,16 +66,18 @@ export function withPrefix(prefix: string): RowSpan {
   return { from: prefix, end };
 }
 
-/** All rows of a machine. Keys that begin with a character below "a" are left to its owner. */
+/** The key range of all rows of the state machine. Keys that begin with a character below "a" are
+ * reserved for the replica's own use. */
 export const allTables: RowSpan = { from: 'a', end: null };
 
-/** The rows that are equal on servers with equal states. */
+/** The key ranges of the tables whose rows are equal on all servers with equal states. */
 export const replicatedTables: readonly RowSpan[] = Object.values(table)
   .filter((letter) => !localTables.includes(letter))
   .sort()
   .map(withPrefix);
 
-/** A whole number of 64 bits as 8 characters. Numbers from 0 on keep their order. */
+/** Encodes a 64-bit integer as 8 big-endian characters for a row key. The keys of non-negative
+ * numbers sort like the numbers. */
 export function numberKey(number: number | bigint): string {
   const isSimple = typeof number === 'number' && number >= 0;
   const high = isSimple ? Math.floor(number / 2 ** 32) : Number(BigInt(number) >> 32n);
@@ -82,7 +85,7 @@ export function numberKey(number: number | bigint): string {
   return fourChars(high) + fourChars(low);
 }
 
-/** Reads a number from 0 on that `numberKey` has written, at a position of a key. */
+/** Decodes a non-negative number that `numberKey` has written at offset `at` of a row key. */
 export function numberInKey(key: string, at: number): number {
   let number = 0;
   for (let i = 0; i < 8; i++) number = number * 256 + key.charCodeAt(at + i);

@@ -1,7 +1,7 @@
 /**
- * Converts the rows of a frozen state to a form that is equal for equal states. The original rows
- * may differ without a difference in state. The message of a stored error may be worded differently
- * by a newer version.
+ * Converts snapshot rows to a form that is equal for equal states, so that servers can compare
+ * hashes. The original rows may differ although the states are equal, because a newer version of
+ * the program may word the message of a stored error differently.
  *
  * Invariant: machines that applied the same entries give the same rows here, whatever their pasts.
  */
@@ -9,7 +9,8 @@
 import type { PutReply, Reply } from '../commands/commands.js';
 import type { StateRow } from './state-rows.js';
 
-/** Yields the canonical form of `rows`. Both can be iterated only once. */
+/** Yields `rows` with the messages of stored errors removed. The result can be iterated only
+ * once. */
 export function* canonicalRows(rows: Iterator<StateRow>): Generator<StateRow> {
   for (let step = rows.next(); step.done !== true; step = rows.next()) {
     const row = step.value;

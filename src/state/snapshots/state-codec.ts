@@ -12,16 +12,18 @@ import { frameBytesMax } from '../../base/limits.js';
 import { rowFormats } from '../formats.js';
 import type { StateRow } from './state-rows.js';
 
-/** A chunk ends when it has this many bytes; its last row may exceed them. */
+/** A chunk of a snapshot ends once it has this many bytes. Its last row may go beyond the limit. */
 const chunkBytes = 64 * 1024;
 
-/** The chunk that meets the end of a slab is copied to the next one, so a slab holds many. */
+/** The size of the shared buffers (slabs) into which chunks are written. A chunk that reaches the
+ * end of a slab must be copied to the next slab, so a slab has room for many chunks. */
 const slabBytes = 8 * chunkBytes;
 
-/** A state up to this size takes no more memory than this while it is written. */
+/** The size of the first write buffer, so that a small snapshot does not allocate a whole slab. */
 const smallStateBytes = 16 * 1024;
 
-/** The maximum length of a chunk, bytes. A reply kept for a repeat may be as long as one answer. */
+/** The maximum length of a snapshot chunk, in bytes. A chunk may hold a reply that a session has
+ * stored, which can be as long as a whole network frame. */
 export const chunkBytesMax = frameBytesMax;
 
 const row: Format<StateRow> = union<StateRow, 'kind'>(
@@ -30,7 +32,7 @@ const row: Format<StateRow> = union<StateRow, 'kind'>(
   'a row',
 );
 
-/** Encodes rows as chunks. */
+/** Encodes the rows of a snapshot into chunks of about 64 KiB, one chunk at a time. */
 export class StateChunks {
   readonly #rows: Iterator<StateRow>;
   readonly #writer = new ByteWriter(slabBytes, smallStateBytes);
@@ -59,7 +61,8 @@ export class StateChunks {
 }
 
 /**
- * Passes the rows of a chunk to `take`; their bytes are views of the chunk. @returns how many.
+ * Passes the rows of a chunk to `take`; their bytes are views of the chunk.
+ * @returns the number of rows.
  * @throws WireError when the chunk holds anything but whole rows of known kinds.
  */
 export function decodeRows(chunk: Uint8Array, take: (row: StateRow) => void): number {

@@ -6,7 +6,7 @@
 
 const two32 = 0x1_0000_0000;
 
-/** Digests numbers, strings and bytes. Their order matters. */
+/** An incremental, non-cryptographic hash of numbers, strings and bytes. Their order matters. */
 export class StateDigest {
   #a = 0x9e3779b9;
   #b = 0x243f6a88;
@@ -20,7 +20,8 @@ export class StateDigest {
     this.#word(Math.floor(value / two32));
   }
 
-  /** Adds length and content, so that bytes cannot move between neighbours unnoticed. */
+  /** Adds the length and the content. Without the length, moving bytes from one value to the next
+   * would give the same hash. */
   bytes(value: Uint8Array): void {
     const count = value.length;
     this.number(count);
@@ -44,7 +45,8 @@ export class StateDigest {
 
   /** Returns 32 hexadecimal digits for everything added so far. More may be added later. */
   hex(): string {
-    // Two rounds, because the last word has only changed one lane so far.
+    // The lanes are mixed in two rounds, because the last word has changed only one lane so far,
+    // and must affect all digits.
     let a = finish(this.#a ^ this.#words);
     let b = finish(this.#b ^ a);
     let c = finish(this.#c ^ b);

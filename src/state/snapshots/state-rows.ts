@@ -1,7 +1,7 @@
 /**
  * The rows of a machine's state in a snapshot, with their formats: plain data in a fixed order.
- * Each row is small, so that creating, writing or restoring one takes a bounded time. Each part of
- * the machine creates and restores its own. Index, term, configuration and time are in the
+ * Each row is small, so that creating, writing or restoring a row takes a bounded time. Each part
+ * of the machine creates and restores its own rows. Index, term, configuration and time are in the
  * snapshot's header, not in a row.
  */
 
@@ -38,42 +38,44 @@ import { reply } from '../reply-format.js';
 import { retention, streamView } from '../streams/stream-format.js';
 import { znodeRows } from '../zookeeper/znode-rows.js';
 
-/** Most views in one row. */
+/** The most views (ranges of a stream's records) in one snapshot row. */
 export const streamPartMax = 1024;
 
-/** Longest text in a row, UTF-8 bytes: that of a configuration (storage/codecs/configuration-codec). */
+/** The longest text in a snapshot row, in UTF-8 bytes. The limit equals that for texts in a Raft
+ * configuration (storage/codecs/configuration-codec.ts). */
 const textBytesMax = 16 * 1024;
 
 const line = text(textBytesMax, 'text');
 const memberIds = list(u16, u64, 0xffff, 'members');
 
 const policy = record({
-  /** Index of the entry that set it last; 0: it was never set. */
+  /** Index of the log entry that last changed the policy; 0: the policy was never set. */
   index: u64,
-  /** The settings; others have their defaults. */
+  /** The settings that the operator has set. All other settings have their defaults. */
   words: policySettings(u16, textBytesMax),
 });
 
-/** The operator's policy. */
+/** The operator's cluster-wide settings, and the log entry that last changed them. */
 export type PolicyState = ValueOf<typeof policy>;
 
 const tombstone = record({
   id: u64,
   peerId: line,
   name: line,
-  /** Index of the first configuration without it. */
+  /** Log index of the first configuration without this member. */
   removedAtIndex: u64,
-  /** The planner evicted it, not an operator: it may rejoin by itself, as a new member. */
+  /** True if the leader evicted the member automatically, not an operator. The server may then
+   * rejoin by itself, as a new member. */
   mayRejoin: flag,
 });
 
-/** A removed member. It is kept for ever, because its id is never used again. */
+/** The record of a removed member. It is kept for ever, because the member's id is never reused. */
 export type Tombstone = ValueOf<typeof tombstone>;
 
 const history = record({
   index: u64,
   term: u64,
-  /** When its leader proposed it, milliseconds since 1970; 0 for the bootstrap. */
+  /** When the leader proposed the configuration, milliseconds since 1970; 0 for the bootstrap. */
   timeMillis: u64,
   reason: line,
   voters: memberIds,
@@ -82,15 +84,16 @@ const history = record({
   learnersNext: memberIds,
 });
 
-/** A past configuration. */
+/** An entry in the history of Raft configurations. */
 export type HistoryRow = ValueOf<typeof history>;
 
 const lease = record({
   id: leaseId,
   ttlMillis: u64,
-  /** The last valid moment; null: counted from the next time checkpoint. */
+  /** The last moment at which the lease is valid, in lease time; null: the duration begins with the
+   * next log entry that advances time. */
   endMillis: u64OrNull,
-  /** It was extended after an outage, and has not been renewed since. */
+  /** True if the lease was extended after an outage, and has not been renewed since. */
   isExtended: flag,
 });
 
@@ -102,11 +105,13 @@ const leaseRows = {
       ...logTime,
       /** The last id that the machine chose for a lease. */
       lastGiven: u64,
-      /** The first lease that may have lost its keys in a large deletion; null: none. */
+      /** After a large deletion of keys: the id from which leases must still be checked for having
+       * lost all their keys; null: no check is pending. */
       unchecked: optional(leaseId),
     }),
   },
-  /** By ascending id. Its keys are in the stored rows. */
+  /** One row for each lease, by ascending id. The keys of a lease are in the rows of the disk
+   * store. */
   lease: { code: 21, body: lease },
   /** A lease that was created for a key with a time to live. */
   keyLease: { code: 25, occurs: 'among', body: lease },
@@ -114,11 +119,12 @@ const leaseRows = {
 
 const revisionGap = record({ after: u64, before: u64 });
 
-/** Revisions that a store skipped when it was imported, without the two ends. The other store may
- * have used them for changes that this one does not have. */
+/** The revisions that were skipped by an import from etcd: all between `after` and `before`,
+ * exclusive. The source may have used these revisions for changes that the import does not have. */
 export type RevisionGap = ValueOf<typeof revisionGap>;
 
-/** The data of the key-value store is in the stored rows. */
+/** The snapshot rows of the key-value store. They hold only counters: the keys themselves are in
+ * the rows of the disk store. */
 const keyRows = {
   keys: {
     code: 13,
@@ -132,18 +138,18 @@ const keyRows = {
       changes: u64,
     }),
   },
-  /** Only in a store that was imported. */
+  /** The revisions that an import has skipped. Only an imported store has this row. */
   revisionGap: { code: 15, body: revisionGap },
 } satisfies RowTable;
 
 const sessionRows = {
-  /** The least recently used first. `firstKept`: the sequence of the first stored reply. A row for
-   * each of these follows. */
+  /** One row for each client session, the least recently used first. `firstKept` is the sequence
+   * number of the first stored reply. A row for each stored reply follows. */
   session: { code: 7, body: record({ id: u64, nextSequence: u64, firstKept: u64 }) },
-  /** The caller of the last session, if it has one. */
+  /** The user who opened the session in the preceding row, if the session has a user. */
   caller: { code: 55, occurs: 'among', body: record({ caller: sessionCaller }) },
   reply: { code: 8, occurs: 'among', body: record({ reply }) },
-  /** A reply that is a row of the store, and the bytes that it counts as. */
+  /** Stands for a session's reply that is kept in the disk store. `bytes`: its estimated size. */
   longReply: { code: 24, occurs: 'among', body: record({ bytes: u64 }) },
 } satisfies RowTable;
 
@@ -151,66 +157,74 @@ const streamName = text(streamNameBytesMax, 'stream name');
 
 const listState = record({ front: u64, tailAt: u64, tail: numbers });
 
-/** The part of a list that is on the heap (chunked-list.ts). `tail` is column by column. */
+/** The part of a `ChunkedList` that is on the heap, as a snapshot has it. `tail` holds the newest
+ * items, column by column. */
 export type ListState = ValueOf<typeof listState>;
 
 const trim = record({
-  /** The entry of the last trimmed record. */
+  /** Index of the log entry that contains the last trimmed record. */
   recordIndex: u64,
-  /** The entry that trimmed it. */
+  /** Index of the log entry that caused the trim. */
   index: u64,
 });
 
-/** A trim of a stream. */
+/** Describes a trim (a deletion of a stream's oldest records) by two log indexes. */
 export type Trim = ValueOf<typeof trim>;
 
 const streamRows = {
-  /** The numbers of the table of streams in the store (stream-table.ts). */
+  /** The counters of `StreamTable`: the last id given to a stream or group, and the bounds of the
+   * queue of row ranges that wait for deletion. */
   streamTable: { code: 11, body: record({ lastOwner: u64, firstGarbage: u64, nextGarbage: u64 }) },
-  /** What is known about the deletions of streams (deleted-streams.ts), besides their rows. */
+  /** The counters of the list of deleted streams (deleted-streams.ts). The list is in the disk
+   * store. */
   deletions: {
     code: 12,
     body: record({
-      /** How many are listed, and the entry of the newest. */
+      /** How many deletions are listed, and the log index of the newest deletion. */
       count: u64,
       lastIndex: u64,
-      /** See `DeletedStreams.forgotten`. */
+      /** The highest log indexes of the deletions that were dropped from the list: of a deletion
+       * itself, and of a deleted record (`DeletedStreams.forgotten`). */
       index: u64,
       recordIndex: u64,
     }),
   },
-  /** The last stream whose age limit was applied, while others have still to follow. */
+  /** Where an unfinished pass over the streams with an age limit continues: after this stream
+   * name. */
   aging: { code: 23, body: record({ after: streamName }) },
-  /** A time checkpoint (time-checkpoints.ts), by ascending index. */
+  /** A time checkpoint: the cluster uptime at a log index (time-checkpoints.ts). Sorted by
+   * index. */
   reading: { code: 22, body: record({ index: u64, uptimeMillis: u64 }) },
-  /** By ascending name. The rows of its views follow. */
+  /** One row for each stream, by ascending name. The rows with the stream's views follow. */
   stream: {
     code: 9,
     body: record({
       name: streamName,
       id: u64,
-      /** The number of its rows in the store. */
+      /** The id in the keys of this stream's rows in the disk store (stream-table.ts). */
       owner: u64,
       fence: u64,
       retention,
-      /** The last record that has a key, and the last one with a delay; 0: none. */
+      /** The sequence numbers of the last record with a key, and of the last with a delay; 0:
+       * none. */
       lastKeyedSeq: u64,
       lastDelayedSeq: u64,
       lastTrim: optional(trim),
-      /** The parts of its indexes that are on the heap (offset-index.ts, time-index.ts). */
+      /** The parts of the stream's two indexes that are on the heap (offset-index.ts,
+       * time-index.ts). */
       offsets: record({ firstSeq: u64, nextSeq: u64, lastIndex: u64, runs: listState }),
       times: record({
         totalBytes: u64,
         frontBytes: u64,
         totalCharged: u64,
         frontCharged: u64,
-        /** Time of the last entry with its records, milliseconds since 1970; 0: there is none. */
+        /** Timestamp of the stream's last append, milliseconds since 1970; 0: there was none. */
         lastMillis: u64,
         marks: listState,
       }),
     }),
   },
-  /** Views of the last stream, by ascending number. */
+  /** Views (ranges of records) of the stream in the preceding row, by ascending number. */
   views: {
     code: 10,
     occurs: 'among',
@@ -220,21 +234,23 @@ const streamRows = {
 
 const openSet = record({ size: u64, first: u64OrNull });
 
-/** How many open records of a group are in one state, and the first of them (group.ts). */
+/** The number of a consumer group's unacknowledged records in one state (ready or delayed), and the
+ * lowest sequence number among them (group.ts). */
 export type OpenSetState = ValueOf<typeof openSet>;
 
 const heldRecord = record({ seq: u64, deliveries: u64, lease: u64 });
 
-/** A record that a consumer holds, and how often it was delivered. */
+/** A record that a consumer has received and not yet acknowledged, with its number of
+ * deliveries. */
 export type HeldRecord = ValueOf<typeof heldRecord>;
 
 const groupRows = {
-  /** The records that its consumers hold follow. */
+  /** One row for each consumer group. Rows for the records that its consumers hold follow. */
   group: {
     code: 30,
     body: record({
       ...groupName,
-      /** The number of its rows in the store. */
+      /** The id in the keys of this group's rows in the disk store (stream-table.ts). */
       owner: u64,
       nextSeq: u64,
       trimmed: u64,
@@ -243,87 +259,90 @@ const groupRows = {
     }),
   },
   heldRecord: { code: 31, occurs: 'among', body: heldRecord },
-  /** A group that was deleted while a lease held records of it (holders.ts). */
+  /** A consumer group that was deleted while a lease held some of its records (holders.ts). */
   lostGroup: { code: 32, body: record({ lease: u64, ...groupName }) },
   pausedGroup: { code: 33, body: record(groupName) },
 } satisfies RowTable;
 
 const limits = record<Limits>({ requestsPerSecond: u64, storedBytes: u64, watches: u64 });
 
-/** Roles and users, each by ascending name. A state that never had any has no rows. */
+/** The snapshot rows of roles and users, each by ascending name. A state that never had a role or a
+ * user has none of these rows. */
 const authRows = {
   auth: { code: 50, body: record({ revision: u64, tokenKey: optional(tokenKey) }) },
   role: { code: 51, body: record({ name: authName }) },
-  /** A permission of the last role. */
+  /** A permission of the role in the last `role` row. */
   permission: { code: 52, occurs: 'among', body: permission },
   user: {
     code: 53,
     body: record({ name: authName, hash: optional(passwordHash), passwordIndex: u64 }),
   },
-  /** The limits of the last user. */
+  /** The limits of the user in the last `user` row. */
   userLimits: { code: 95, occurs: 'among', body: limits },
-  /** A role of the last user. */
+  /** A role of the user in the last `user` row. */
   userRole: { code: 54, occurs: 'among', body: record({ name: authName }) },
 } satisfies RowTable;
 
-/** Neighbouring rows of one table, packed (base/encoding/packed-rows.ts). `table`: its letter's code. */
+/** Consecutive rows of one table of the disk store, packed (base/encoding/packed-rows.ts). `table`
+ * is the character code of the table's letter. */
 const stored = record({ table: u8, run: bytes(frameBytesMax, 'run of rows') });
 
-/** The rows of each kind of state, in their order. */
+/** The formats of the snapshot rows of each kind of state, in the order of a snapshot. */
 export const stateRows = {
   policy: { policy: { code: 1, occurs: 'once', body: policy } },
   members: { tombstone: { code: 2, body: tombstone }, history: { code: 3, body: history } },
-  /** No row once the cluster is in use. */
+  /** Marks a cluster that was never used. A cluster in use has no such row. */
   lifecycle: { unused: { code: 4, body: record({ isGivenUp: flag }) } },
-  /** No row while they were never set. */
+  /** The ids and URLs under which etcd's clients see the members. No row if they were never set. */
   listings: { listings: { code: 41, body: record(listings) } },
-  /** The oldest first. */
+  /** One row for each raised alarm, the oldest first. */
   alarms: { alarm: { code: 40, body: record(alarm) } },
   leases: leaseRows,
   store: keyRows,
-  /** Its commands change `store`. */
+  /** This part has no rows: it only executes commands, which change the part `store`. */
   keys: {},
   sessions: sessionRows,
   streams: streamRows,
   groups: groupRows,
-  /** Its keys are rows of the store. */
+  /** This part has no rows of its own: idempotency keys are in the rows of the disk store. */
   idempotency: {},
   auth: authRows,
   znodes: znodeRows,
-  /** It is in the header. */
+  /** This part has no rows: the state machine version is in the snapshot's header. */
   version: {},
-  /** The rows of the store (store/tables.ts) as they are, by ascending key. */
+  /** The rows of the disk store (rows/tables.ts), unchanged and by ascending key. */
   storedRows: { stored: { code: 100, body: stored } },
 } satisfies Record<string, RowTable>;
 
-/** The name of a kind of state. */
+/** The name of a kind of state in the state machine, such as `leases`. */
 export type Kind = keyof typeof stateRows;
 
-/** The rows of a kind of state. */
+/** The snapshot rows of one kind of state, such as `leases`. */
 export type RowsOf<K extends Kind> = { [Each in K]: UnionOf<'kind', (typeof stateRows)[Each]> }[K];
 
-/** One row. Its arrays are shared with the machine: never write to them. */
+/** Any snapshot row. Its arrays are shared with the state machine: never modify them. */
 export type StateRow = RowsOf<Kind>;
 
-/** The row with this `kind`. */
+/** The snapshot row with the given `kind`. */
 export type RowOf<Name extends StateRow['kind']> = Extract<StateRow, { readonly kind: Name }>;
 
-/** The state of a machine at one moment. It stays the same, whatever is applied later. */
+/** A point-in-time copy of the state machine. Entries that are applied later do not change it. */
 export interface FrozenState {
   /** The last applied entry, and the newest applied configuration with its index. */
   readonly base: LogBase;
   /** The machine's time, milliseconds since 1970. */
   readonly timeMillis: number;
-  /** The active version (versions.ts). */
+  /** The active state machine version (versions.ts). */
   readonly version: number;
-  /** Creates the rows on demand. Can be iterated only once. */
+  /** The snapshot rows, created on demand. They can be iterated only once. */
   readonly rows: Iterator<StateRow>;
   /** Must be called when the rows are not needed any more. Until then the machine does not reuse
    * the memory of deleted values. */
   readonly done: () => void;
 }
 
-/** The rows contradict each other or are out of order, so they are not the state of a machine. */
+/** Thrown when rows of a snapshot or of the store contradict each other, are missing or are out of
+ * order, so that they cannot be the state of a state machine. */
 export class StateRowError extends Error {
   override readonly name = 'StateRowError';
 }
