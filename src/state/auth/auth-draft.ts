@@ -1,6 +1,6 @@
 /**
- * Users and roles while they are changed: a copy of an earlier state, which shares its memory. It
- * has the rules of each change. Source: etcd's file `auth/store.go`.
+ * Users and roles while they are changed: a copy of an earlier state, which shares its memory. This
+ * file has the rules for each kind of change. Source: etcd's file `auth/store.go`.
  *
  * Invariant: while authentication is on, the user root exists and has the role root.
  */
@@ -35,10 +35,10 @@ export class AuthDraft implements AuthState {
   readonly users: Tree<User>;
   readonly limits: Tree<Limits>;
   readonly roles: Tree<readonly Permission[]>;
-  /** Estimated memory. */
+  /** The estimated memory of all users and roles, in bytes. */
   bytes: number;
 
-  /** @param from @default a state without users */
+  /** @param from the state to copy. @default a state without users and roles */
   constructor(from?: AuthDraft) {
     this.tokenKey = from?.tokenKey ?? null;
     this.revision = from?.revision ?? 1;
@@ -48,14 +48,14 @@ export class AuthDraft implements AuthState {
     this.bytes = from?.bytes ?? 0;
   }
 
-  /** Sets a user, or deletes it. */
+  /** Adds or replaces a user, or deletes the user if `user` is undefined. */
   setUser(name: string, user: User | undefined): void {
     this.bytes += userBytes(name, user) - userBytes(name, this.users.get(name));
     if (user === undefined) this.users.delete(name);
     else this.users.set(name, user);
   }
 
-  /** Changes some limits of a user. @param changes null: removes all */
+  /** Changes the given limits of a user. @param changes null: removes all limits of the user */
   setLimits(name: string, changes: Partial<Limits> | null): void {
     const old = changes && this.limits.get(name);
     const limits: Limits = {
@@ -67,26 +67,29 @@ export class AuthDraft implements AuthState {
     else this.limits.delete(name);
   }
 
-  /** Sets the permissions of a role, or deletes it. */
+  /** Sets the permissions of a role, or deletes the role if `permissions` is undefined. */
   setRole(name: string, permissions: readonly Permission[] | undefined): void {
     this.bytes += roleBytes(name, permissions) - roleBytes(name, this.roles.get(name));
     if (permissions === undefined) this.roles.delete(name);
     else this.roles.set(name, permissions);
   }
 
-  /** Why authentication cannot be on; null: it can. */
+  /** Why authentication cannot be on: the user root is missing, or lacks the role root. Null: it
+   * can. */
   get rootError(): AuthError | null {
     const roles = this.users.get(root)?.roles;
     if (roles === undefined) return 'noRootUser';
     return roles.includes(root) ? null : 'noRootRole';
   }
 
-  /** Makes a change. After an error, the draft must be dropped. @param index of its log entry */
+  /** Applies a change of users or roles. After an error, the draft must be discarded.
+   * @param index the index of the change's log entry */
   change(change: AuthChange, index: Index): AuthError | null {
     const isOn = this.tokenKey !== null;
     const error = this.#change(change, index);
     if (!isOn) return error;
-    // Also if the role was never added: root has it all the same.
+    // Deleting the role root is refused with this error even if the role was never added, because
+    // the user root can have that role without its being added.
     const deletesRootRole = change.kind === 'deleteRole' && change.role === root;
     return deletesRootRole || this.rootError !== null ? 'rootIsNeeded' : error;
   }
@@ -194,7 +197,8 @@ export class AuthDraft implements AuthState {
   }
 }
 
-/** A permission that is no view of a log entry or a snapshot. */
+/** Copies a permission, so that it does not keep the buffer of a log entry or snapshot in
+ * memory. */
 export function copyOf({ access, key, end, space }: Permission): Permission {
   const range = { key: new Uint8Array(key), end: end && new Uint8Array(end) };
   return { access, ...range, ...(space && { space }) };

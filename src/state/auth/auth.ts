@@ -1,8 +1,9 @@
 /**
- * The users and roles of a machine, and the check of permissions. The machine checks commands with
- * it, and front ends check reads. Source: etcd's file `auth/range_perm_cache.go`; docs/adr/0028.
+ * The users and roles of a machine, and the check of permissions. The machine checks commands here,
+ * and protocol handlers check reads. Source: etcd's file `auth/range_perm_cache.go`; docs/adr/0028.
  *
- * Invariant: a range is allowed only if each possible name in it is in a permission of the user.
+ * Invariant: a range is allowed only if each possible name in the range is in a permission of the
+ * user.
  */
 
 import type { GroupName } from '../../base/data.js';
@@ -48,11 +49,12 @@ const noUser: ErrorInfo = {
 
 const notRoot: ErrorInfo = { code: 'PERMISSION_DENIED', message: 'this needs the role root' };
 
-/** The names that a user may read and write. */
+/** The merged permissions of all roles of one user, with cached results of expensive checks. */
 class Rights {
-  /** Groups that the user is known to be allowed to consume. A lease may hold thousands. */
+  /** Caches the groups from which the user may consume. One lease may hold records of thousands. */
   readonly groups = new WeakSet<GroupName>();
-  /** The last check of the keys of all leases. These change only with the revision. */
+  /** Caches whether the user may access the keys of all leases. The result stays valid until the
+   * store's revision changes. */
   allLeases: { readonly revision: number; readonly access: string; readonly ok: boolean } | null =
     null;
   readonly #permissions: readonly Permission[];
@@ -62,7 +64,8 @@ class Rights {
     this.#permissions = permissions;
   }
 
-  /** @param space @default keys */
+  /** The ranges of names that the user may read, or write. @param space the namespace. @default
+   * keys */
   spans(access: Access['access'], space?: Space): SpanSet {
     let spans = this.#spans[access].get(space);
     if (spans === undefined) {
@@ -85,12 +88,12 @@ interface AuthParts {
   readonly rates: { forget(user: string): void };
 }
 
-/** The replicated users and roles. It checks permissions for commands and reads. */
+/** The replicated users and roles. This class checks permissions for commands and reads. */
 export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
   readonly storedBytesOf: AuthView['storedBytesOf'];
   readonly #parts: AuthParts;
   #state = new AuthDraft();
-  /** Those of the users who were checked since the last change. */
+  /** The merged permissions of each user who was checked since users or roles last changed. */
   readonly #rights = new Map<User, Rights>();
 
   constructor(parts: AuthParts, storedBytesOf: AuthView['storedBytesOf']) {
@@ -126,7 +129,7 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
     if (name === '') return noLogin;
     const user = users.get(name);
     if (passwordIndex !== 0 && passwordIndex !== user?.passwordIndex) return oldLogin;
-    // A certificate outlasts its user.
+    // A client certificate stays valid after its user was deleted, so the user may be missing here.
     if (user === undefined) return noUser;
     if (user.roles.includes(root)) return null;
     if (need === 'root') return notRoot;
@@ -135,8 +138,8 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
     return missing === undefined ? null : notPermitted(missing);
   }
 
-  /** The span of znodes around a path in UTF-8 that a user may write; null: the user may not write
-   * this one. */
+  /** Returns the range of znode paths around `path` (in UTF-8) that a user may write; null: the
+   * user may not write `path`. */
   writableZnodes(name: string, path: ByteText): KeySpan | null {
     const user = this.#state.users.get(name);
     if (user === undefined) return null;
@@ -147,7 +150,8 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
   #allows(rights: Rights, wanted: Access): boolean {
     if ('range' in wanted) {
       const { from, end } = spanOf(wanted.range);
-      // No name is empty, and the permission for all names begins at the byte 0.
+      // The permission for all names begins at the byte 0, so it would not cover a range that
+      // begins at the empty name. No name is empty, so such a range can begin at the byte 0 too.
       const first = from === '' && wanted.range.end !== null ? '\0' : from;
       const span = rights.spans(wanted.access, wanted.range.space).spanWith(first);
       return span !== null && (span.end === null || (end !== null && end <= span.end));
@@ -156,9 +160,11 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
     const { access, lease } = wanted;
     const spans = rights.spans(access);
     if (lease === 'all') return this.#allowsAllLeases(rights, access);
-    // Its end would delete znodes.
+    // The lease of a ZooKeeper session is never accessible this way: revoking it would delete
+    // znodes, for which the user's permissions are not checked here.
     if (znodes.sessions.has(lease)) return false;
-    // Otherwise a consumer without its permission could keep its records from all others.
+    // Renewing a lease needs permission for the groups whose records it holds. Otherwise a consumer
+    // that has lost its permission could keep these records from all other consumers.
     const toHold = access === 'write' ? groups.heldBy(lease) : [];
     return leases.isWithin(lease, spans) && toHold.every((one) => this.#mayConsume(rights, one));
   }
@@ -220,7 +226,8 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
   }
 }
 
-/** It does not name a key: those of a lease may be secret. */
+/** The error for a missing permission. It names no key, because the keys of a lease may be
+ * secret. */
 function notPermitted(missing: Access): ErrorInfo {
   const { space = 'keys', key } = 'range' in missing ? missing.range : {};
   const what = key && space === 'actions' ? `the action ${byteText(key)}` : `these ${space}`;
@@ -228,7 +235,8 @@ function notPermitted(missing: Access): ErrorInfo {
   return { code: 'PERMISSION_DENIED', message };
 }
 
-/** Each put of a transaction may name the same lease. */
+/** Removes repeated leases from a list of needed access. Each put of a transaction may name the
+ * same lease, and checking a lease is expensive. */
 function withEachLeaseOnce(need: readonly Access[]): readonly Access[] {
   if (need.length <= 2) return need;
   const idOf = (one: Access) => ('lease' in one ? `${one.access} ${one.lease}` : one);

@@ -1,9 +1,9 @@
 /**
- * The leases and the sessions of ZooKeeper that users with a limit for stored bytes have created.
- * A cluster can have only so many of both, and one such user must not take them all. Rows:
+ * The leases and the sessions of ZooKeeper that users with a limit for stored bytes have created. A
+ * cluster has a fixed maximum of leases and sessions, and one such user must not use it up. Rows:
  *
- *     table · "l" · lease → its user, and what it counts as
- *     table · "u" · user  → the sum of that
+ *     table · "l" · lease → its user, and the bytes that the lease counts as
+ *     table · "u" · user  → the sum of these bytes
  *
  * Source: docs/adr/0029.
  */
@@ -19,12 +19,13 @@ import { addToCounter, counterAt } from '../rows/counters.js';
 import type { Rows } from '../rows/rows.js';
 import { numberKey, table } from '../rows/tables.js';
 
-/** What each counts as, bytes. A session of ZooKeeper has its longest identities included. */
+/** The bytes that a lease and a ZooKeeper session count towards their user's limit. The size of a
+ * session includes the longest possible identities. */
 export const heldBytes = { lease: 250, session: 5000 } as const;
 
-/** A user's leases and sessions may take as much as its limit, within these bounds. They do not
- * depend on its data: a consumer needs a lease to empty its queue. The upper one is a tenth of all
- * leases, or a twentieth of all sessions. */
+/** A user's leases and ZooKeeper sessions may take as many bytes as the user's limit, clamped to
+ * these bounds. The user's data does not reduce the allowance, because a consumer needs a lease to
+ * empty its queue. The upper bound is a tenth of all leases, or a twentieth of all sessions. */
 const allowedBytes = { least: 1_000_000, most: 25_000_000 } as const;
 
 const holding = record({ user: text(authNameBytesMax, 'name'), bytes: u32 });
@@ -35,9 +36,9 @@ export interface LimitParts {
   readonly auth: { readonly state: AuthState };
 }
 
-/** The holders of a machine's leases. */
+/** Counts the leases and ZooKeeper sessions of each user who has a limit of stored bytes. */
 export class LeaseHolders {
-  /** The user of the command that is being applied; undefined: it has none. */
+  /** The user of the command that is being applied; undefined: the command has no user. */
   currentUser: string | undefined;
   readonly #parts: LimitParts;
 
@@ -45,19 +46,21 @@ export class LeaseHolders {
     this.#parts = parts;
   }
 
-  /** What the leases and sessions of a user count as, bytes. */
+  /** The bytes that a user's leases and ZooKeeper sessions count towards the user's limit. */
   bytesOf(user: string): number {
     return counterAt(this.#parts.rows, userKey(user));
   }
 
-  /** Whether a user may not have another one, besides `lease`. @param lease 0: a new one */
+  /** Whether a user has too many leases and sessions to take on `lease`. False if `lease` is
+   * already counted. @param lease 0: a new lease */
   isFull(user: string, lease: LeaseId = 0): boolean {
     const limit = this.#limitOf(user);
     if (limit === 0 || this.#parts.rows.get(leaseKey(lease)) !== null) return false;
     return this.bytesOf(user) >= Math.min(Math.max(limit, allowedBytes.least), allowedBytes.most);
   }
 
-  /** Why a user's leases forbid a command, or null. */
+  /** Returns STATE_FULL if a command would grant a lease to a user who has too many; otherwise
+   * null. */
   validate(user: string, command: Command | WriteOp): ErrorInfo | null {
     if (this.#limitOf(user) === 0 || !grantsLease(command) || !this.isFull(user)) return null;
     const what = 'this user has too many leases, keys with a time to live and ZooKeeper sessions';
@@ -72,7 +75,8 @@ export class LeaseHolders {
     addToCounter(rows, userKey(user), bytes);
   }
 
-  /** See `Leases.listener`. */
+  /** Counts a new lease for the user of the current command. `Leases` calls this as its
+   * listener. */
   granted(lease: LeaseId): void {
     if (this.currentUser !== undefined) this.add(lease, this.currentUser, heldBytes.lease);
   }

@@ -1,6 +1,7 @@
 /**
- * Sums the sizes of all names in some spans, which may overlap. A span is measured when its total
- * is first needed. From then on, each change costs one binary search.
+ * Sums the sizes of all named items (keys, streams, …) in some spans: ranges of names, which may
+ * overlap. A span is measured when its total is first needed. From then on, each change costs one
+ * binary search.
  *
  * Invariant: a total is the sum of the present sizes, whenever its span was measured. So totals are
  * no part of the state, and servers may measure at different times.
@@ -10,27 +11,29 @@ import { firstIndex } from '../../base/collections/search.js';
 import type { ByteText } from '../../base/text/byte-text.js';
 import type { KeySpan } from '../keys/key-span.js';
 
-/** Things with names and sizes, such as keys. */
+/** A collection of items with names and sizes, such as keys. */
 export interface Sized {
-  /** A name as spans have it. */
+  /** Converts an item's name to the byte string by which the bounds of ranges are compared. */
   textOf(name: string): ByteText;
-  /** Bytes; 0: it does not exist. */
+  /** The size of an item in bytes; 0: the item does not exist. */
   sizeOf(name: string): number;
-  /** The sum of the sizes in a span. */
+  /** The sum of the sizes of all items in a range of names, in bytes. */
   measure(span: KeySpan): number;
 }
 
 interface Total {
   readonly span: KeySpan;
-  /** Null: it is not measured. */
+  /** The total size of the items in the range; null: the range must be measured when next
+   * needed. */
   bytes: number | null;
 }
 
-/** Keeps the total size of each span up to date, from the first time that it is needed. */
+/** Keeps the total size of each range of names up to date, once that total was first needed. */
 export class SpanTotals {
   readonly #sized: Sized;
   #totals = new Map<string, Total>();
-  /** Each beginning and end of a span, sorted, and the totals of the names from there on. */
+  /** The starts and ends of all tracked ranges, sorted. For each such border, `#covering` lists the
+   * totals of the ranges that contain the names from there to the next border. */
   #borders: ByteText[] = [];
   #covering: Total[][] = [];
   /** The names that may have changed, with their earlier sizes. */
@@ -40,7 +43,8 @@ export class SpanTotals {
     this.#sized = sized;
   }
 
-  /** From now on, only these spans have totals. Call it between two changes. */
+  /** Replaces the set of ranges whose totals are kept. Do not call this while an item is
+   * changing. */
   track(spans: readonly KeySpan[]): void {
     this.flush();
     const totalOf = (span: KeySpan): Total => this.#totals.get(idOf(span)) ?? { span, bytes: null };
@@ -54,7 +58,7 @@ export class SpanTotals {
     }
   }
 
-  /** Must be called before the size of a name changes. @param name null: any number of them */
+  /** Must be called before the size of an item changes. @param name null: any items may change */
   readonly touch = (name: string | null): void => {
     if (name === null) {
       for (const total of this.#totals.values()) total.bytes = null;
@@ -64,7 +68,8 @@ export class SpanTotals {
     this.#touched.set(name, this.#sized.sizeOf(name));
   };
 
-  /** Counts the changes so far. Call it between two changes. */
+  /** Adds the growth of all touched items to the totals. Do not call this while an item is
+   * changing. */
   flush(): void {
     if (this.#touched.size === 0) return;
     for (const [name, before] of this.#touched) {
@@ -74,7 +79,8 @@ export class SpanTotals {
     this.#touched.clear();
   }
 
-  /** The total of a tracked span. Call it between two changes. */
+  /** The total bytes in a range that was passed to `track`. Do not call this while an item is
+   * changing. */
   of(span: KeySpan): number {
     this.flush();
     const total = this.#totals.get(idOf(span)) as Total;
@@ -86,13 +92,14 @@ export class SpanTotals {
     return this.#covering[this.#positionOf(this.#sized.textOf(name))] ?? [];
   }
 
-  /** The last border at a name or before it; −1: there is none. */
+  /** The index of the last range border at or before a name; −1: there is none. */
   #positionOf(text: ByteText): number {
     return firstIndex(this.#borders.length, (at) => (this.#borders[at] as ByteText) > text) - 1;
   }
 }
 
-/** No name has a character above 255. */
+/** A unique map key for a range. The separator U+0100 cannot occur in a name, which has only
+ * bytes. */
 function idOf({ from, end }: KeySpan): string {
   return end === null ? from : `${from}\u0100${end}`;
 }

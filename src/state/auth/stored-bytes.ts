@@ -24,7 +24,7 @@ import type { Znodes } from '../zookeeper/znodes.js';
 import type { LeaseHolders } from './lease-holders.js';
 import { type Sized, SpanTotals } from './span-totals.js';
 
-/** The parts of the machine that are measured, and the users. */
+/** The parts of the state machine whose data counts towards users' limits, and the users. */
 interface Parts {
   readonly auth: { readonly state: AuthState };
   readonly store: KeyValues;
@@ -42,7 +42,8 @@ type Space = (typeof spaces)[number];
 export class StoredBytes {
   readonly #parts: Parts;
   readonly #totals: Readonly<Record<Space, SpanTotals>>;
-  /** What each user with a limit may write, by `#known`. */
+  /** The ranges of names that each user with a limit may write, derived from the users and roles in
+   * `#known`. */
   #spans = new Map<string, readonly (readonly [Space, KeySpan])[]>();
   #known: AuthState | null = null;
 
@@ -61,22 +62,24 @@ export class StoredBytes {
     if (!this.#parts.auth.state.limits.get(name)?.storedBytes) return null;
     this.#updateSpans();
     const spans = this.#spans.get(name) ?? [];
-    // These have no names that a permission could cover.
+    // Idempotency keys and leases have no names that a permission could cover, so they count for
+    // the user who created them.
     const own = this.#parts.idempotency.bytesOf(name) + this.#parts.holders.bytesOf(name);
     return spans.reduce((sum, [space, span]) => sum + this.#totals[space].of(span), own);
   }
 
-  /** Whether a user has reached the limit. */
+  /** Whether a user has reached the limit of stored bytes. */
   isFull(name: string): boolean {
     const limit = this.#parts.auth.state.limits.get(name)?.storedBytes ?? 0;
     return limit > 0 && (this.of(name) as number) >= limit;
   }
 
-  /** Why the limit of a user forbids a command, or null. */
+  /** Returns STATE_FULL if a user's limit of stored bytes forbids a command; otherwise null. */
   validate(name: string, command: Command | WriteOp): ErrorInfo | null {
     const { holders, idempotency } = this.#parts;
     const error = holders.validate(name, command) ?? this.#validateBytes(name, command);
-    // A repeat stores nothing, and its client must learn that the first write was applied.
+    // A repeated idempotent write is let through: it stores nothing, and its client must learn that
+    // the first write was applied.
     return error && command.op === 'writeOnce' && !idempotency.isNew(command, name) ? null : error;
   }
 
@@ -88,7 +91,8 @@ export class StoredBytes {
     return { code: 'STATE_FULL', message: `this user stores ${used}: ${todo}` };
   }
 
-  /** Call it between two commands, so that the memory for changes stays small. */
+  /** Adds recent changes to the users' totals. Call this between commands, or the list of changed
+   * names would grow without limit. */
   flush(): void {
     if (this.#spans.size === 0) return;
     this.#updateSpans();
@@ -100,7 +104,7 @@ export class StoredBytes {
     return weightOf(command, (name) => this.#parts.streams.find(name) !== undefined) === 'adds';
   }
 
-  /** Tracks the spans of the present users and roles. */
+  /** Recomputes which ranges of names are measured, if users or roles have changed. */
   #updateSpans(): void {
     const { auth, store, streams, groups, znodes } = this.#parts;
     const { state } = auth;
@@ -121,7 +125,8 @@ export class StoredBytes {
 }
 
 function storesData(command: Command | WriteOp): boolean {
-  // The reply is stored, and that of a deletion can contain the deleted values.
+  // Every idempotent write stores its reply. Even a deletion's reply can be large, because it may
+  // contain the deleted values.
   if (command.op === 'writeOnce') return true;
   return operationsOf(command).some(({ op }) => op === 'put' || op === 'add' || op === 'append');
 }
@@ -153,7 +158,8 @@ function streamsOf({ streams }: Parts): Sized {
     sizeOf,
     measure: (span) => {
       let bytes = 0;
-      // Beyond ASCII, streams are in another order than spans.
+      // Streams are sorted by UTF-16 units, but ranges by UTF-8 bytes, and the orders differ beyond
+      // ASCII. So all streams with the range's common ASCII prefix are tested.
       for (const name of streams.names(commonAsciiOf(span))) {
         if (isWithin(utf8Text(name), span)) bytes += sizeOf(name);
       }
@@ -162,7 +168,8 @@ function streamsOf({ streams }: Parts): Sized {
   };
 }
 
-/** Permissions name a group without its stream. */
+/** Measures consumer groups by their own names, because a permission names a group without its
+ * stream. */
 function groupsOf({ groups }: Parts): Sized {
   return {
     textOf: (id) => utf8Text(id.slice(0, id.indexOf('\n'))),
@@ -180,7 +187,7 @@ function znodesOf({ znodes }: Parts): Sized {
   };
 }
 
-/** The characters of ASCII with which all names of a span begin. */
+/** The longest ASCII prefix that the start and the end of a range have in common. */
 function commonAsciiOf({ from, end }: KeySpan): string {
   let length = 0;
   while (from.charCodeAt(length) < 0x80 && from[length] === end?.[length]) length += 1;

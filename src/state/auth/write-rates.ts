@@ -1,7 +1,8 @@
 /**
  * Limits how fast a user with a limit for stored bytes adds to the history of keys. The history is
- * compacted only as a whole, so a user could not free its share, and must not be stopped by it.
- * Instead each user has a leaky bucket: one row, with its bytes and the time of its last write.
+ * compacted only as a whole, so a user could not free its share, and must not be blocked for that
+ * share. Instead each user has a leaky bucket: one row, with its bytes and the time of its last
+ * write.
  * Source: docs/adr/0029.
  *
  * Invariant: the time is that of the log entries. A clock that jumps can only empty a bucket.
@@ -14,18 +15,22 @@ import { type Command, operationsOf } from '../commands/commands.js';
 import { table } from '../rows/tables.js';
 import type { LimitParts } from './lease-holders.js';
 
-/** A bucket holds as much as the user's limit, and empties in this time, milliseconds. */
+/** The time in which a user's full leaky bucket drains. A bucket holds as many bytes as the user's
+ * limit of stored bytes. */
 const periodMillis = 60_000;
 
-/** It holds at least this much, bytes: 100 KB a second, or 150 puts of 256 bytes. */
+/** The smallest capacity of a user's leaky bucket. It allows 100 KB a second, or 150 puts of 256
+ * bytes. */
 const bucketBytesMin = 6_000_000;
 
-/** A rejected write is in the log too, so it should not be repeated often, milliseconds. */
+/** How long a client should wait after exceeding its write rate. A rejected write takes space in
+ * the log too, so it should not be repeated often. */
 const retryAfterMillis = 500;
 
 const bucket = record({ bytes: u64, atMillis: u64 });
 
-/** The buckets of a machine's users. */
+/** Limits the write rate of users with a limit of stored bytes, by one leaky bucket for each
+ * user. */
 export class WriteRates {
   readonly #parts: LimitParts;
 
@@ -33,7 +38,8 @@ export class WriteRates {
     this.#parts = parts;
   }
 
-  /** Why a user's command must wait, or null. Deletions never wait. */
+  /** Returns OVERLOADED if a user writes keys too fast; otherwise null. Deletions are never
+   * rejected. */
   validate(user: string, command: Command, nowMillis: number): ErrorInfo | null {
     const bytesMax = this.#bytesMaxOf(user);
     if (bytesMax === 0 || !putsKeys(command) || this.#bytesOf(user, nowMillis) < bytesMax)
@@ -50,12 +56,12 @@ export class WriteRates {
     this.#parts.rows.put(keyOf(user), row);
   }
 
-  /** A user is deleted. */
+  /** Deletes the leaky bucket of a user who was deleted. */
   forget(user: string): void {
     this.#parts.rows.delete(keyOf(user));
   }
 
-  /** 0: the user has no limit. */
+  /** The capacity of a user's leaky bucket, in bytes; 0: the user has no limit. */
   #bytesMaxOf(user: string): number {
     const limit = this.#parts.auth.state.limits.get(user)?.storedBytes ?? 0;
     return limit === 0 ? 0 : Math.max(limit, bucketBytesMin);

@@ -4,7 +4,7 @@
  * transaction that only reads, does not use up its key.
  *
  * Each user has its own keys, under a number, its *owner*. A new user with the name of a deleted
- * one gets another. The rows, besides those of the deadlines:
+ * user gets another number. The rows, besides the rows of the deadlines:
  *
  *     table · "k" · owner · key → the reply
  *     table · "u" · user        → its owner
@@ -30,13 +30,15 @@ import { StoredDeadlines } from '../rows/stored-deadlines.js';
 import { numberKey, table, withPrefix } from '../rows/tables.js';
 import type { StatePart, Timed, Weight } from '../state-part.js';
 
-/** Estimated bytes of the three rows of a key, without its text and its reply. */
+/** Estimated bytes of the three rows of an idempotency key, without the key's text and its
+ * reply. */
 const keyCost = 150;
 
-/** One time checkpoint removes no further key after this many bytes: at most about 5,000 keys. */
+/** Once a log entry has removed expired idempotency keys of this many bytes, it leaves the rest to
+ * the next entry. That is at most about 5,000 keys. */
 const removedBytesMax = 1024 * 1024;
 
-/** The length of an owner in a key. */
+/** The length of the user's number at the beginning of an idempotency key's id. */
 const ownerChars = 8;
 
 const replies = `${table.replies}k`;
@@ -54,12 +56,14 @@ interface IdempotencyParts {
   readonly keys: Pick<KeyTransactions, 'write'>;
 }
 
-/** The idempotency keys of a machine. The id of one is its owner and its text. */
+/** The part of the state machine that stores idempotency keys with their replies. The id of a key
+ * is the number of its user, followed by the key's text. */
 export class Idempotency implements Timed, StatePart<WriteOnce> {
   readonly #parts: IdempotencyParts;
   readonly #rows: Rows;
   readonly #deadlines: StoredDeadlines;
-  /** What the rows say, for frequent readers. */
+  /** Cached from the rows: the bytes of all idempotency keys, and whether keys of deleted users
+   * wait for removal. */
   #bytes = 0;
   #hasDeletedUsers = false;
 
@@ -69,7 +73,7 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
     this.#deadlines = new StoredDeadlines(parts.rows, table.replyDeadlines);
   }
 
-  /** The keys of deleted users are due at once. */
+  /** Tells the leader when keys expire next. The keys of deleted users are due at once. */
   get deadlines(): Timed['deadlines'] {
     return this.#hasDeletedUsers ? { hasFresh: true, nextEndMillis: 0 } : this.#deadlines;
   }
@@ -78,7 +82,9 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
     return { heap: 0, total: this.#bytes };
   }
 
-  /** @param user each has its own keys, or one could get the replies of another. @default none */
+  /** Executes a write, or returns the stored reply if its idempotency key is known.
+   * @param user each user has separate keys, or a user could get another's replies. @default
+   * none */
   apply(meta: ApplyMeta, command: WriteOnce, user?: string): Reply {
     if (!isInRange(command)) return rejected(meta, 'BAD_REQUEST', outOfRange);
     const first = this.#replyOf(command, user);
@@ -99,13 +105,13 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
     return isInRange(command) && this.#replyOf(command, user) === null;
   }
 
-  /** The bytes of a user's keys and their replies. */
+  /** The estimated bytes of a user's idempotency keys and their stored replies. */
   bytesOf(user: string): number {
     const owner = this.#ownerOf(user);
     return owner === 0 ? 0 : counterAt(this.#rows, sizes + numberKey(owner));
   }
 
-  /** A user is deleted. The next time checkpoints remove its keys. */
+  /** Drops the idempotency keys of a deleted user. Later log entries remove their rows in steps. */
   forget(user: string): void {
     const owner = this.#ownerOf(user);
     if (owner === 0) return;
@@ -137,7 +143,8 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
     this.#hasDeletedUsers = !rowsIn(this.#rows, withPrefix(deleted)).next().done;
   }
 
-  /** 0: the user has never had a key. */
+  /** The number under which a user's idempotency keys are stored; 0: the user has never had a
+   * key. */
   #ownerOf(user: string | undefined): number {
     return counterAt(this.#rows, userKey(user));
   }
@@ -158,7 +165,8 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
   }
 }
 
-/** No user has an empty name. */
+/** The key of the row with a user's number. Writes without a user get the empty name, which no real
+ * user can have. */
 function userKey(user = ''): string {
   return users + utf8Text(user);
 }

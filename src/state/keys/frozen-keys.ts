@@ -1,9 +1,9 @@
 /**
- * The key-value store at one moment, with all versions that may still be read or watched then. The
- * machine goes on while it is read.
+ * A view of the key-value store at one moment, with all versions that could still be read or
+ * watched at that moment. The state machine goes on applying entries while the view is read.
  *
- * Invariant: what it yields depends only on the log, except for the nulls in between. These let the
- * caller pause.
+ * Invariant: what the view yields depends only on the log, except for the nulls in between, which
+ * let the caller pause.
  */
 
 import sortedBTree from 'sorted-btree';
@@ -15,16 +15,16 @@ import type { KeyReader } from './key-reader.js';
 import type { KeyValues } from './key-values.js';
 import type { KeyVersion } from './key-version.js';
 
-/** The memory for sorting keys by age, and what each takes of it besides its name, bytes. */
+/** The most memory for sorting keys by age, and the bytes that each key takes besides its name. */
 const sortedBytesMax = 32 * 1024 * 1024;
 const sortedKeyCost = 80;
 
-/** Call `done` when it is not needed any more: until then it holds the history. After each pause,
- * check `isLost` before you read on. */
+/** A point-in-time view of the keys and their history. Call `done` when finished: until then, the
+ * history cannot be removed. After each pause, check `isLost` before reading on. */
 export class FrozenKeys {
   readonly revision: number;
   readonly compactedRevision: number;
-  /** See `KeyValues.historyFrom`. */
+  /** The first revision whose changes can be read from this view (`KeyValues.historyFrom`). */
   readonly historyFrom: number;
   readonly reader: KeyReader;
   readonly done: () => void;
@@ -41,12 +41,13 @@ export class FrozenKeys {
     this.done = keys.hold(keys.historyFrom);
   }
 
-  /** Whether the server has ended its hold, and removed rows that it needs. */
+  /** True if the server has stopped protecting this view from compaction, and has removed rows that
+   * the view needs. */
   get isLost(): boolean {
     return this.#keys.sweptRevision > this.historyFrom;
   }
 
-  /** The keys at a revision, in their order. */
+  /** Yields the keys as they were at a revision, sorted. A null only lets the caller pause. */
   keysAt(revision: number): Iterable<KeyVersion | null> {
     return this.reader.list({ from: '', end: null }, this.#history.positionOf(revision + 1));
   }
@@ -58,8 +59,9 @@ export class FrozenKeys {
   }
 
   /**
-   * The keys at a revision that have not changed since before another, the oldest first. If they do
-   * not fit into memory, it reads all keys several times, and takes the next oldest each time.
+   * Yields the keys at `revision` whose last change is older than the revision `before`, the oldest
+   * first. If these keys do not fit into memory, all keys are scanned several times, and each pass
+   * yields the next oldest keys.
    */
   *byAge(
     revision: number,
@@ -88,7 +90,8 @@ export class FrozenKeys {
     }
   }
 
-  /** Adds all keys and changes to a digest. Each step yields about how many bytes it has read. */
+  /** Adds all keys and changes to a digest. Each step yields about how many bytes were read, so
+   * that the caller can pause. */
   *addTo(digest: StateDigest): Generator<number> {
     const add = (version: KeyVersion | null): number => {
       if (version === null) return rowBytes;
@@ -101,7 +104,8 @@ export class FrozenKeys {
     };
     for (const version of this.keysAt(this.revision)) yield add(version);
     for (const { now, previous } of this.changes(this.historyFrom, this.revision)) {
-      // A new value is either live or the previous one of a later change.
+      // The new value need not be hashed here: it is hashed as a live key above, or as the previous
+      // value of a later change.
       digest.text(now.key);
       digest.number(now.modRevision);
       yield now.key.length + add(liveOf(previous));
@@ -109,5 +113,6 @@ export class FrozenKeys {
   }
 }
 
-/** Reading a row takes as long as hashing so many bytes. */
+/** The cost of reading one row, expressed as the number of bytes that can be hashed in that
+ * time. */
 const rowBytes = 256;

@@ -1,6 +1,6 @@
 /**
  * The byte formats of the key-value store: operations in commands, transactions and queries, and
- * their results. Byte fields are views.
+ * their results. Decoded byte fields share memory with the input.
  */
 
 import type { KeyRange, KeyResult, KeyValue, SortTarget } from '../../base/data.js';
@@ -51,7 +51,8 @@ import { leavesOf, putsTogetherMax } from '../commands/key-commands.js';
 const key = bytes(commandBytesMax, 'key');
 const value = bytes(commandBytesMax, 'value');
 
-/** Most operations in a part of a transaction when reading. The machine's limit is lower. */
+/** The most items that the decoder accepts in one list of a transaction. The state machine enforces
+ * a lower limit. */
 const opsMax = 0xffff;
 
 /** Deepest nesting of transactions that a reader accepts: as much as etcd allows by default, and
@@ -157,7 +158,8 @@ const writes: Variants<WriteOp, 'op'> = {
   add: { code: 14, body: record(add) },
 };
 
-/** A write with an idempotency key. The reply is that of the write inside. */
+/** The format of the command that wraps a write with an idempotency key. Its reply is the reply of
+ * the wrapped write. */
 export const idempotencyCommands: CommandFormats<WriteOnce> = {
   writeOnce: {
     code: 35,
@@ -182,7 +184,7 @@ const keyOp: Format<KeyOp> = union<KeyOp, 'op'>(
   'an operation',
 );
 
-/** The fields of an operation that is a command. */
+/** The fields of an operation that is sent as a command of its own: with a session tag. */
 type Tagged<Op> = Omit<Op, 'op'> & { readonly tag: SessionTag | null };
 
 const putOfMany = checked(

@@ -1,10 +1,11 @@
 /**
- * The changes of the key-value store, in order: for watches and reads of the past. They are stored
- * in blocks, in the table `history`, by the position of their first change. The table
- * `historyIndex` says where each block begins, and is also in memory.
+ * The changes of the key-value store, in order: for watches and reads of the past. The changes are
+ * stored in blocks, in the table `history`, by the position (serial number) of each block's first
+ * change. The table `historyIndex` says where each block begins, and is also in memory.
  *
- * The cost of a change estimates the space that it keeps in use until it is compacted. It depends
- * only on the log, so that all replicas compact at the same point. The borders of blocks do not.
+ * The cost of a change estimates the space that the change keeps in use until it is compacted. The
+ * cost depends only on the log, so that all replicas compact at the same point. The borders of
+ * blocks may differ between replicas.
  */
 
 import { Queue } from '../../base/collections/queue.js';
@@ -22,90 +23,95 @@ import type { KeyTotals } from './key-sections.js';
 import type { KeySpan } from './key-span.js';
 import { type KeyVersion, readVersion, writeVersion } from './key-version.js';
 
-/** The cost of a change without its key and values, bytes. */
+/** The estimated bytes that a change takes in the history, without its key and values. */
 const changeCost = 64;
 
-/** Estimated bytes in V8 of the start of a block. */
+/** Estimated heap bytes of one entry in the in-memory index of history blocks. */
 const startCost = 80;
 
-/** About the memory of a decoded block or section with short keys, bytes. Long keys add to it. */
+/** The approximate memory of a cached block of the history, or of the cached changes of one key
+ * range, in bytes. Long keys add to this. */
 export const decodedBytes = 256 * 1024;
 
-/** At most so many decoded blocks stay in memory. */
+/** The most decoded blocks of the history that are cached in memory. */
 const cachedBlocks = 16;
 
 /** A change of one key. */
 export interface KeyChange {
   readonly now: KeyVersion;
-  /** The version before it, which may be a deletion; null: this server knew none. */
+  /** The version that the change replaced, which may be a deletion; null: this server knew none. */
   readonly previous: StoredVersion | null;
 }
 
-/** A deletion of many keys. It takes one position for each, in the order of the keys. */
+/** A deletion of many keys, recorded as a single history entry. The entry takes one position
+ * (serial number of a change) for each deleted key, in the order of the keys. */
 export interface LargeDeletion extends Readonly<KeyTotals> {
-  /** Those of its first key. */
+  /** The position, revision and sub-revision of the deletion of the first key. */
   readonly position: number;
   readonly modRevision: number;
   readonly subRevision: number;
-  /** See `spanAround`. */
+  /** A key range that contains all deleted keys, with shortened bounds (`spanAround`). */
   readonly span: KeySpan;
-  /** Not 0: only the keys of this lease were deleted. */
+  /** If not 0, only the keys of this lease within `span` were deleted. */
   readonly lease: LeaseId;
 }
 
-/** An item of the history. */
+/** An entry of the history of keys: the change of one key, or the deletion of many. */
 export type HistoryEntry = KeyChange | LargeDeletion;
 
-/** Where a block begins: the position and revision of its first change, and the cost of all earlier
- * changes. */
+/** Describes where a block of the history begins: the position (serial number) and revision of its
+ * first change, and the estimated bytes of all earlier changes. */
 interface BlockStart {
   readonly position: number;
   readonly revision: number;
   readonly cost: number;
 }
 
-/** The entries of a block, and for each the cost of all changes up to and including it. */
+/** A decoded block of the history. `costs` has, for each entry, the estimated bytes of all changes
+ * up to and including that entry. */
 interface Block {
   readonly entries: HistoryEntry[];
   readonly costs: number[];
 }
 
-/** The history of one store. */
+/** The ordered list of the changes of keys, stored in blocks. */
 export class KeyHistory {
   readonly #rows: Rows;
   readonly #blockBytes: number;
-  /** The last block is still open. It is never removed. */
+  /** Where each block begins, the oldest first. The last block is still being filled, and is never
+   * removed. */
   readonly #starts = new Queue<BlockStart>();
   #open: Block = { entries: [], costs: [] };
-  /** The open block as it is stored, and how much of that its row has. */
+  /** The encoding of the block that is being filled, and how many of its bytes are already in its
+   * row. */
   readonly #writer = new ByteWriter(64 * 1024, 256);
   #writtenBytes = 0;
   readonly #decoded = new RecentlyUsed<number, Block>(cachedBlocks * decodedBytes);
   #end = 1;
   #cost = 0;
 
-  /** @param blockBytes a block is closed when it has this size */
+  /** @param blockBytes the size at which a block of changes is closed, and the next block begins */
   constructor(rows: Rows, blockBytes: number) {
     this.#rows = rows;
     this.#blockBytes = blockBytes;
   }
 
-  /** The position of the oldest change that is still stored. */
+  /** The position (serial number) of the oldest change that is still stored. */
   get start(): number {
     return this.#starts.at(0)?.position ?? this.#end;
   }
 
-  /** The position that the next change will get. */
+  /** The position (serial number) that the next change will get. */
   get end(): number {
     return this.#end;
   }
 
-  /** The cost of all changes that were ever added, bytes. */
+  /** The estimated bytes of all changes that were ever added, including compacted changes. */
   get cost(): number {
     return this.#cost;
   }
 
-  /** Estimated memory of the index, bytes. */
+  /** Estimated memory of the index of blocks, bytes. */
   get heapBytes(): number {
     return this.#starts.length * startCost;
   }
@@ -120,7 +126,8 @@ export class KeyHistory {
     this.#open.costs.push(this.#cost);
   }
 
-  /** The entry that contains a position, from `start` up to `end`. */
+  /** The entry that contains the change at `position`, which must be from `start` to below
+   * `end`. */
   entryAt(position: number): HistoryEntry {
     return this.#first(
       (start) => start.position > position,
@@ -134,13 +141,13 @@ export class KeyHistory {
     return entry === null ? this.#end : originOf(entry).position;
   }
 
-  /** The cost of all changes before a revision, bytes. */
+  /** The estimated bytes of all changes ever made before a revision. */
   costBefore(revision: number): number {
     return this.#firstFromRevision(revision).costBefore;
   }
 
-  /** Returns the first revision to compact, with all before it, so that the rest costs at most
-   * `costMax` bytes. All changes together must cost more. */
+  /** Returns the lowest revision up to which the history must be compacted so that the remaining
+   * changes take at most `costMax` bytes. `cost` must be above `costMax`. */
   revisionToCompact(costMax: number): number {
     const least = this.#cost - costMax;
     const { entry } = this.#first(
@@ -159,7 +166,7 @@ export class KeyHistory {
     }
   }
 
-  /** Writes the row of the open block. */
+  /** Stores the block that is still being filled, if it has grown since the last call. */
   flush(): void {
     const start = this.#starts.at(this.#starts.length - 1);
     if (start === undefined || this.#writtenBytes === this.#writer.length) return;
@@ -167,7 +174,8 @@ export class KeyHistory {
     this.#rows.put(table.history + numberKey(start.position), this.#writer.unfinished());
   }
 
-  /** Reads the index and the open block. @throws StateRowError when that block is missing. */
+  /** Loads the index of blocks and the last block from the store.
+   * @throws StateRowError when the last block is missing. */
   load(): void {
     for (const [key, row] of rowsIn(this.#rows, withPrefix(table.historyIndex))) {
       const reader = new ByteReader(row);
@@ -185,7 +193,7 @@ export class KeyHistory {
     this.#cost = this.#open.costs.at(-1) as number;
   }
 
-  /** Closes the open block, and begins one for this entry. */
+  /** Stores the current block, and begins a new block for `entry`. */
   #begin(entry: HistoryEntry): void {
     this.flush();
     this.#writer.finish();
@@ -207,9 +215,9 @@ export class KeyHistory {
   }
 
   /**
-   * Finds the first entry that is wanted, and the cost of all before it. All later entries must be
-   * wanted too.
-   * @param isLate whether the wanted entry is at the start of this block, or before it
+   * Finds by binary search the first entry for which `isWanted` is true, and the estimated bytes of
+   * all changes before that entry. `isWanted` must also be true for all later entries.
+   * @param isLate whether the wanted entry is the first of the given block, or in an earlier block
    */
   #first(
     isLate: (start: BlockStart) => boolean,
@@ -249,7 +257,7 @@ export class KeyHistory {
   }
 }
 
-/** The numbers of the first change of an entry. */
+/** The position and revision of the first change in a history entry. */
 export function originOf(entry: HistoryEntry): Pick<KeyVersion, 'position' | 'modRevision'> {
   return 'now' in entry ? entry.now : entry;
 }
@@ -263,7 +271,8 @@ function countOf(entry: HistoryEntry): number {
   return 'now' in entry ? 1 : entry.count;
 }
 
-/** A change keeps its key, the replaced value, and a copy of a short new value. */
+/** The estimated bytes that a history entry keeps in use: its key, the replaced value, and a copy
+ * of the new value if that is short. */
 function costOf(entry: HistoryEntry): number {
   if (!('now' in entry)) return entry.count * changeCost + entry.bytes;
   const { key, inline } = entry.now;

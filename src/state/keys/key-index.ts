@@ -1,10 +1,10 @@
 /**
  * The newest version of each key, in the table `keys`, and the long values of all versions, in the
  * table `values` by their positions. A deleted key keeps its row until its deletion is compacted,
- * because readers of the past find the older versions through it.
+ * because readers of the past find the older versions through that row.
  *
- * A large deletion changes no row. It adds a tombstone to the sections of its keys
- * (key-sections.ts), as RocksDB's DeleteRange does.
+ * A large deletion changes no row, but adds a range tombstone to the sections (ranges of adjacent
+ * keys) that it covers (key-sections.ts), as RocksDB's DeleteRange does.
  *
  * Invariant: the totals of a section are those of its rows that are neither a deletion nor covered
  * by a tombstone.
@@ -33,46 +33,50 @@ import { bytesOf, decodeVersion, isLive, type KeyVersion, writeVersion } from '.
 /** Small rows share buffers of this size, bytes. */
 const slabBytes = 16 * 1024;
 
-/** A section is sparse if most of its rows, and this share of a full one, are of deleted keys. */
+/** A section (range of adjacent keys) is sparse, and is split, if deleted keys make up at least
+ * half of its rows and at least 1/16 of the rows of a full section. */
 const sparseShare = 16;
 
-/** A version of a key, and whether a large deletion has ended it. */
+/** A version of a key, and whether a range tombstone (a deletion of many keys) has deleted it. */
 export interface StoredVersion {
   readonly version: KeyVersion;
-  /** The position of that deletion; 0: there was none. */
+  /** The position in the history of the range deletion that deleted this version; 0: none did. */
   readonly deletedAt: number;
 }
 
-/** The version, if it is a key that still exists; else null. */
+/** Returns the stored version if the key exists in it; null if the key is missing or deleted. */
 export function liveOf(stored: StoredVersion | null): KeyVersion | null {
   return stored?.deletedAt === 0 && isLive(stored.version) ? stored.version : null;
 }
 
-/** The index of one store. */
+/** Stores the newest version of each key, and keeps counts and sizes for ranges of keys. */
 export class KeyIndex {
   readonly sections: KeySections;
   readonly #rows: Rows;
   readonly #sectionSizeMax: number;
   readonly #writer = new ByteWriter(slabBytes, 256);
   #totals: KeyTotals = { count: 0, bytes: 0 };
-  /** No tombstone has a higher position, so later versions are read without their section. */
+  /** The history position of the newest range tombstone. Later versions cannot be covered by a
+   * tombstone, so reading them needs no lookup of their section. */
   #lastTombstoneAt = 0;
-  /** The first keys of the sections that `splitSparse` has to look at. */
+  /** The first keys of the sections (key ranges) that may consist mostly of deleted keys, and that
+   * `splitSparse` must check. */
   readonly #sparse: ByteText[] = [];
 
-  /** @param sectionSizeMax a larger section is split */
+  /** @param sectionSizeMax the number of rows above which a section (range of adjacent keys) is
+   * split */
   constructor(rows: Rows, sectionSizeMax: number) {
     this.#rows = rows;
     this.#sectionSizeMax = sectionSizeMax;
     this.sections = new KeySections(rows);
   }
 
-  /** The totals of all live keys. */
+  /** The number and size of all live keys. */
   get totals(): Readonly<KeyTotals> {
     return this.#totals;
   }
 
-  /** Reads the sections of a restored store. */
+  /** Loads the summaries of key ranges (sections) from the store, after a restore or restart. */
   load(): void {
     const { count, bytes } = this.sections.load();
     this.#totals = { count, bytes };
@@ -83,13 +87,13 @@ export class KeyIndex {
     }
   }
 
-  /** The newest version of a key; null: it has no row. */
+  /** The newest version of a key, which may be a deletion; null: the key has no row. */
   find(key: ByteText): StoredVersion | null {
     const row = this.#rows.get(table.keys + key);
     return row === null ? null : this.#decode(key, row);
   }
 
-  /** Passes the newest versions of a span to `take`, until it returns false. */
+  /** Passes the newest version of each key in a range to `take`, until `take` returns false. */
   scan(
     span: KeySpan,
     direction: 'ascending' | 'descending',
@@ -98,14 +102,15 @@ export class KeyIndex {
     this.#rows.scan(rowsOf(span), direction, (key, row) => take(this.#decode(key.slice(1), row)));
   }
 
-  /** The value of a version that is not compacted. Never write to it. */
+  /** Returns the value of a version, which must not be compacted. Never modify the returned
+   * bytes. */
   valueOf({ inline, position }: KeyVersion): Uint8Array {
     const value = inline ?? this.#rows.get(table.values + numberKey(position));
     if (value === null) throw new StateRowError(`the value of change ${position} is missing`);
     return value;
   }
 
-  /** The totals of the live keys of a span. */
+  /** The number and size of the live keys in a key range. */
   measure(span: KeySpan): MeasuredKeys {
     const totals = { count: 0, bytes: 0, keyKib: 0 };
     for (const section of this.sections.within(span)) {
@@ -119,8 +124,8 @@ export class KeyIndex {
     return totals;
   }
 
-  /** The live key in which this byte is, if all keys and values were written one after the other.
-   * It reads one section. */
+  /** Returns the live key that would contain byte number `offset` if all keys and values were laid
+   * end to end. Only the rows of one section are read. */
   keyAt(offset: number): ByteText | undefined {
     const found = this.sections.seek(offset, ({ bytes }) => bytes);
     if (found === undefined) return undefined;
@@ -134,8 +139,8 @@ export class KeyIndex {
     return key;
   }
 
-  /** Whether the sections inside a span have more live keys than `countMax`. It reads no row, so
-   * false proves nothing. */
+  /** A quick test of whether a range has more than `countMax` live keys. It reads no row, and
+   * counts only sections that lie completely inside the range, so false proves nothing. */
   hasMoreThan(span: KeySpan, countMax: number): boolean {
     let count = 0;
     for (const section of this.sections.within(span)) {
@@ -173,20 +178,22 @@ export class KeyIndex {
     return decodeVersion(key, row);
   }
 
-  /** Deletes all keys of a span, after `splitAround`. */
+  /** Deletes all keys of a range by adding a tombstone to its sections. Call `splitAround`
+   * first. */
   deleteAll(span: KeySpan, tombstone: RangeTombstone): void {
     for (const section of this.sections.within(span)) {
       if (section.count > 0) this.deleteIn(section, tombstone, section);
     }
   }
 
-  /** Makes each section with live keys lie inside a span or outside it. A tombstone must not reach
-   * beyond the span of its deletion, because the sweeper looks only there. */
+  /** Splits sections at both ends of a key range, so that each section with live keys lies wholly
+   * inside or outside the range. A tombstone must not reach beyond the range of its deletion,
+   * because the sweeper would never remove it there. */
   splitAround({ from, end }: KeySpan): void {
     for (const border of [from, end]) if (border !== null) this.#splitAt(border);
   }
 
-  /** Adds a tombstone to a section. @param deleted the totals of the keys that it deletes */
+  /** Adds a range tombstone to a section. @param deleted the number and size of the deleted keys */
   deleteIn(section: Section, tombstone: RangeTombstone, deleted: MeasuredKeys): void {
     const { count, bytes, keyKib } = deleted;
     this.#lastTombstoneAt = tombstone.position;
@@ -197,8 +204,9 @@ export class KeyIndex {
     if (this.#isToSplit(section)) this.#sparse.push(section.from);
   }
 
-  /** Steps that split the sections in which the end of a lease has left few keys. Until then, a
-   * reader of these keys reads all rows between them. null: there is no such section. */
+  /** Returns steps that split the sections in which the end of a lease has left few live keys.
+   * Until then, a scan of these keys must read all deleted rows between them. Null: no such
+   * section. */
   splitSparse(): Iterator<void> | null {
     return this.#sparse.length === 0 ? null : this.#splitSparse();
   }
@@ -211,12 +219,14 @@ export class KeyIndex {
     this.#shrunk(section);
   }
 
-  /** Removes the row of a long value. */
+  /** Removes the separate row that holds a version's value, if the value is too long to be
+   * inline. */
   removeValue({ inline, position }: KeyVersion): void {
     if (inline === null) this.#rows.delete(table.values + numberKey(position));
   }
 
-  /** Removes the oldest tombstone of a section. The rows that it covers must be gone. */
+  /** Removes the oldest tombstone of a section. The rows that the tombstone covers must have been
+   * removed. */
   removeTombstone(section: Section): void {
     section.tombstones = section.tombstones.slice(1);
     this.#shrunk(section);
@@ -238,8 +248,9 @@ export class KeyIndex {
     this.sections.changed(section);
   }
 
-  /** Whether a section is too large, or has so many rows of deleted keys that they slow down its
-   * readers. The queue of a lock leaves many such rows. Sections with nothing else are skipped. */
+  /** Whether a section must be split: it is too large, or its many rows of deleted keys slow down
+   * scans, as the queue of a lock causes. A section without any live key does no harm: scans skip
+   * it. */
   #isToSplit({ size, count }: Section): boolean {
     const others = size - count;
     const isSparse = count > 0 && others >= Math.max(count, this.#sectionSizeMax / sparseShare);
@@ -287,7 +298,8 @@ export class KeyIndex {
     if (from !== border && count > 0) this.sections.split(border, this.#sum({ from, end: border }));
   }
 
-  /** Reads the rows of a span. */
+  /** Scans the rows of a key range, and returns the totals of its live keys and the work of the
+   * scan. */
   #sum(span: KeySpan): MeasuredKeys & { size: number } {
     const sums = { count: 0, bytes: 0, keyKib: 0, size: 0 };
     this.scan(span, 'ascending', (newest) => {

@@ -1,7 +1,8 @@
 /**
- * Reads the key-value store as it was at a position (key-version.ts). It begins at the newest
- * version of a key, and goes back through the history. The changes of a large deletion are not
- * stored: they are the keys that existed just before it.
+ * Reads the key-value store as it was at a position: the serial number of a change
+ * (key-version.ts). A read begins at the newest version of a key, and goes back through the
+ * history. The changes of a large deletion are not stored: they are derived from the keys that
+ * existed just before the deletion.
  *
  * Invariant: later changes do not affect what is read for a position. The caller must ensure that
  * the history from there on is not removed meanwhile (`KeyValues.hold`).
@@ -21,19 +22,21 @@ import type { Section } from './key-sections.js';
 import type { KeySpan } from './key-span.js';
 import { deletionAt, isLive, type KeyVersion, nextVersion, noBytes } from './key-version.js';
 
-/** A scan reads this many rows at first, because many readers want only one. Then it reads more
- * each time, up to a whole section. */
+/** The number of rows that a scan reads first, because many readers want only one key. Each further
+ * read takes `rowsGrowth` times as many rows, up to a whole section. */
 const firstRows = 2;
 const rowsGrowth = 8;
 
-/** For so many large deletions and sections of them, the changes stay in memory. */
+/** Cache sizes for reading back deletions of many keys: for how many deletions the positions of
+ * their sections are cached, and for how many sections the list of deleted keys. */
 const cachedDeletions = 16;
 const cachedSections = 8;
 
-/** For the sections of a large deletion that were read: the first key, by the first position. */
+/** An index into one deletion of many keys: maps the history position of the first deleted key in
+ * each section (key range) that was read so far to the section's first key. */
 type SectionStarts = InstanceType<typeof sortedBTree.default<number, ByteText>>;
 
-/** The reader of one store. */
+/** Reads keys and their changes, at present or at any point of the retained history. */
 export class KeyReader {
   readonly #index: KeyIndex;
   readonly #history: KeyHistory;
@@ -45,14 +48,16 @@ export class KeyReader {
     this.#history = history;
   }
 
-  /** A key before a position; null: it did not exist. @param position @default now */
+  /** Returns a key as it was before the change at `position`; null: the key did not exist.
+   * @param position @default the present */
   get(key: ByteText, position = Number.POSITIVE_INFINITY): KeyVersion | null {
     return this.#versionAt(this.#index.find(key), position);
   }
 
   /**
-   * Yields the keys of a span as they were before a position. It yields null for each other row
-   * that it reads, so that the caller can limit its work. The store may change between two steps.
+   * Yields the keys of a range as they were before the change at `position`. For each row that is
+   * no such key, it yields null, so that the caller can limit its work. The store may change
+   * between steps.
    * @param position @default each key as it is shortly before its step
    */
   *list(
@@ -78,12 +83,14 @@ export class KeyReader {
     }
   }
 
-  /** Whether a key was written at a position or later. A large deletion is no write. */
+  /** Whether a key was changed at or after a position of the history. Range tombstones do not
+   * count. */
   isWrittenSince(key: ByteText, position: number): boolean {
     return (this.#index.find(key)?.version.position ?? 0) >= position;
   }
 
-  /** The change at a position. */
+  /** Returns the change at a position of the history, also if it is part of a deletion of many
+   * keys. */
   changeAt(position: number): KeyChange {
     const entry = this.#history.entryAt(position);
     return 'now' in entry ? entry : this.#deletedAt(entry, position);
@@ -97,8 +104,8 @@ export class KeyReader {
     return this.#versionAt(previous, this.#history.positionOf(modRevision));
   }
 
-  /** Yields the versions of a key, including deletions, the newest first. It ends with the one that
-   * was the newest before a position. */
+  /** Yields the versions of a key, including deletions, the newest first. The last version yielded
+   * is the version that was current just before the change at `position`. */
   *versionsOf(key: ByteText, position: number): Generator<KeyVersion> {
     for (let at = this.#index.find(key); at !== null; at = this.#previous(at.version.position)) {
       const { version, deletedAt } = at;
@@ -110,23 +117,25 @@ export class KeyReader {
     }
   }
 
-  /** The value of a version. Never write to it. */
+  /** Returns the value of a key's version. Never modify the returned bytes. */
   valueOf(version: KeyVersion): Uint8Array {
     return this.#index.valueOf(version);
   }
 
-  /** Converts a version to a result. The value is copied: a view may keep much more memory. */
+  /** Converts a version to the key-value pair of a reply. The value is copied, because a view could
+   * keep a much larger buffer in memory. */
   keyValueOf(version: KeyVersion): KeyValue {
     return resultOf(version, new Uint8Array(this.valueOf(version)));
   }
 
-  /** Converts versions to results whose values are views. Do not keep them for long. */
+  /** Converts versions to the key-value pairs of a reply, without copying the values. Do not keep
+   * the pairs for long: they may keep large buffers in memory. */
   viewsOf(versions: readonly KeyVersion[]): KeyValue[] {
     return versions.map((version) => resultOf(version, this.valueOf(version)));
   }
 
-  /** Converts versions to results. Their values are copied into one buffer: a buffer for each value
-   * would cost more than all the rest of a long range. */
+  /** Converts versions to the key-value pairs of a reply. Their values are copied into one buffer:
+   * a buffer for each value would cost more than all the rest of a long range. */
   keyValuesOf(versions: readonly KeyVersion[], withValues: boolean): KeyValue[] {
     if (!withValues) return versions.map((version) => resultOf(version, noBytes));
     if (versions.length === 1) return versions.map((version) => this.keyValueOf(version));
@@ -150,7 +159,8 @@ export class KeyReader {
     const { version } = at;
     if (!isLive(version)) return null;
     if (at === newest || version.inline === null) return version;
-    // Otherwise each key of a range may keep a block of the history.
+    // An old inline value is a view of a block of the history. Without the copy, each key of a
+    // range could keep a whole block in memory.
     return { ...version, inline: trimBuffer(version.inline) };
   }
 
@@ -159,7 +169,8 @@ export class KeyReader {
     return (this.#history.entryAt(position) as KeyChange).previous;
   }
 
-  /** Finds a change of a large deletion, from the nearest section whose position is known. */
+  /** Reconstructs the change at `position` within a deletion of many keys. The search begins at the
+   * nearest section (key range) whose first position is known. */
   #deletedAt(deletion: LargeDeletion, position: number): KeyChange {
     const starts =
       this.#starts.get(deletion.position) ??
@@ -184,7 +195,8 @@ export class KeyReader {
     throw new StateRowError(`the key of change ${position} is missing`);
   }
 
-  /** The changes of a large deletion in a section, from a key and its position on. */
+  /** Lists the changes that a deletion of many keys made in one section (key range), from the key
+   * `from` on. `first` is the history position of the first of these changes. */
   #deletedIn(
     deletion: LargeDeletion,
     section: Section,
@@ -202,7 +214,8 @@ export class KeyReader {
   }
 }
 
-/** The version by which a large deletion deletes a key, after `earlier` other keys. */
+/** Builds the deletion marker for one key of a deletion of many keys. `earlier` is the number of
+ * keys that the deletion removed before this key. */
 function deletionOf(old: KeyVersion, deletion: LargeDeletion, earlier: number): KeyVersion {
   const numbers = deletionAt(deletion.modRevision, deletion.subRevision + earlier);
   const at = { key: old.key, position: deletion.position + earlier };

@@ -1,10 +1,10 @@
 /**
  * Reads a range of keys in steps of limited length, so that a query for a million keys blocks
  * nothing else. The result is consistent: it shows the store at the requested revision, or as it
- * was when the scan began, even if that revision is compacted meanwhile. Only if the server ends
- * its hold, it fails with COMPACTED.
+ * was when the scan began, even if that revision is compacted meanwhile. The scan fails with
+ * COMPACTED only if the server stops protecting that revision.
  *
- * Invariant: its memory is limited by the size of the answer, not by that of the range.
+ * Invariant: the scan's memory is limited by the size of the answer, not by the size of the range.
  */
 
 import sortedBTree from 'sorted-btree';
@@ -33,18 +33,18 @@ function futureRevision({ revision: newest }: KeyValues, revision: number): Erro
   return { code: 'FUTURE_REVISION', message, expected: newest };
 }
 
-/** Work in steps. Each yields how much it has read, in rows of short keys. */
+/** A computation that can pause. Each step yields its work, measured in reads of a short key. */
 type Steps<Result> = Generator<number, Result>;
 
 /** The keys of an answer, and whether there are more. */
 interface Found {
   readonly versions: readonly KeyVersion[];
   readonly more: boolean;
-  /** The number of keys in the range; null: not all were read. */
+  /** The number of keys in the range; null: unknown, because the scan ended early. */
   readonly count: number | null;
 }
 
-/** One query that is being answered. */
+/** A range query that is answered in steps, at one revision. */
 export class KeyScan {
   readonly #keys: KeyValues;
   readonly #op: RangeOp;
@@ -52,17 +52,18 @@ export class KeyScan {
   readonly #limit: number;
   readonly #bytesMax: number;
   readonly #use: 'kept' | 'sent';
-  /** It sees the changes before this position. */
+  /** The scan sees exactly the changes before this position of the history. */
   #position = 0;
-  /** The revision that it shows. */
+  /** The revision at which the scan reads the store. */
   #revision = 0;
   #steps: Steps<RangeResult> | null = null;
   #values: ValueOrder | null = null;
-  /** Ends the hold on its revision; null: the scan has not paused. */
+  /** Stops protecting the scan's revision from compaction; null: the scan has never paused, and so
+   * needed no protection. */
   #release: (() => void) | null = null;
 
   /**
-   * @param bytesMax the limit for the answer.
+   * @param bytesMax the most bytes in the answer.
    * @param use `sent`: the answer is soon dropped, so its values need not be copied
    */
   constructor(keys: KeyValues, op: RangeOp, bytesMax: number, use: 'kept' | 'sent' = 'kept') {
@@ -76,7 +77,7 @@ export class KeyScan {
 
   /**
    * Reads up to `keysMax` more keys. The first step fixes the revision.
-   * @returns the answer; null: call it again.
+   * @returns the answer; null: the scan is not finished, so call `step` again.
    */
   step(keysMax: number): RangeResult | ErrorInfo | null {
     const keys = this.#keys;
@@ -86,7 +87,8 @@ export class KeyScan {
       const mayBeHeld =
         error?.code === 'COMPACTED' && page === 'next' && !validateHistory(keys, revision);
       if (error !== null && !mayBeHeld) return error;
-      // The changes belong to the next revision, which a follower may not have yet.
+      // `local.changes` asks for a part of the next revision. A follower that has not applied that
+      // revision yet would give a wrong answer.
       if (local?.changes && revision === keys.revision) return futureRevision(keys, revision + 1);
       this.#revision = revision || keys.revision;
       const { history } = keys;
@@ -111,7 +113,7 @@ export class KeyScan {
     return null;
   }
 
-  /** Ends a scan that has no answer yet. */
+  /** Abandons an unfinished scan, so that its revision can be compacted. */
   close(): void {
     this.#release?.();
   }
@@ -131,7 +133,8 @@ export class KeyScan {
     return { kind: 'range', keys, more, count };
   }
 
-  /** Returns the order of the answer; null: by key. Equal ones come by ascending key. */
+  /** Returns the comparator for the requested sort order; null: sort by key. Ties go by ascending
+   * key. */
   #order(): VersionOrder | null {
     const { sortBy, descending } = this.#op;
     if (sortBy === 'key') return null;
@@ -150,7 +153,7 @@ export class KeyScan {
     return { versions: isWanted && !more ? [version] : [], more, count: 1 };
   }
 
-  /** Reads the keys in their own order, until the answer is full. */
+  /** Reads the keys in key order, until the answer is full. */
   *#byKey(): Steps<Found> {
     const direction = this.#op.descending ? 'descending' : 'ascending';
     const versions: KeyVersion[] = [];
@@ -169,10 +172,12 @@ export class KeyScan {
     return { versions, more: false, count };
   }
 
-  /** Reads all keys, and keeps the first ones of another order that fit into the answer. */
+  /** Answers a query that is not sorted by key: reads all keys, and keeps the first keys in `order`
+   * that fit into the answer. */
   *#sorted(order: VersionOrder): Steps<Found> {
     const first = new sortedBTree.default<KeyVersion, undefined>(undefined, order);
-    /** The first one that was dropped. No later one may take its place. */
+    /** The earliest key in sort order that did not fit. Later keys must be dropped too, even if
+     * they are small enough, or the answer would have a gap. */
     let dropped: KeyVersion | null = null;
     let bytes = 0;
     let count = 0;
@@ -192,8 +197,8 @@ export class KeyScan {
     return { versions: first.keysArray(), more: dropped !== null, count };
   }
 
-  /** Counts the keys of the range. If there were few changes since, it undoes them in the present
-   * count. Otherwise it reads the keys. */
+  /** Counts the keys of the range at the scan's revision. After few later changes, it corrects the
+   * present count by these changes. Otherwise it reads all keys. */
   *#count(): Steps<number> {
     const { history, reader } = this.#keys;
     const { end } = history;
@@ -219,7 +224,8 @@ export class KeyScan {
     return answerBytesOf(key, this.#op.keysOnly ? 0 : valueBytes);
   }
 
-  /** Whether so many keys do not fit into the answer. A page always has room for one. */
+  /** Whether `count` keys with `bytes` bytes exceed the limits of the answer. A page of a listing
+   * always has room for one key, or the listing could never continue. */
   #isTooMuch(count: number, bytes: number): boolean {
     const isOnlyKey = count === 1 && this.#op.page !== undefined;
     return count > this.#limit || (count > 0 && bytes > this.#bytesMax && !isOnlyKey);
@@ -242,7 +248,7 @@ function isAskedFor({ modRevision, createRevision }: KeyVersion, op: RangeOp): b
   );
 }
 
-/** Reading or comparing so many bytes takes as long as reading one short key. */
+/** The bytes of values whose reading or comparing takes as long as reading one short key. */
 const comparedBytesPerKey = 512;
 
 /**
@@ -253,7 +259,7 @@ const comparedBytesPerKey = 512;
  */
 class ValueOrder {
   readonly #reader: KeyReader;
-  /** The beginnings of long values decide most comparisons. */
+  /** The first bytes of each long value. They decide most comparisons, without the whole value. */
   readonly #beginnings = new WeakMap<KeyVersion, Uint8Array>();
   readonly #values = new Map<KeyVersion, Uint8Array>();
   #bytes = 0;
@@ -269,14 +275,14 @@ class ValueOrder {
     return compareBytes(this.#valueOf(a), this.#valueOf(b));
   };
 
-  /** The work since the last call, in rows of short keys. */
+  /** Returns the work done since the last call, measured in reads of a short key. */
   takeWork(): number {
     const work = Math.floor(this.#bytes / comparedBytesPerKey);
     this.#bytes = 0;
     return work;
   }
 
-  /** Drops the whole values. */
+  /** Frees the cached whole values. Their first bytes stay cached. */
   release(): void {
     this.#values.clear();
   }

@@ -1,8 +1,9 @@
 /**
- * The sections of the keys (store/sections.ts). With them, a range is counted or deleted by reading
- * only the two sections at its ends.
+ * The sections of the keys: ranges of a few hundred adjacent keys, with their totals
+ * (rows/sections.ts). With sections, a range is counted or deleted by reading only the two sections
+ * at its ends.
  *
- * Invariant: their borders may differ between servers, and no result depends on them.
+ * Invariant: the borders of sections may differ between servers, and no result depends on them.
  */
 
 import type { Format } from '../../base/encoding/format.js';
@@ -20,39 +21,45 @@ export interface KeyTotals {
   bytes: number;
 }
 
-/** The totals by which the work to read some live keys is known. */
+/** The number and size of some live keys, with enough detail to estimate the work of reading
+ * them. */
 export interface MeasuredKeys extends KeyTotals {
-  /** The sum of their `keyKibOf`. */
+  /** The sum of the key lengths, each rounded down to whole KiB (`keyKibOf`). */
   keyKib: number;
 }
 
 /** Estimated bytes of a key in the store, in addition to its name and value. */
 const keyCost = 64;
 
-/** What some keys count towards the quota and the limit of a user, bytes. */
+/** The bytes that some keys count towards the cluster's quota and a user's limit of stored
+ * bytes. */
 export function storedBytesOf({ count, bytes }: KeyTotals): number {
   return count * keyCost + bytes;
 }
 
-/** A large deletion, as a section records it: all keys of the section that were written before
- * `position` are deleted, or only those of a lease. */
+/** Marks a deletion of many keys in a section (range of adjacent keys): all keys of the section
+ * that were written before the history position `position` are deleted, or only those of one
+ * lease. */
 export interface RangeTombstone {
   readonly position: number;
-  /** 0: the lease of a key does not matter. */
+  /** Only keys of this lease are deleted; 0: all keys are deleted. */
   readonly lease: LeaseId;
 }
 
-/** The totals are those of the section's live keys. */
+/** What is stored about a section (range of adjacent keys). The inherited totals count live
+ * keys. */
 interface Summary extends MeasuredKeys {
-  /** The work to read its rows, including those of deleted keys: the sum of their `sizeOf`. */
+  /** The work to read all rows of the section, including deleted keys: the sum of their
+   * `sizeOf`. */
   size: number;
-  /** The position of its last deletion. */
+  /** The history position of the last deletion of a key in the section. */
   deletedAt: number;
-  /** The large deletions whose rows are not removed yet, the oldest first. */
+  /** The range deletions whose rows have not been removed from the section yet, the oldest
+   * first. */
   tombstones: readonly RangeTombstone[];
 }
 
-/** Neighbouring keys. */
+/** A range of adjacent keys, with their totals and range tombstones. */
 export type Section = SectionOf<Summary>;
 
 const sums = ['count', 'bytes', 'keyKib', 'size'] as const;
@@ -77,13 +84,14 @@ const format: Format<Summary> = {
   },
 };
 
-/** The sections of one store. */
+/** Divides all keys into sections: ranges of adjacent keys with known totals. */
 export class KeySections extends Sections<(typeof sums)[number], Summary> {
   constructor(rows: Rows) {
     super(rows, { letter: table.keySections, sums, empty, format });
   }
 
-  /** The first or last section of a span that may have had live keys at a position, or later. */
+  /** The first section of a key range, in the given direction, that may have had live keys at the
+   * history position `position` or later; null: there is none. */
   firstWithKeys(
     span: KeySpan,
     direction: 'ascending' | 'descending',
@@ -95,19 +103,21 @@ export class KeySections extends Sections<(typeof sums)[number], Summary> {
     return null;
   }
 
-  /** Merges a section into the one before it, if the result has at most `sizeMax`. */
+  /** Merges a section into its predecessor, if their sizes add up to at most `sizeMax` and the
+   * predecessor meets `condition`. */
   mergeDown(upper: Section, sizeMax: number, condition = (_lower: Section) => true): void {
     const lower = this.before(upper);
     if (lower === undefined || lower.size + upper.size > sizeMax || !condition(lower)) return;
-    // A tombstone would also delete the keys of the other section.
+    // A tombstone covers its whole section, so after a merge it would also delete the keys that
+    // came from the other section.
     if (lower.tombstones.length + upper.tombstones.length > 0) return;
     lower.deletedAt = Math.max(lower.deletedAt, upper.deletedAt);
     this.merge(lower, upper);
   }
 }
 
-/** The position of the large deletion that has deleted a version of a key of this section, or would
- * have if no write had replaced it; 0: there is none. */
+/** Returns the history position of the first range tombstone in a section that covers a version of
+ * a key; 0: there is none. The result ignores whether a later write has replaced the version. */
 export function deletedBy(
   { tombstones }: Section,
   version: Pick<KeyVersion, 'position' | 'lease'>,
@@ -118,12 +128,13 @@ export function deletedBy(
   return 0;
 }
 
-/** The work to read the row of a key, in rows of short keys. */
+/** The work to read the row of a key, where 1 is the work for a short key. */
 export function sizeOf(key: ByteText): number {
   return 1 + keyKibOf(key);
 }
 
-/** The length of a key in whole KiB. The store takes a step for each, so most keys have 0. */
+/** The length of a key in whole KiB, so 0 for most keys. The disk store needs an extra lookup step
+ * for each KiB. */
 export function keyKibOf(key: { readonly length: number }): number {
   return key.length >>> 10;
 }

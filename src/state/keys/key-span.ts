@@ -12,22 +12,25 @@ import { table, withPrefix } from '../rows/tables.js';
 /** The keys from `from` to `end`, without `end`; null: to the last key. */
 export type KeySpan = RowSpan;
 
-/** Converts a range to a span. */
+/** Converts a range as etcd's API has it (a null end: one key; an empty end: no upper bound) to a
+ * half-open range. */
 export function spanOf({ key, end }: KeyRange): KeySpan {
   const from = byteText(key);
   if (end === null) return { from, end: `${from}\0` };
   return { from, end: end.length === 0 ? null : byteText(end) };
 }
 
-/** A bound up to this length takes little more memory than the section that it begins, bytes. */
+/** The bytes up to which the start or end key of a range deletion counts as short: such a key takes
+ * little more memory than the summary of the section that begins at the key. */
 export const shortBoundBytesMax = 256;
 
 /**
- * A span inside `asked` that contains the keys from `first` to `last`. A large deletion keeps its
- * bounds, so each is no longer than its key, and either short or no longer than the asked one.
+ * Returns a range inside `asked` that contains the keys from `first` to `last`, with short bounds,
+ * because a large deletion keeps its bounds in memory. Each bound is no longer than its key, and
+ * either short or no longer than the bound of `asked`.
  */
 export function spanAround(first: ByteText, last: ByteText, asked: KeySpan): KeySpan {
-  // Not a slice, which would keep all of a long key in memory.
+  // The concatenation forces a copy. A plain slice would keep all of a long key in memory.
   const cut = (key: ByteText, bound: ByteText | null): ByteText =>
     ` ${key.slice(0, Math.max(shortBoundBytesMax, bound?.length ?? 0))}`.slice(1);
   const [from, head] = [cut(first, asked.from), cut(last, asked.end)];
@@ -40,9 +43,9 @@ export function isWithin(key: ByteText, { from, end }: KeySpan): boolean {
   return key >= from && (end === null || key < end);
 }
 
-/** The keys of many spans. A key is found in logarithmic time. */
+/** A union of key ranges. Finding the range that contains a key takes logarithmic time. */
 export class SpanSet {
-  /** Sorted, not empty, and they do not touch each other. */
+  /** The ranges, sorted. None is empty, and no two overlap or touch. */
   readonly #spans: KeySpan[] = [];
 
   constructor(spans: readonly KeySpan[] = []) {
@@ -53,7 +56,7 @@ export class SpanSet {
     return this.#spans;
   }
 
-  /** Adds a span, and joins it with those that it overlaps or touches. */
+  /** Adds a key range, and merges it with all ranges that it overlaps or touches. */
   add({ from, end }: KeySpan): void {
     if (end !== null && end <= from) return;
     const spans = this.#spans;
@@ -67,7 +70,7 @@ export class SpanSet {
     spans.splice(first, next - first, { from: isJoined ? before.from : from, end: joinedEnd });
   }
 
-  /** The joined span that contains a key; null: none. */
+  /** The merged range that contains a key; null: the key is in no range. */
   spanWith(key: ByteText): KeySpan | null {
     const span = this.#spans[this.#countUpTo(key) - 1];
     return span !== undefined && isWithin(key, span) ? span : null;

@@ -1,9 +1,10 @@
 /**
  * Removes the rows that only compacted changes need: replaced values, deleted keys, and the blocks
- * of the history. It follows the history, in small steps. Each server does so at its own pace.
+ * of the history. The sweeper follows the history, in small steps. Each server sweeps at its own
+ * pace.
  *
- * Invariant: it changes nothing that a reader sees at or after the position that it has reached. A
- * step that is repeated after a restart does no harm.
+ * Invariant: the sweeper changes nothing that a reader sees at or after the position that it has
+ * reached. A step that is repeated after a restart does no harm.
  */
 
 import type { ByteText } from '../../base/text/byte-text.js';
@@ -18,17 +19,17 @@ import type { KeyIndex } from './key-index.js';
 import { isLive, type KeyVersion } from './key-version.js';
 import type { LeaseKeys } from './lease-keys.js';
 
-/** The work of one step, in changes: about a millisecond. */
+/** The work of one step of the sweeper, counted in changes of short keys: about a millisecond. */
 const workPerStep = 512;
 
-/** The sweeper of one store. */
+/** Removes the rows of compacted key versions in the background. */
 export class KeySweeper {
   readonly #index: KeyIndex;
   readonly #history: KeyHistory;
   readonly #leaseKeys: LeaseKeys;
-  /** The first change that is not done. */
+  /** The history position of the first change whose obsolete rows have not been removed yet. */
   #position = 0;
-  /** If that is a large deletion: the first key that is not done; null: it has not begun. */
+  /** While a deletion of many keys is being swept: the key at which to continue. Otherwise null. */
   #from: ByteText | null = null;
 
   constructor(index: KeyIndex, history: KeyHistory, leaseKeys: LeaseKeys) {
@@ -37,7 +38,8 @@ export class KeySweeper {
     this.#leaseKeys = leaseKeys;
   }
 
-  /** Does one step for the changes before a revision. @returns whether more is to do */
+  /** Removes some rows that changes before `revision` made obsolete. @returns whether more are
+   * left */
   step(revision: number): boolean {
     const history = this.#history;
     this.#position = Math.max(this.#position, history.start);
@@ -52,7 +54,8 @@ export class KeySweeper {
     return work >= workPerStep;
   }
 
-  /** @returns its work */
+  /** Removes the value that a change replaced, and the key's row if the change is a deletion and
+   * still the newest version. @returns the work done, in the unit of `workPerStep` */
   #sweepChange({ now, previous }: KeyChange): number {
     const index = this.#index;
     if (previous !== null) index.removeValue(previous.version);
@@ -62,7 +65,8 @@ export class KeySweeper {
     return 4 + (key.length >>> 8);
   }
 
-  /** Removes the keys of a large deletion from its next section. @returns its work */
+  /** Removes the rows that a deletion of many keys covers in its next section (range of adjacent
+   * keys). @returns the work done, in the unit of `workPerStep` */
   #sweepSection({ position, span }: LargeDeletion): number {
     const index = this.#index;
     const section = index.sections.of(this.#from ?? span.from);

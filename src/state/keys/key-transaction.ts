@@ -1,8 +1,8 @@
 /**
- * Executes the commands of the key-value store in three steps. It chooses the branches of
- * transactions by the current store. It checks whether all chosen operations are possible. Only
- * then it executes them. So a rejected command changes nothing. A transaction may also append to
- * streams and acknowledge records; streams and groups check and execute these operations.
+ * Executes the commands of the key-value store in three steps: choose the branches of transactions
+ * by the current store, check that all chosen operations are possible, and only then execute the
+ * operations. So a rejected command changes nothing. A transaction may also append to streams and
+ * acknowledge records; streams and groups check and execute these operations.
  */
 
 import { assert, unreachable } from '../../base/assert.js';
@@ -53,7 +53,7 @@ type Step = PutStep | AddOp | DeleteRangeOp | RangeOp | AppendOp | AcknowledgeOp
 interface PutStep {
   readonly op: 'put';
   readonly put: PutOp;
-  /** The key as the store uses it. */
+  /** The key of the put as a string with one character for each byte, which the store needs. */
   readonly text: ByteText;
 }
 
@@ -63,10 +63,10 @@ interface TxnStep {
   readonly steps: readonly Step[];
 }
 
-/** A sign and the 16 digits of the largest safe integer. */
+/** The longest decimal text of a counter: a sign and the 16 digits of the largest safe integer. */
 const numberCharsMax = 17;
 
-/** The other parts of the machine that operations use. */
+/** The other parts of the state machine that transactions use. */
 export interface TransactionParts {
   readonly leases: Pick<Leases, 'size' | 'exists' | 'grant' | 'dropUnused'>;
   readonly streams: Pick<Streams, 'validateAppends' | 'appendAll'>;
@@ -82,11 +82,12 @@ export class KeyTransactions implements StatePart<KeyCommand> {
   readonly #parts: TransactionParts;
   /** Bytes that remain for the answer of the current command. */
   #answerBytesLeft = 0;
-  /** Bytes that its puts without a value may still copy from the previous versions. */
+  /** Bytes that the current command may still copy from previous versions, for puts that keep the
+   * key's value. */
   #copiedBytesLeft = 0;
-  /** Of the current command: its entry, how many leases it grants, the writes of keys that were
-   * checked, the keys that its deletions return, its appends, and the results of those that `#run`
-   * has not reached, the last one first. */
+  /** Working state of the current command: its log entry, the number of leases that it grants, the
+   * key writes checked so far, the ranges whose deleted keys it returns, its appends, and the
+   * results of the appends that `#run` has not reached yet, in reverse order. */
   #meta = noEntry;
   #newLeases = 0;
   readonly #written: { readonly key: ByteText; readonly valueBytes: number }[] = [];
@@ -114,12 +115,14 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     const revision = this.#keys.commit();
     this.#parts.leases.dropUnused();
     if (outcome.kind !== 'put') return { ...outcome, revision, index, term } as Reply;
-    // Not by a spread, which would take longer than the put itself.
+    // The fields are listed by hand, because an object spread would take longer than the put
+    // itself.
     const { kind, createRevision, version, prevKv } = outcome;
     return { kind, createRevision, version, prevKv, revision, index, term };
   }
 
-  /** Returns the error for a claim that does not hold; null: its key still exists as created. */
+  /** Checks that a writer still holds its lock. Returns null if the lock's key still exists with
+   * the claimed create revision, and FENCED otherwise. */
   validateClaim({ key, createRevision }: Claim): ErrorInfo | null {
     const made = this.#keys.get(byteText(key))?.createRevision ?? 0;
     if (made === createRevision && made > 0) return null;
@@ -129,7 +132,8 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     return { code: 'FENCED', message };
   }
 
-  /** Executes an operation. If it writes, the caller must call `commit` afterwards. */
+  /** Executes an operation. If the operation writes, the caller must call `KeyValues.commit`
+   * afterwards. */
   evaluate(asked: KeyOp, meta: ApplyMeta = noEntry): KeyResult | ErrorInfo {
     const step = this.#check(asked);
     if ('code' in step) return step;
@@ -140,7 +144,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     return this.#run(step);
   }
 
-  /** Chooses the operations, and checks them. It changes no state. */
+  /** Chooses the branches of a transaction, and checks the chosen operations, without any write. */
   #check(asked: KeyOp): Step | ErrorInfo {
     const op = numbered(asked, this.#keys.revision + 1);
     const malformed = validateKeyOp(op);
@@ -153,7 +157,8 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     this.#answerBytesLeft = keyAnswerBytesMax;
     this.#copiedBytesLeft = commandBytesMax;
     this.#newLeases = 0;
-    // Of two errors of a single put, etcd reports that of the lease.
+    // If a single put has both a missing lease and another error, etcd reports the missing lease.
+    // So the lease is checked first.
     const leaseError = step.op === 'put' ? this.#validateLease(step.put) : null;
     const error = leaseError ?? this.#errorOf(step) ?? this.#validateWrite();
     this.#returned = null;
@@ -209,7 +214,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     return isAny ? holdsForAll : isMetBy(compare, null, reader);
   }
 
-  // ---- check them ----
+  // ---- check the chosen operations ----
 
   #errorOf(step: Step): ErrorInfo | null {
     switch (step.op) {
@@ -245,7 +250,8 @@ export class KeyTransactions implements StatePart<KeyCommand> {
 
   #validatePut({ put, text }: PutStep): ErrorInfo | null {
     const { sequential, value, lease, prevKv } = put;
-    // Most puts do not depend on the key, and a transaction would read each of its keys twice.
+    // The key is read only if a check needs it. Otherwise a transaction would read each of its keys
+    // twice.
     const isPlain = sequential !== true && value !== null && lease !== null && !prevKv;
     const old = isPlain ? null : this.#keys.get(text);
     if (sequential === true && old !== null) return numberTaken;
@@ -270,14 +276,16 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     return null;
   }
 
-  /** Reserves space for the present keys that a deletion returns. */
+  /** Reserves space in the answer for the keys that a deletion returns. Fails if they do not
+   * fit. */
   #validateDeletion(op: DeleteRangeOp): ErrorInfo | null {
     this.#returned ??= new SpanSet();
     this.#returned.add(spanOf(op));
     return this.#eachLive(op, (version) => this.#reserve(version)) ? null : tooLargeAnswer;
   }
 
-  /** Reserves space for the keys that this command writes, and then deletes and returns. */
+  /** Reserves space in the answer for keys that this command first writes, and then deletes and
+   * returns. Fails if they do not fit. */
   #validateWrite(): ErrorInfo | null {
     const returned = this.#returned;
     if (returned === null) return null;
@@ -311,7 +319,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     return this.#answerBytesLeft >= 0;
   }
 
-  // ---- execute them ----
+  // ---- execute the chosen operations ----
 
   #run(step: Step): KeyResult {
     switch (step.op) {
@@ -355,7 +363,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     return { kind: 'added', value };
   }
 
-  /** Grants the lease of a key with a time to live; null: the key has none. */
+  /** Grants a new lease for a key with a time to live. Returns null if `ttlMillis` is undefined. */
   #leaseFor(ttlMillis: number | undefined): LeaseId | null {
     if (ttlMillis === undefined) return null;
     return this.#parts.leases.grant(0, ttlMillis, this.#meta.index, 'keyLease');
@@ -371,7 +379,8 @@ export class KeyTransactions implements StatePart<KeyCommand> {
   }
 
   #range(op: RangeOp): KeyResult {
-    // What a page may read depends on the server.
+    // `page` is dropped, because a page may read compacted history that only some servers still
+    // have. Replicas would then compute different results.
     const { page: _, ...range } = op;
     const scan = new KeyScan(this.#keys, range, this.#answerBytesLeft);
     const result = scan.step(Number.POSITIVE_INFINITY);
@@ -382,7 +391,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
     return result;
   }
 
-  /** Passes the live keys of a range to `take` until that returns false; then returns false. */
+  /** Passes the live keys of a range to `take`. @returns false as soon as `take` returns false */
   #eachLive(range: KeyRange, take: (version: KeyVersion) => boolean): boolean {
     if (range.end === null) {
       const version = this.#keys.get(byteText(range.key));
@@ -395,8 +404,8 @@ export class KeyTransactions implements StatePart<KeyCommand> {
   }
 }
 
-/** Replaces the keys of sequential puts with those that they create at a revision. All checks then
- * use the final keys. */
+/** Replaces the keys of sequential puts with the full keys that they create at a revision. All
+ * checks then use the final keys. */
 function numbered(op: KeyOp, revision: number): KeyOp {
   if (op.op === 'put') {
     return op.sequential === true ? { ...op, key: sequentialKey(op.key, revision) } : op;
@@ -406,7 +415,7 @@ function numbered(op: KeyOp, revision: number): KeyOp {
   return { ...op, success: op.success.map(each), failure: op.failure.map(each) };
 }
 
-/** The decimal number in a value; NaN: there is none. */
+/** Parses a key's value as a decimal integer; NaN: the value is no such number. */
 function numberIn(version: KeyVersion): number {
   const text = version.valueBytes > numberCharsMax ? '' : byteText(version.inline ?? noBytes);
   return /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
@@ -434,7 +443,7 @@ function isMetBy(
   reader: KeyReader,
 ): boolean {
   if (target.of === 'value') {
-    // Without a value, no comparison holds, not even `!=`.
+    // As in etcd, every comparison with the value of a missing key fails, even `!=`.
     if (version === null) return false;
     return isRelated[relation](compareBytes(reader.valueOf(version), target.value));
   }

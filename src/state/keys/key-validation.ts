@@ -1,8 +1,9 @@
 /**
- * Checks a key-value command without the store: sizes, numbers of operations, and keys that it
- * would write twice. Both branches of a transaction are checked, so that the same command always
- * gets the same answer.
- * Source: etcd's file `v3rpc/key.go`. Unlike etcd, it also checks deletions that have no upper end.
+ * Checks a key-value command without the store: sizes, numbers of operations, and keys that the
+ * command would write twice. Both branches of a transaction are checked, so that the same command
+ * always gets the same answer.
+ * Source: etcd's file `v3rpc/key.go`. Unlike etcd, this file also checks deletions that have no
+ * upper end.
  */
 
 import type { KeyRange } from '../../base/data.js';
@@ -12,7 +13,7 @@ import { type ByteText, byteText } from '../../base/text/byte-text.js';
 import type { KeyOp, TxnOp } from '../commands/key-commands.js';
 import { SpanSet, spanOf } from './key-span.js';
 
-/** Returns why an operation is never allowed, or null. */
+/** Returns why an operation is invalid whatever the store contains, or null. */
 export function validateKeyOp(op: KeyOp): ErrorInfo | null {
   return op.op === 'txn' ? validateTxn(op) : validateSimpleOp(op);
 }
@@ -54,7 +55,7 @@ function validateTxn(txn: TxnOp): ErrorInfo | null {
 
 /**
  * Whether all appends to one stream are in one branch. A reader of the log entry does not know
- * which branches were chosen, but must find the records of a stream in it.
+ * which branches were chosen, but must find the records of a stream in the entry.
  * @param branch identifies the branch that contains `txn`
  * @param branches the branch of each stream so far
  */
@@ -67,7 +68,8 @@ function appendsTogether(txn: TxnOp, branch: object, branches: Map<string, objec
       branches.set(op.stream, own);
       return other === own;
     });
-  // Without comparisons, `success` runs whenever the transaction does.
+  // Without comparisons, `success` runs whenever the enclosing branch does, so both count as one
+  // branch.
   return within(txn.success, txn.compares.length === 0 ? branch : {}) && within(txn.failure, {});
 }
 
@@ -93,8 +95,8 @@ interface Writes {
 }
 
 /**
- * Returns the keys that operations may write; null: they put a key twice, or put and delete it. But
- * a nested transaction may delete what an earlier nested transaction has put.
+ * Returns the keys that operations may write; null: the operations put a key twice, or both put and
+ * delete a key. But a nested transaction may delete what an earlier nested transaction has put.
  */
 function writesOf(ops: readonly KeyOp[]): Writes | null {
   const puts = new Set<ByteText>();

@@ -3,10 +3,10 @@
  * model). A command writes at the next revision and ends with `commit`, so all its changes have the
  * same revision. A command that changes nothing creates no revision.
  *
- * Its data is in rows: the index has the newest version of each key, and the history has the
- * changes in order. A compaction only sets a number, and a large deletion only marks sections of
- * the index. The sweeper removes their rows later. No result depends on its progress. Source:
- * docs/adr/0018.
+ * The data is in rows: the index has the newest version of each key, and the history has the
+ * changes in order. A compaction only sets a number, and a large deletion only marks sections (key
+ * ranges) of the index. The sweeper removes the obsolete rows later. No result depends on the
+ * sweeper's progress. Source: docs/adr/0018.
  */
 
 import { assert } from '../../base/assert.js';
@@ -44,19 +44,22 @@ import {
 } from './key-version.js';
 import { LeaseKeys } from './lease-keys.js';
 
-/** The sizes of the store's structures. Tests use smaller ones, to meet their borders often. */
+/** The sizes of the key-value store's structures. Tests use small sizes, to hit boundaries
+ * often. */
 export interface KeySizes {
-  /** Most keys in a section. Reading one takes about a millisecond. */
+  /** The most keys in a section (range of adjacent keys). Scanning one takes about a
+   * millisecond. */
   readonly sectionKeys: number;
-  /** The size of a block of the history, bytes. A read of the past decodes a whole one. */
+  /** The size of a block of the history, bytes. A read of the past decodes a whole block. */
   readonly blockBytes: number;
-  /** A deletion is large if its command would then have changed more than `commandKeys` keys, and
-   * it has more than `deletionKeys` itself. These two must be equal on all servers. */
+  /** A deletion uses a range tombstone if its command would otherwise change more than
+   * `commandKeys` keys, and the deletion itself has more than `deletionKeys` keys. Both numbers
+   * must be equal on all servers. */
   readonly commandKeys: number;
   readonly deletionKeys: number;
 }
 
-/** The sizes on servers. Only the simulator replaces them. */
+/** The sizes that real servers use. Only tests and the simulator use other sizes. */
 export const usualSizes: KeySizes = {
   sectionKeys: 512,
   blockBytes: 16 * 1024,
@@ -64,12 +67,14 @@ export const usualSizes: KeySizes = {
   deletionKeys: 64,
 };
 
-/** A deletion is also large if the names of its command's deleted keys have more bytes than the
- * first number, and its own more than the second. Smaller ones are not worth their sections. */
+/** A deletion also uses a range tombstone if the names of all keys that its command deletes exceed
+ * `commandNameBytesMax`, and the names of its own keys exceed `deletionNameBytesMax`. Smaller
+ * deletions are not worth the splitting of sections that a tombstone needs. */
 const commandNameBytesMax = 1024 * 1024;
 const deletionNameBytesMax = 8 * 1024;
 
-/** A revision is large if it has several changes, which together cost more than this, bytes. */
+/** A revision counts as large if it has several changes that together take more than this many
+ * bytes in the history. The changes of a large revision are not kept once it is compacted. */
 const largeRevisionBytes = 1024 * 1024;
 
 /** Keys of a lease that one step of `prepareLeaseDeletion` reads: about a millisecond. */
@@ -79,16 +84,17 @@ const keysPerStep = 1024;
 export interface KeyValuesParts {
   readonly rows: Rows;
   readonly leases: {
-    /** A key is not attached to this lease any more. */
+    /** Called when a key stops being attached to `lease`. */
     detached(lease: LeaseId): void;
-    /** A large deletion may have taken the keys of any lease. */
+    /** Called after a range tombstone has deleted many keys, which may have belonged to any
+     * lease. */
     detachedMany(): void;
   };
-  /** `historyMib`: the limit of the history, MiB. */
+  /** The operator's settings. `historyMib` is the size limit of the history of keys, in MiB. */
   readonly policy?: { readonly historyMib: number };
 }
 
-/** What readers outside the machine may use. */
+/** The read-only interface of the key-value store, for code outside the state machine. */
 export type KeyStoreView = Pick<
   KeyValues,
   | 'revision'
@@ -109,7 +115,8 @@ export type KeyStoreView = Pick<
   | 'endHoldsBefore'
 > & { readonly history: Pick<KeyHistory, 'end' | 'positionOf' | 'entryAt'> };
 
-/** The keys of a lease, section by section. It is valid while the history ends at `position`. */
+/** The prepared deletion of a lease's keys: their totals in each section (range of adjacent keys).
+ * The totals are valid only while the history still ends at `position`. */
 interface LeaseDeletion {
   readonly lease: LeaseId;
   readonly position: number;
@@ -117,9 +124,10 @@ interface LeaseDeletion {
   last: ByteText;
 }
 
-/** The keys of a machine. */
+/** The multi-version key-value store of the state machine. */
 export class KeyValues implements StatePart<never, RowsOf<'store'>> {
-  /** Called before a key is written or deleted; with null, for a large deletion. */
+  /** A hook that is called before a key is written or deleted. Null stands for many keys at
+   * once. */
   beforeChange: ((key: ByteText | null) => void) | null = null;
   readonly reader: KeyReader;
   readonly history: KeyHistory;
@@ -134,16 +142,18 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   #sweptRevision = 0;
   #beganAnewAt = 0;
   #gap: RevisionGap | null = null;
-  /** The cost of the compacted changes, bytes. */
+  /** The estimated bytes of all changes that have been compacted. */
   #compactedCost = 0;
-  /** Since the last `commit`: the number of changes, and the bytes of keys deleted one by one. */
+  /** Counters of the current command: its number of changes, and the bytes of the key names that it
+   * has deleted individually. */
   #changes = 0;
   #deletedNameBytes = 0;
   #prepared: LeaseDeletion | null = null;
   readonly #holds = new Set<{ readonly revision: number }>();
-  /** The key that `get` has read last, until the next change. A put reads its key three times. */
+  /** Caches the key that was looked up last, until the next change. A put reads its key three
+   * times. */
   #found: { readonly key: ByteText; readonly newest: StoredVersion | null } | null = null;
-  /** During a restore: what the rows of the store must match. */
+  /** During a restore: the snapshot's counters, against which the restored rows are checked. */
   #restoring: RowOf<'keys'> | null = null;
 
   constructor(parts: KeyValuesParts, sizes: KeySizes = usualSizes) {
@@ -166,26 +176,28 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return this.#compactedRevision;
   }
 
-  /** The first revision whose changes all servers keep: the compacted one, so that a watch can
-   * begin with it as in etcd. If that one is large, it is the next. */
+  /** The first revision whose changes all servers keep. Usually this is the compacted revision
+   * itself, so that a watch can begin there as in etcd. If that revision is large, it is the next
+   * revision. */
   get historyFrom(): number {
     return this.#historyFrom;
   }
 
-  /** The first revision whose changes this server still has, even if it is compacted. So it also
-   * has the keys as they were in the revision before. */
+  /** The first revision whose changes this server still has, even if they are compacted. The server
+   * can therefore also read the keys as they were one revision earlier. */
   get sweptRevision(): number {
     return this.#sweptRevision;
   }
 
-  /** Estimated bytes of the compacted changes that the sweeper may not remove yet. */
+  /** Estimated bytes of the compacted changes that cannot be removed yet, as readers may need
+   * them. */
   get heldBytes(): number {
     const [from, end] = [this.#sweptRevision, this.#historyFrom];
     return from < end ? this.history.costBefore(end) - this.history.costBefore(from) : 0;
   }
 
-  /** The revision at which this store became that of another cluster, since this server started.
-   * The revisions that were skipped before it have no changes. 0: this did not happen. */
+  /** The revision to which the store jumped when it began a new cluster or skipped revisions; 0: no
+   * jump since this server started. The skipped revisions have no changes. */
   get beganAnewAt(): number {
     return this.#beganAnewAt;
   }
@@ -195,7 +207,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return this.#gap;
   }
 
-  /** The totals of all live keys. */
+  /** The number and size of all live keys. */
   get totals(): Readonly<KeyTotals> {
     return this.#index.totals;
   }
@@ -205,18 +217,19 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return this.history.cost - this.#compactedCost;
   }
 
-  /** Estimated bytes of the keys and of all changes ever made. A deletion moves bytes from the one
-   * to the other, so only puts raise it. */
+  /** Estimated bytes of the live keys plus all changes ever made. A deletion only moves bytes from
+   * the keys to the changes, so only puts raise this number. */
   get writtenBytes(): number {
     return storedBytesOf(this.totals) + this.history.cost;
   }
 
-  /** The limit of `historyBytes`. */
+  /** The size of the history above which its oldest revisions are compacted automatically, in
+   * bytes. */
   get historyBytesMax(): number {
     return (this.#parts.policy?.historyMib ?? keyHistorySetting.initial) * 1024 * 1024;
   }
 
-  /** Estimated memory of what it keeps about its rows, bytes. */
+  /** Estimated heap bytes of the in-memory indexes of keys and history. */
   get heapBytes(): number {
     return this.#index.sections.heapBytes + this.history.heapBytes;
   }
@@ -225,12 +238,13 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return { heap: this.heapBytes, total: storedBytesOf(this.totals) + this.historyBytes };
   }
 
-  /** The totals of the live keys of a span. It reads at most two sections. */
+  /** The number and size of the live keys in a range. Only the keys near both ends are read. */
   measure(span: KeySpan): MeasuredKeys {
     return this.#index.measure(span);
   }
 
-  /** The live key at this share of all bytes, from 0 to below 1. See `KeyIndex.keyAt`. */
+  /** The live key at the fraction `share` (0 to below 1) of the bytes of all keys and values, taken
+   * in key order. Used to sample keys by size. */
   keyAt(share: number): ByteText | undefined {
     return this.#index.keyAt(share * this.totals.bytes);
   }
@@ -257,7 +271,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return true;
   }
 
-  /** Deletes the keys of a span, in bounded time. @returns their number */
+  /** Deletes the keys of a range in bounded time, however many there are. @returns their number */
   deleteSpan(asked: KeySpan): number {
     const isLarge = this.#index.hasMoreThan(asked, this.#fewKeysMax);
     const few = isLarge ? null : this.#deleteFew(this.reader.list(asked));
@@ -271,8 +285,9 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return count;
   }
 
-  /** Deletes the keys of a lease in a revision of their own, if it has any.
-   * @returns their number, and the bytes of the names that it had to copy */
+  /** Deletes the keys of a lease in a revision of their own, if the lease has any.
+   * @returns the number of keys, and the bytes of the key names that were copied into the
+   * history */
   deleteLeaseKeys(lease: LeaseId): { readonly count: number; readonly nameBytes: number } {
     assert(this.#changes === 0, 'keys of a lease go in a revision of their own');
     const count = this.#deleteFew(this.leaseKeys.of(lease)) ?? this.#deleteLargeLease(lease);
@@ -305,12 +320,14 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     this.#prepared = deletion;
   }
 
-  /** Steps after which the work of a command follows its live keys again; null: none is needed. */
+  /** Returns steps that reorganize the index after a large deletion, so that scans do not have to
+   * read many rows of deleted keys; null: nothing needs to be done. */
   splitSparse(): Iterator<void> | null {
     return this.#index.splitSparse();
   }
 
-  /** Ends a command. @returns its revision, or the current one if it has changed nothing. */
+  /** Ends the current command. @returns the command's new revision, or the current revision if the
+   * command has changed nothing. */
   commit(): number {
     if (this.#changes === 0) return this.#revision;
     this.#changes = 0;
@@ -320,13 +337,14 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return revision;
   }
 
-  /** Compacts as much as `historyBytesMax` requires. */
+  /** Compacts the oldest revisions until the history fits into `historyBytesMax`. */
   limitHistory(): void {
     const bytesMax = this.historyBytesMax;
     if (this.historyBytes > bytesMax) this.compact(this.history.revisionToCompact(bytesMax));
   }
 
-  /** Whether the changes of a revision take too much space to outlast its compaction. */
+  /** Whether the changes of a revision take too much space to be kept for watches after a
+   * compaction at that revision. */
   isLarge(revision: number): boolean {
     const { history } = this;
     const count = history.positionOf(revision + 1) - history.positionOf(revision);
@@ -335,22 +353,25 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   }
 
   /** Compacts all that is older than `revision`, which must be above the last compaction and at
-   * most the store's own. Source: docs/adr/0018. */
+   * most the store's revision. Source: docs/adr/0018. */
   compact(revision: number): void {
     assert(revision > this.#compactedRevision, 'compactions go forward');
     assert(revision <= this.#revision, 'what has not been cannot be forgotten');
     this.#compactedRevision = revision;
     const compactedCost = this.history.costBefore(revision + 1);
-    // The retention compacts at almost every write, and a little each time.
+    // The size limit of the history compacts a little at almost every write. The cheap comparison
+    // comes first, so that these writes do not pay for `isLarge`.
     const isLarge =
       compactedCost - this.#compactedCost > largeRevisionBytes && this.isLarge(revision);
     this.#compactedCost = compactedCost;
     this.#historyFrom = revision + Number(isLarge);
-    // Clients watch from the current revision, so an empty one follows.
+    // Clients begin watches at the current revision, which would fail if its changes were dropped.
+    // So the store moves on to an empty revision.
     this.#revision = Math.max(this.#revision, this.#historyFrom);
   }
 
-  /** Continues at a much higher revision, and compacts all before it: see `Machine.beginAnew`. */
+  /** Jumps to a much higher revision, and compacts all before it, so that no revision of an earlier
+   * cluster is reused (`Machine.beginAnew`). */
   beginAnew(revision: number): void {
     assert(revision > this.#revision, 'revisions go forward');
     this.#revision = revision;
@@ -359,10 +380,10 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   }
 
   /**
-   * Keeps the changes from a revision on readable on this server, even if they are compacted. It
-   * does not affect replicated results. The server may end it, so after each pause the reader must
-   * check `sweptRevision`.
-   * @returns a function that ends it
+   * Keeps the changes from a revision on readable on this server, even if they are compacted. Such
+   * a hold does not affect replicated results. The server may end a hold, so after each pause the
+   * reader must check `sweptRevision`.
+   * @returns a function that ends the hold
    */
   hold(revision: number): () => void {
     const hold = { revision };
@@ -370,7 +391,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return () => void this.#holds.delete(hold);
   }
 
-  /** Ends the holds on older revisions than this one. */
+  /** Ends all holds (protections from compaction) on revisions below `revision`. */
   endHoldsBefore(revision: number): void {
     for (const hold of this.#holds) if (hold.revision < revision) this.#holds.delete(hold);
   }
@@ -386,13 +407,14 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
 
   // ---- whole states ----
 
-  /** Writes the rows whose changes it has collected. */
+  /** Writes the buffered changes of the index's sections and of the history to their rows. */
   flush(): void {
     this.#index.sections.flush();
     this.history.flush();
   }
 
-  /** What a snapshot needs besides the rows. */
+  /** Returns the counters that a snapshot needs. The keys themselves are in the disk store's
+   * rows. */
   freeze(): FrozenPart {
     const row: RowOf<'keys'> = {
       kind: 'keys',
@@ -432,9 +454,11 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   // ---- importing ----
 
   /**
-   * Repeats a change of another store, with its numbers. Earlier versions may be missing.
-   * @returns the revision before which the history must be compacted because of that; else 0.
-   * @throws StateRowError when no store can have this change here.
+   * Imports one change from another store, with its original revisions and version. Earlier
+   * versions of the key may be missing.
+   * @returns the revision up to which the history must be compacted because of a missing version; 0
+   * if no version is missing.
+   * @throws StateRowError when the change is out of order, or its numbers are impossible.
    */
   replay(key: ByteText, numbers: VersionNumbers, value: Uint8Array): number {
     const { modRevision } = numbers;
@@ -448,11 +472,12 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     const isComplete = follows(numbers, this.get(key));
     this.#write(key, numbers, numbers.version > 0 ? value : noBytes);
     if (isComplete) return 0;
-    // A watch can begin with a revision only if the changes within it follow from each other.
+    // A watch can begin at a revision only if no version is missing between the changes of that
+    // revision. If the gap is inside this revision, the history must begin with the next revision.
     return old?.modRevision === modRevision ? modRevision + 1 : modRevision;
   }
 
-  /** Ends the replay, continues behind the gap, and compacts up to a revision. */
+  /** Ends an import: continues at the revision after `gap`, and compacts up to `compacted`. */
   replayed(gap: RevisionGap, compacted: number): void {
     this.commit();
     this.#gap = gap;
@@ -483,13 +508,14 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return now;
   }
 
-  /** The most keys that the next deletion may delete one by one. */
+  /** The most keys that the next deletion may delete individually, instead of by a range
+   * tombstone. */
   get #fewKeysMax(): number {
     const { commandKeys, deletionKeys } = this.#sizes;
     return Math.max(deletionKeys, commandKeys - this.#changes);
   }
 
-  /** Deletes keys one by one. @returns their number; null: they are too many, nothing was done. */
+  /** Deletes keys individually. @returns their number; null: too many keys, so none was deleted. */
   #deleteFew(keys: Iterable<{ readonly key: ByteText } | null>): number | null {
     const countMax = this.#fewKeysMax;
     const few: ByteText[] = [];
@@ -505,7 +531,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return few.length;
   }
 
-  /** The first or last live key of a span that has one. */
+  /** The first live key of a range, or the last if `descending`. The range must have a live key. */
   #outerKey(span: KeySpan, direction: 'ascending' | 'descending'): ByteText {
     for (const version of this.reader.list(span, Number.POSITIVE_INFINITY, direction)) {
       if (version !== null) return version.key;
@@ -522,13 +548,14 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     const span = spanAround(parts[0]?.first ?? last, last, { from: '', end: null });
     const index = this.#index;
     return this.#deleteLarge({ span, lease }, (tombstone) => {
-      // The sweeper may have merged sections since the preparation, but only a write splits a part.
+      // Each prepared part still lies within one section: the sweeper may have merged sections
+      // since the preparation, but only a write could have split a part.
       for (const part of parts) index.deleteIn(index.sections.of(part.first), tombstone, part);
     });
   }
 
   /**
-   * Makes a large deletion, and adds it to the history.
+   * Deletes many keys by a range tombstone, and adds the deletion to the history.
    * @param mark adds the tombstone to the sections of the span
    * @returns the number of deleted keys
    */
@@ -556,7 +583,7 @@ export function compactedAway(revision: number, compacted: number): ErrorInfo {
   return { code: 'COMPACTED', message, expected: compacted };
 }
 
-/** The error for a revision that an import skipped; null: it is another one. */
+/** Returns COMPACTED for a revision that an import has skipped; null for any other revision. */
 export function validateHistory(
   { gap, compactedRevision }: KeyStoreView,
   revision: number,
@@ -565,13 +592,15 @@ export function validateHistory(
   return compactedAway(revision, Math.max(gap.before, compactedRevision));
 }
 
-/** Returns why no store can have a version with these numbers; null: it can. */
+/** Returns why the revisions and version of an imported change are impossible; null: they are
+ * valid. */
 function validateNumbers({ createRevision, modRevision, version }: VersionNumbers): string | null {
   if (version === 0) return createRevision === 0 ? null : 'a deletion of its own making';
   return createRevision >= 1 && createRevision <= modRevision ? null : 'a key of no revision';
 }
 
-/** Whether a version comes right after `old`; null: the key did not exist. */
+/** Whether a version is the direct successor of `old`. A null `old` means that the key did not
+ * exist. */
 function follows(numbers: VersionNumbers, old: KeyVersion | null): boolean {
   const { createRevision, modRevision, version } = numbers;
   if (version === 0) return old !== null;

@@ -11,31 +11,36 @@ import type { ByteWriter } from '../../base/encoding/byte-writer.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { ByteText } from '../../base/text/byte-text.js';
 
-/** Longer values have a row of their own, bytes. So they are written once, and a scan of keys or a
- * deletion does not read them. Shorter ones are copied with their version, which saves a read. */
+/** The longest value that is stored inline with its version, in bytes, which saves a read. A longer
+ * value has a row of its own, so it is written once, and scans and deletions of keys do not read
+ * it. */
 export const inlineBytesMax = 512;
 
-/** Every 32nd version of a key is a target of the first shortcut, every 1,024th of the second, and
- * so on. So a reader passes a million versions in about a hundred steps. */
+/** The strides of the skip list through a key's versions: the first shortcut points to every 32nd
+ * version, the second to every 1,024th, and so on. So a reader passes a million versions in about a
+ * hundred steps. */
 const shortcutStrides = [32, 32 ** 2, 32 ** 3];
 
 const noShortcuts: readonly number[] = [];
 
-/** The value of a deletion. */
+/** The empty value that a deletion marker has. */
 export const noBytes = new Uint8Array(0);
 
-/** The numbers of a version. For a deletion, only the two revisions of the change are set. */
+/** The revisions, version and lease of a key's version, as in etcd. A deletion has only
+ * `modRevision` and `subRevision`; the other fields are 0. */
 export interface VersionNumbers {
   readonly createRevision: number;
   readonly modRevision: number;
-  /** 0: the key was deleted. */
+  /** The number of writes since the key was created; 0: this version is a deletion. */
   readonly version: number;
   readonly lease: LeaseId;
-  /** Number of earlier changes in its revision. etcd's hashes and files contain it. */
+  /** The number of earlier changes in the same revision. etcd's hashes and files contain this
+   * number. */
   readonly subRevision: number;
 }
 
-/** The number that a comparison or a sort order means. */
+/** Maps the target of a comparison or a sort order to the field of a key's version that it
+ * means. */
 export const fieldOf = {
   version: 'version',
   create: 'createRevision',
@@ -47,12 +52,12 @@ export const fieldOf = {
 export interface KeyVersion extends VersionNumbers {
   readonly key: ByteText;
   readonly position: number;
-  /** Number of earlier versions, as far as this server knew them when it wrote this one. */
+  /** The number of earlier versions of the key that this server knew when it wrote this version. */
   readonly depth: number;
-  /** Positions of earlier versions of the key, the nearest first, as in a skip list. */
+  /** History positions of earlier versions of the key, the nearest first, as in a skip list. */
   readonly shortcuts: readonly number[];
   readonly valueBytes: number;
-  /** The value; null: it has a row of its own. */
+  /** The value, if it is short; null: the value is in a row of its own. */
   readonly inline: Uint8Array | null;
 }
 
@@ -61,7 +66,8 @@ export function isLive(version: KeyVersion | null): version is KeyVersion {
   return version !== null && version.version > 0;
 }
 
-/** Returns the version that follows `previous`, or the first of a key. It keeps a short `value`. */
+/** Builds the version that follows `previous`, or a key's first version if `previous` is null. A
+ * short `value` is referenced, not copied. */
 export function nextVersion(
   previous: KeyVersion | null,
   { key, position }: Pick<KeyVersion, 'key' | 'position'>,
@@ -83,7 +89,7 @@ export function nextVersion(
   };
 }
 
-/** The numbers of a deletion. */
+/** The revisions and version of a deletion marker. */
 export function deletionAt(modRevision: number, subRevision: number): VersionNumbers {
   return { createRevision: 0, modRevision, version: 0, lease: 0, subRevision };
 }

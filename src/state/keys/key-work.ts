@@ -1,6 +1,6 @@
 /**
- * Rejects a transaction that would read too many rows, before it begins. Every server executes it
- * in one step, and again when it replays its log.
+ * Rejects a transaction that would read too many rows, before the transaction begins. Every server
+ * executes a transaction without pausing, and again when the server replays its log.
  *
  * Invariant: the result depends only on the log, not on how far a server has removed deleted keys.
  */
@@ -14,29 +14,33 @@ import { keyKibOf } from './key-sections.js';
 import { spanOf } from './key-span.js';
 import type { KeyValues } from './key-values.js';
 
-/** To count or delete a range, at most about so many of its keys are read. */
+/** About the most keys that are read to count or delete a range. Only the keys near its two ends
+ * are read; the rest is known from stored totals. */
 const keysAtEnds = 512;
 
-/** A range counts as at least so many keys: even an empty one may have rows of deleted keys. */
+/** The least work that a range counts as, in keys: even an empty range may have rows of deleted
+ * keys. */
 const rangeWorkMin = 64;
 
-/** Each KiB of a long key takes as long as so many short keys. The ends of a range may have two of
- * the longest. */
+/** The work for each KiB of a long key, measured in short keys. `kibAtEnds` is the most KiB counted
+ * for the ends of a range, which may have two keys of maximum length. */
 const kibWork = 10;
 const kibAtEnds = 2 * keyKibOf({ length: keyBytesMax });
 
-/** Reading so many bytes takes as long as reading one short key. */
+/** The bytes of values whose reading takes as long as reading one short key. */
 const bytesPerKey = 2048;
 
-/** The same for sorting by value, which may compare each byte some dozen times. */
+/** The bytes of values whose sorting takes as long as reading one short key. Sorting by value may
+ * compare each byte some dozen times. */
 const sortedBytesPerKey = 64;
 
-/** A read of the past takes some steps through the history for a key that has changed since. Each
- * counts as so many keys. */
+/** Reading an old version of a key takes up to `stepsMax` steps back through the history. Each step
+ * counts as reading `stepWork` keys. */
 const stepWork = 5;
 const stepsMax = 100;
 
-/** Returns why a transaction is too much work, or null. Both of its branches count. */
+/** Returns TOO_MANY_OPS if a transaction would read too much, or null. Both branches are
+ * counted. */
 export function validateWork(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
   const work = { left: scannedKeysMax, writes: 0, writtenKib: 0, valueBytes: 0 };
   subtract(keys, txn, work);
@@ -47,7 +51,8 @@ export function validateWork(keys: KeyValues, txn: TxnOp): ErrorInfo | null {
   return { code: 'TOO_MANY_OPS', message };
 }
 
-/** The keys and versions that may still be read, and the keys that earlier operations write. */
+/** The running estimate for a transaction: how many more keys it may read (`left`), and the number
+ * and size of the keys that its earlier operations write. */
 interface Work {
   left: number;
   writes: number;
@@ -90,7 +95,8 @@ function rangeWork(keys: KeyValues, op: RangeOp, work: Work): number {
   return scanWork(keys, op, perKey) + past + written + kibWork * work.writtenKib;
 }
 
-/** Other ranges end when their answer is full, and the size of all answers is limited. */
+/** Whether a query may have to read every key of its range. Other queries stop when their answer is
+ * full, and the total size of all answers is limited. */
 function scansAll(op: RangeOp): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = op;
   const isFiltered = minModRevision + maxModRevision + minCreateRevision + maxCreateRevision > 0;
@@ -111,13 +117,15 @@ function endsWork(keys: KeyValues, range: KeyRange, { writes, writtenKib }: Work
   return read + kibWork * Math.min(keyKib + writtenKib, kibAtEnds);
 }
 
-/** A range in the past also reads the keys that were deleted since, and later versions. */
+/** The number of changes since the revision that a query reads. A read of the past must also pass
+ * the keys that were deleted since, and the later versions. */
 function changesSince({ history, compactedRevision }: KeyValues, { revision }: RangeOp): number {
   const readsHistory = revision !== 0 && revision >= compactedRevision;
   return readsHistory ? history.end - history.positionOf(revision + 1) : 0;
 }
 
-/** The size of those changes. It is all that shows whether the deleted keys were long. */
+/** The estimated bytes of the changes since the revision that a query reads. This is the only sign
+ * of whether the keys deleted since were long. */
 function bytesSince({ history }: KeyValues, { revision }: RangeOp): number {
   return history.cost - history.costBefore(revision + 1);
 }

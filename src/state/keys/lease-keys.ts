@@ -3,7 +3,8 @@
  * the key's version, and the length of its value.
  *
  * Invariant: a key has a row here if and only if its newest version contains that lease. The rows
- * of keys that a large deletion covers stay as long as these versions do, and readers skip them.
+ * of keys that a large deletion covers stay as long as these versions do, and readers skip such
+ * rows.
  */
 
 import { ByteReader } from '../../base/encoding/byte-reader.js';
@@ -18,7 +19,7 @@ import type { KeyVersion } from './key-version.js';
 /** A key of a lease. */
 export type LeasedKey = Pick<KeyVersion, 'key' | 'valueBytes'>;
 
-/** The keys of the leases of one store. */
+/** An index of the keys that are attached to each lease. */
 export class LeaseKeys {
   readonly #rows: Rows;
   readonly #sections: KeySections;
@@ -29,7 +30,8 @@ export class LeaseKeys {
     this.#sections = sections;
   }
 
-  /** A version has become the newest of its key. */
+  /** Adds a key to the index of its lease, if any. Call it when a version becomes the key's
+   * newest. */
   add({ lease, key, position, valueBytes }: KeyVersion): void {
     if (lease === 0) return;
     this.#writer.varint(position);
@@ -37,12 +39,13 @@ export class LeaseKeys {
     this.#rows.put(prefixOf(lease) + key, this.#writer.finish());
   }
 
-  /** A version is not the newest of its key any more. */
+  /** Removes a key from the index of its lease. Call it when the version is replaced or removed. */
   remove({ lease, key }: KeyVersion): void {
     if (lease !== 0) this.#rows.delete(prefixOf(lease) + key);
   }
 
-  /** The lowest or the highest key of a lease, even if a large deletion covers it; '': none. */
+  /** The lowest or the highest key of a lease, even if a range tombstone has deleted that key;
+   * empty: the lease has no keys. */
   outermost(lease: LeaseId, direction: 'ascending' | 'descending'): ByteText {
     const prefix = prefixOf(lease);
     return firstKeyIn(this.#rows, withPrefix(prefix), direction)?.slice(prefix.length) ?? '';

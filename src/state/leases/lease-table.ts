@@ -2,7 +2,7 @@
  * The leases, by id and by end. Their durations count in the lease time that leaders write into the
  * log as time checkpoints (leases.ts).
  *
- * Invariants: a duration begins with the next time checkpoint, so nothing ends early. Rows end in
+ * Invariants: a duration begins with the next time checkpoint, so nothing ends early. Leases end in
  * the order of their end and id, which is the same on every replica.
  */
 
@@ -11,31 +11,32 @@ import type { LeaseId } from '../../base/lease-id.js';
 import { ascending } from '../commands/byte-order.js';
 import type { RowOf } from '../snapshots/state-rows.js';
 
-/** A row of the table. It is never changed, only replaced. */
+/** One lease. The object is never modified, only replaced, so that snapshots can share it. */
 export type Lease = RowOf<'lease' | 'keyLease'>;
 
-/** One time checkpoint ends at most this many leases. The next one ends the rest, so that
- * the event loop can run in between. */
+/** The most leases that one log entry expires. The next entry expires the rest, so that the event
+ * loop can run in between. */
 const endedAtOnceMax = 1000;
 
-/** Rows that expire, in the order of their end and id. None expires early. */
+/** All leases, indexed by id and by the time of their expiry. No lease expires early. */
 export class LeaseTable {
   readonly #rows = new sortedBTree.default<LeaseId, Lease>(undefined, ascending);
-  /** Rows with a known end, the earliest first. */
+  /** The leases whose expiry time is known, the earliest first. */
   readonly #ends = new sortedBTree.default<Lease, undefined>(undefined, compareEnds);
-  /** Rows without one. */
+  /** The leases that were granted or renewed since time last advanced, and have no expiry time
+   * yet. */
   readonly #fresh = new Set<LeaseId>();
 
   get size(): number {
     return this.#rows.size;
   }
 
-  /** Whether any duration begins with the next time checkpoint. */
+  /** Whether some lease waits for the next log entry that advances time, to begin its duration. */
   get hasFresh(): boolean {
     return this.#fresh.size > 0;
   }
 
-  /** The time at which the next row ends; null: no row has an end yet. */
+  /** The lease time at which the next lease expires; null: no lease has an expiry time yet. */
   get nextEndMillis(): number | null {
     return this.#ends.minKey()?.endMillis ?? null;
   }
@@ -44,12 +45,14 @@ export class LeaseTable {
     return this.#rows.get(id);
   }
 
-  /** Ids in ascending order. @param first undefined: all */
+  /** The ids of the leases from `first` on, ascending. @param first undefined: from the lowest
+   * id */
   idsFrom(first: LeaseId | undefined): Iterable<LeaseId> {
     return this.#rows.keys(first);
   }
 
-  /** The rows that end before `millis`, the earliest first. Later changes do not affect them. */
+  /** Yields the leases that expire before `millis`, the earliest first. The table may be changed
+   * during the iteration. */
   *endingBefore(millis: number): Generator<Lease> {
     for (const row of this.#ends.clone().keys()) {
       if ((row.endMillis as number) >= millis) return;
@@ -57,7 +60,7 @@ export class LeaseTable {
     }
   }
 
-  /** Adds a row, or replaces the one with its id. */
+  /** Adds a lease, or replaces the lease with the same id. */
   set(row: Lease): void {
     this.#forgetEnd(row.id);
     this.#rows.set(row.id, row);
@@ -70,8 +73,8 @@ export class LeaseTable {
     this.#rows.delete(id);
   }
 
-  /** Applies a time checkpoint: fresh durations begin. Then it yields the rows that have ended; the
-   * caller must delete each of them. */
+  /** Advances lease time: newly granted or renewed leases get their expiry time. Then yields the
+   * expired leases; the caller must delete each of them. */
   *expire(nowMillis: number): Generator<Lease> {
     for (const id of [...this.#fresh]) {
       const row = this.#rows.get(id) as Lease;
@@ -84,21 +87,22 @@ export class LeaseTable {
     }
   }
 
-  /** The first row that a time checkpoint would end; null: none. */
+  /** The first lease that would expire if lease time advanced to `nowMillis`; null: none. */
   firstEnded(nowMillis: number): Lease | null {
     const first = this.#ends.minKey();
-    // Time checkpoints are whole milliseconds, so a row is still valid at the last one of its
-    // duration.
+    // Logged times are rounded to whole milliseconds. Ending a lease in its last millisecond could
+    // therefore end it early.
     if (first === undefined || (first.endMillis as number) >= nowMillis) return null;
     return first;
   }
 
-  /** The rows by ascending id. Later changes do not affect them. */
+  /** The leases by ascending id, for a snapshot. Later changes do not affect the result. */
   freeze(): Iterable<Lease> {
     return this.#rows.clone().values();
   }
 
-  /** Restores the next row. @returns false if it is out of order. */
+  /** Restores the next lease of a snapshot. @returns false if its id is not above all earlier
+   * ids. */
   restore(row: Lease): boolean {
     const last = this.#rows.maxKey();
     if (last !== undefined && last >= row.id) return false;

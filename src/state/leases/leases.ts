@@ -1,13 +1,14 @@
 /**
  * Leases: keys are attached to them and deleted with them. Their expiry depends only on the log.
- * Leaders measure two times, and write them into it as time checkpoints. Leases count in lease
- * time, which stops while the cluster cannot commit. Ages, delays and other durations that nobody
- * renews count in uptime, which goes on while a server runs. Neither is faster than true time.
+ * Leaders measure two times, and write them into the log in entries called time checkpoints. Leases
+ * count in lease time, which stops while the cluster cannot commit. Ages, delays and other
+ * durations that nobody renews count in uptime, which goes on while a server runs. Neither is
+ * faster than true time.
  *
  * Invariants: a granted or renewed lease lasts its full duration from the next time checkpoint in
- * the log. That one was measured after the client's request, so no lease ends early, whichever
- * server leads. Between two renewals, it is extended at most once (docs/adr/0020).
- * A lease ends by a log entry, at the same index on every replica.
+ * the log. That checkpoint was measured after the client's request, so no lease ends early,
+ * whichever server leads. Between two renewals, a lease is extended at most once (docs/adr/0020). A
+ * lease ends by a log entry, at the same index on every replica.
  */
 
 import { assert, unreachable } from '../../base/assert.js';
@@ -32,20 +33,22 @@ import {
 } from '../state-part.js';
 import { type Lease, LeaseTable } from './lease-table.js';
 
-/** One entry ends no further lease once this many keys, znodes and held records are gone. The next
- * entry ends the rest, so that the event loop can run in between. */
+/** Once a log entry has deleted or released this many keys, znodes and queue records, it expires no
+ * further lease. The next entry expires the rest, so that the event loop can run in between. */
 const keysAtOnceMax = 2500;
 
-/** So many bytes in the names of deleted keys count as one more key. */
+/** Towards `keysAtOnceMax`, this many bytes in the names of deleted keys count as one more key. */
 const nameBytesPerKey = 512;
 
-/** After a large deletion, one entry checks so many leases for keys. */
+/** After a deletion of many keys, the number of leases that one log entry checks for remaining
+ * keys. */
 const checkedAtOnce = 1000;
 
 /** The state of a lease. */
 export interface LeaseState {
   readonly ttlMillis: number;
-  /** Lease time at which it expires; null: it still has its full duration. */
+  /** The lease time at which the lease expires; null: its full duration has not begun to run
+   * yet. */
   readonly endMillis: number | null;
   /** The attached keys, in their order. */
   readonly keys: Iterable<ByteText>;
@@ -75,33 +78,38 @@ interface LeaseParts {
     KeyValues,
     'revision' | 'leaseKeys' | 'prepareLeaseDeletion' | 'deleteLeaseKeys'
   >;
-  /** See `Machine.stopAt`. */
+  /** The key revision at which a point-in-time restore stops (`Machine.stopAt`); null: no limit. */
   readonly lastRevision?: number | null;
-  /** Records age by the same time checkpoints. */
+  /** Streams are told of each advance of time, because the age of their records is measured by
+   * it. */
   readonly streams: { addTimeCheckpoint(index: Index, uptimeMillis: number): void };
-  /** Consumers hold records by leases. */
+  /** Consumer groups: the end of a lease releases the records that its consumer holds. */
   readonly groups: { heldCount(lease: LeaseId): number; release(lease: LeaseId): void };
-  /** ZooKeeper's sessions are leases. */
+  /** ZooKeeper's sessions are leases, so the end of a lease deletes the session's ephemeral
+   * znodes. */
   readonly znodes: {
     ephemeralLoadOf(lease: LeaseId): number;
     release(lease: LeaseId): void;
   };
-  /** The other parts that count in uptime. */
+  /** The other parts of the state machine that have deadlines, and are told when uptime
+   * advances. */
   readonly timed: readonly Timed[];
 }
 
-/** The leases of a machine. */
+/** The part of the state machine that grants, renews and expires leases, and keeps logged time. */
 export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
-  /** Is told of each new lease, and of each that ends. */
+  /** A hook that is told of each lease that is granted, and of each lease that ends. */
   listener: { granted(lease: LeaseId): void; ended(lease: LeaseId): void } | null = null;
   readonly #parts: LeaseParts;
   readonly #table = new LeaseTable();
-  /** Leases of keys with a time to live that have lost a key in this command. */
+  /** Leases that were created for a key's time to live, and have lost a key in the current command.
+   * `dropUnused` ends those without keys. */
   readonly #unused: LeaseId[] = [];
-  /** After a large deletion: the first lease that is not yet checked for keys; null: none. */
+  /** After a deletion of many keys: the id from which leases must still be checked for having lost
+   * all their keys; null: no check is pending. */
   #unchecked: LeaseId | null = null;
   #time: LogTime = { uptimeMillis: 0, leaseMillis: 0 };
-  /** The last id that the machine chose. */
+  /** The last lease id that the state machine chose itself. */
   #lastGiven = 0;
 
   constructor(parts: LeaseParts) {
@@ -149,18 +157,19 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return this.#table.size;
   }
 
-  /** The time of the last time checkpoint. */
+  /** The uptime and lease time that the leader has last written to the log. */
   get time(): LogTime {
     return this.#time;
   }
 
-  /** Whether any duration in the machine begins with the next time checkpoint. */
+  /** Whether some lease or other deadline waits for the next time checkpoint (a log entry that
+   * advances time) to begin its duration. */
   get hasFresh(): boolean {
     return this.#table.hasFresh || this.#parts.timed.some(({ deadlines }) => deadlines.hasFresh);
   }
 
-  /** How long after `now` the next duration in the machine ends, milliseconds. Infinity: none has
-   * an end yet. Below 0: the next time checkpoint has work to do. */
+  /** Milliseconds from `now` until the next lease or other deadline expires. Infinity: no deadline
+   * is running. Below 0: work is due, so the leader should advance time at once. */
   untilNextEnd(now: LogTime): number {
     if (this.#unchecked !== null) return -1;
     const never = Number.POSITIVE_INFINITY;
@@ -171,7 +180,8 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return millis;
   }
 
-  /** Creates a lease. @param id 0: an unused one, at least `from`. @returns its id. */
+  /** Creates a lease. @param id 0: choose an unused id of at least `from`. @returns the lease's
+   * id. */
   grant(id: LeaseId, ttlMillis: number, from: number, kind: Lease['kind'] = 'lease'): LeaseId {
     const given = id === 0 ? this.#unusedId(from) : id;
     assert(!this.exists(given), 'a lease is granted once');
@@ -180,8 +190,8 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return given;
   }
 
-  /** Ends the leases of keys with a time to live that have no key any more. Call it after each
-   * command that writes keys: within one, another key may still be attached. */
+  /** Ends the leases that were created for a key's time to live, and have no key any more. Call
+   * this only at the end of a command, because a later operation may still attach another key. */
   dropUnused(): void {
     for (let id = this.#unused.pop(); id !== undefined; id = this.#unused.pop()) {
       if (this.#firstKey(id, '') === null) this.revoke(id);
@@ -196,7 +206,8 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return lease.ttlMillis;
   }
 
-  /** Ends a lease and deletes its keys in one revision. @returns their number; null: no lease. */
+  /** Ends a lease and deletes its keys in one revision.
+   * @returns the number of deleted keys; null: there is no such lease. */
   revoke(id: LeaseId): number | null {
     return this.exists(id) ? this.#end(id).count : null;
   }
@@ -205,13 +216,15 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return this.#table.get(id) !== undefined;
   }
 
-  /** A key is not attached to this lease any more. */
+  /** Notes that a lease has lost a key. If the lease only exists for a key's time to live,
+   * `dropUnused` may then end it. */
   detached(id: LeaseId): void {
     if (this.#table.get(id)?.kind === 'keyLease') this.#unused.push(id);
   }
 
-  /** A large deletion does not read its keys. So the next time checkpoints look for the leases of
-   * keys with a time to live that it has deleted. */
+  /** Notes a deletion of many keys, which does not know the leases of its keys. The next time
+   * checkpoints therefore check all leases that exist for a key's time to live, and end the empty
+   * ones. */
   detachedMany(): void {
     this.#unchecked = this.list(0, 1)[0] ?? null;
   }
@@ -225,14 +238,14 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return { ttlMillis, endMillis, keys: { [Symbol.iterator]: () => namesOf(leaseKeys.of(id)) } };
   }
 
-  /** All keys of a lease are between these two, inclusive. */
+  /** Bounds for the keys of a lease: all its keys are from `first` to `last`, inclusive. */
   keyBounds(id: LeaseId): { readonly first: ByteText; readonly last: ByteText } {
     const keys = this.#parts.store.leaseKeys;
     return { first: keys.outermost(id, 'ascending'), last: keys.outermost(id, 'descending') };
   }
 
-  /** Whether all keys of a lease are in the spans. It looks at one key for each span, since every
-   * put and every keepalive of a user asks this. */
+  /** Whether all keys of a lease lie in the given key ranges. Only one key is read for each range,
+   * because the permission check of every put and keepalive calls this method. */
   isWithin(id: LeaseId, spans: Pick<SpanSet, 'spanWith'>): boolean {
     for (let key = this.#firstKey(id, ''); key !== null; ) {
       const end = spans.spanWith(key)?.end;
@@ -252,8 +265,8 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return ids;
   }
 
-  /** Begins a new cluster. Its leases must not have the ids of lost ones: their holders would renew
-   * and revoke them. */
+  /** Makes lease ids jump ahead when a new cluster begins from this state. If ids of lost leases
+   * were reused, their old holders would renew and revoke the new leases. */
   beginAnew(floor: number): void {
     this.#lastGiven = numbersBehind(this.#lastGiven, floor);
   }
@@ -280,13 +293,13 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     }
   }
 
-  /** The first key of a lease from a key on; null: there is none. */
+  /** The first key of a lease that is at or after `from`; null: there is none. */
   #firstKey(id: LeaseId, from: ByteText): ByteText | null {
     for (const { key } of this.#parts.store.leaseKeys.of(id, from)) return key;
     return null;
   }
 
-  /** Whether it has so many keys that their deletion is prepared. */
+  /** Whether a lease has so many keys that their deletion must be prepared in steps. */
   #isLarge(id: LeaseId): boolean {
     let load = 0;
     for (const { key } of this.#parts.store.leaseKeys.of(id)) {
@@ -307,7 +320,8 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return { count, load: count + nameBytes / nameBytesPerKey };
   }
 
-  /** Ends some leases of keys with a time to live whose keys a large deletion has taken. */
+  /** Checks the next batch of leases after a deletion of many keys, and ends those that existed
+   * only for a deleted key's time to live. */
   #checkForKeys(): void {
     if (this.#unchecked === null) return;
     const ids = [this.#unchecked, ...this.list(this.#unchecked, checkedAtOnce)];
@@ -352,7 +366,8 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
   #doExpire(meta: ApplyMeta, command: CommandOf<'expireLeases'>): Reply {
     const { index, term } = meta;
     const { term: counted, graceMillis } = command;
-    // The time of a deposed leader is not comparable with that of its successors.
+    // Time that a deposed leader has measured is not comparable with its successor's time, and
+    // could expire leases early.
     if (counted !== term) {
       return rejected(
         meta,
@@ -382,14 +397,16 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
   }
 
   /**
-   * Applies a time checkpoint: the duration of fresh leases begins, then expired leases end.
-   * @returns how many ended.
+   * Advances lease time: the duration of newly granted or renewed leases begins, then expired
+   * leases end.
+   * @returns the number of leases that ended.
    */
   #expire(leaseMillis: number): number {
     let ended = 0;
     let keys = 0;
     for (const { id } of this.#table.expire(leaseMillis)) {
-      // Only the first one was prepared. The next entry begins with this one.
+      // Only the deletion of the first expired lease was prepared in steps. Another large lease
+      // would block the event loop, so it is left to the next entry.
       if (ended > 0 && this.#isLarge(id)) break;
       keys += this.#parts.groups.heldCount(id);
       keys += this.#parts.znodes.ephemeralLoadOf(id);
@@ -401,8 +418,8 @@ export class Leases implements StatePart<LeaseCommand, RowsOf<'leases'>> {
     return ended;
   }
 
-  /** Returns an unused id. It continues after the last chosen one, so that ids which clients chose
-   * are skipped only once. */
+  /** Returns an unused lease id of at least `from`. The search continues after the last chosen id,
+   * so that ids which clients chose are skipped only once. */
   #unusedId(from: number): number {
     let id = Math.max(from, this.#lastGiven + 1);
     while (this.exists(id)) id += 1;

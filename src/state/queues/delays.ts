@@ -1,9 +1,11 @@
 /**
- * The delays of records, as rows: those of an append, which belong to its stream, and those of a
- * retry, which belong to a group. A delay has a timer, ordered by its end, and a link to it,
- * ordered by owner and last record. A trim or a deletion removes timers through their links.
+ * The delivery delays of records, as rows. The delay of an append belongs to its stream, and the
+ * delay of a retry to its consumer group. Each delay has two rows: a timer, sorted by its end, and
+ * a link to the timer, sorted by owner and last record. A trim or a deletion removes timers through
+ * their links.
  *
- * Invariant: a duration begins with a later time checkpoint, so no delay ends early.
+ * Invariant: a duration begins with a later time checkpoint (a log entry that advances time), so no
+ * delay ends early.
  */
 
 import type { GroupName } from '../../base/data.js';
@@ -14,15 +16,16 @@ import type { Rows } from '../rows/rows.js';
 import { numberInKey, numberKey } from '../rows/tables.js';
 import { firstRows, keyOf, restAt, section, shared, spanOf } from '../streams/stream-table.js';
 
-/** One time checkpoint begins this many timers, and does this much work for those that end. The
- * leader writes the next one at once if more is left. */
+/** The most timers that one log entry starts, and the most work that it does for expired timers. If
+ * more is left, the leader logs the next advance of time at once. */
 const timersAtOnceMax = 1000;
 
 /** Estimated bytes of the two rows of a delay, without the names. */
 const rowsCost = 160;
 
-/** Ends the delay of its first records. @param workMax how many records of groups it should change
- * at most. @returns how many records it has ended, at least 1, and the work that was. */
+/** Makes the first records of an expired delay deliverable.
+ * @param workMax the most records to change, summed over all consumer groups
+ * @returns the number of records whose delay was ended, at least 1, and the work done */
 export type EndDelay = (delay: Delay, workMax: number) => { ended: number; work: number };
 
 const name = text(streamNameBytesMax, 'name');
@@ -35,7 +38,8 @@ const timer = record({
   ttlMillis: u64,
 });
 
-/** A delay of consecutive records. `group` is empty if it belongs to the stream. */
+/** The delivery delay of consecutive records. `group` is empty if the delay applies to all consumer
+ * groups of the stream. */
 export type Delay = ValueOf<typeof timer>;
 
 /** Estimated bytes of a delay in the store. */
@@ -43,11 +47,11 @@ export function delayBytes({ stream, group }: GroupName): number {
   return rowsCost + stream.length + group.length;
 }
 
-/** The delays of a machine. */
+/** The timers after which delayed records can be delivered to consumer groups. */
 export class Delays {
   readonly #rows: Rows;
-  /** These are no part of the state: they only say when to look at the rows. They may announce a
-   * timer that was removed, but never hide one. */
+  /** These three fields are hints for when to read the timers' rows, and no part of the replicated
+   * state. They may announce a timer that was removed, but never hide a timer. */
   #hasFresh = false;
   #isBehind = false;
   #nextEndMillis: number | null = null;
@@ -56,12 +60,12 @@ export class Delays {
     this.#rows = rows;
   }
 
-  /** Whether any duration begins with the next time checkpoint. */
+  /** Whether some delay waits for the next log entry that advances time, to begin its duration. */
   get hasFresh(): boolean {
     return this.#hasFresh;
   }
 
-  /** The uptime after which the next time checkpoint has work to do; null: never. */
+  /** The cluster uptime after which `expire` has work to do; null: no timer is running. */
   get nextEndMillis(): number | null {
     return this.#isBehind ? -1 : this.#nextEndMillis;
   }
@@ -71,14 +75,16 @@ export class Delays {
     this.#hasFresh = true;
   }
 
-  /** The first delay of an owner that includes `seq` or comes after it; null: there is none. */
+  /** The first delay of a stream or group (`owner`) that covers record `seq` or later records;
+   * null: there is none. */
   from(owner: number, seq: number): Delay | null {
     if (!this.#hasFresh && this.#nextEndMillis === null) return null;
     const [link] = firstRows(this.#rows, spanOf(owner, section.delays, seq), 1);
     return link ? decode(timer, this.#rows.get(byteText(link[1])) as Uint8Array) : null;
   }
 
-  /** Removes the delay that ends with a record, if there is one. */
+  /** Removes the delay of a stream or group (`owner`) whose last record is `lastSeq`, if there is
+   * one. */
   remove(owner: number, lastSeq: number): void {
     const key = keyOf(owner, section.delays, lastSeq);
     const link = this.#rows.get(key);
@@ -87,12 +93,12 @@ export class Delays {
     this.#rows.delete(key);
   }
 
-  /** Applies a time checkpoint: fresh durations begin, and those that have passed end. */
+  /** Advances the uptime: starts the timers of new delays, and calls `end` for expired delays. */
   expire(uptimeMillis: number, end: EndDelay): void {
     if (this.#hasFresh) this.#begin(uptimeMillis);
     const from = this.#nextEndMillis;
-    // Time checkpoints are whole milliseconds, so a delay still lasts at the last one of its
-    // duration.
+    // Logged times are rounded to whole milliseconds. Ending a delay in its last millisecond could
+    // therefore end it early.
     if (from === null || from >= uptimeMillis) return;
     const due = spanOf(shared, section.timers, from, uptimeMillis);
     let left = timersAtOnceMax;
@@ -108,7 +114,7 @@ export class Delays {
     this.#findNextEnd(from);
   }
 
-  /** Looks at the rows of a restored machine. */
+  /** Finds the waiting timers and the earliest deadline in the rows, after a restore. */
   restored(): void {
     this.#hasFresh = firstRows(this.#rows, spanOf(shared, section.freshTimers, 0), 1).length > 0;
     this.#findNextEnd(0);

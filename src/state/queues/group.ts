@@ -1,7 +1,8 @@
 /**
- * The position of one consumer group: a cursor, and the open records before it. A record before the
- * cursor that is not open is done for ever. The records that consumers hold are on the heap,
- * because they change most often, and are few. The others are rows.
+ * The position of one consumer group: a cursor, and the open (not yet acknowledged) records before
+ * the cursor. A record before the cursor that is not open is done for ever. The records that
+ * consumers hold are on the heap, because they change most often, and are few. The other open
+ * records are rows in the disk store.
  *
  * Invariant: an open record is in one state: held by one lease, delayed, or ready.
  */
@@ -23,12 +24,13 @@ import {
 } from '../streams/stream-table.js';
 import { delayBytes } from './delays.js';
 
-/** Estimated bytes of a group and a held record in V8, and of an open record in the store. */
+/** Estimated bytes: of a group on the heap, of a record that a consumer holds on the heap, and of
+ * any other unacknowledged record in the disk store. */
 const groupCost = 1000;
 const heldCost = 120;
 const openCost = 50;
 
-/** The ends of a stream. */
+/** The sequence numbers of a stream's first retained record, and of its next new record. */
 export interface StreamEnds {
   readonly firstSeq: number;
   readonly nextSeq: number;
@@ -36,7 +38,8 @@ export interface StreamEnds {
 
 type HeldTree = InstanceType<typeof sortedBTree.default<number, HeldRecord>>;
 
-/** Open records that no consumer holds, each with the number of its deliveries. */
+/** A set of a group's unacknowledged records that no consumer holds, kept in the disk store. Each
+ * record has the number of its deliveries so far. */
 class OpenSet {
   readonly #rows: Rows;
   readonly #owner: number;
@@ -54,25 +57,25 @@ class OpenSet {
     return this.#size;
   }
 
-  /** The oldest record; infinite: there is none. */
+  /** The lowest sequence number in the set; infinite: the set is empty. */
   get first(): number {
     return this.#first ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Adds a record that it does not have. */
+  /** Adds a record, which must not be in the set yet. */
   add(seq: number, deliveries: number): void {
     this.#rows.put(keyOf(this.#owner, this.#section, seq), encode(u64, deliveries));
     this.#size += 1;
     this.#first = Math.min(this.first, seq);
   }
 
-  /** The deliveries of a record; null: it is not here. */
+  /** How often a record was delivered; null: the record is not in the set. */
   get(seq: number): number | null {
     const value = seq < this.first ? null : this.#rows.get(keyOf(this.#owner, this.#section, seq));
     return value === null ? null : decode(u64, value);
   }
 
-  /** Deletes a record that it has. */
+  /** Deletes a record, which must be in the set. */
   delete(seq: number): void {
     assert(seq >= this.first, 'an open record leaves the state that it is in');
     this.#rows.delete(keyOf(this.#owner, this.#section, seq));
@@ -93,11 +96,12 @@ class OpenSet {
   }
 }
 
-/** One consumer group. `Groups` moves its records from state to state. */
+/** One consumer group: its cursor and its unacknowledged records, each held, ready or delayed.
+ * `Groups` moves the records between these states. */
 export class Group implements GroupName {
   readonly stream: string;
   readonly group: string;
-  /** The number of its rows (stream-table.ts). */
+  /** The id in the keys of this group's rows in the disk store (stream-table.ts). */
   readonly owner: number;
   /** The cursor: the first record that the group has not reached. */
   nextSeq: number;
@@ -117,12 +121,12 @@ export class Group implements GroupName {
     this.delayed = new OpenSet(rows, owner, section.delayed);
   }
 
-  /** The first record that is not done. */
+  /** The sequence number of the first record that the group has not acknowledged. */
   get firstOpenSeq(): number {
     return Math.min(this.held.minKey() ?? this.nextSeq, this.ready.first, this.delayed.first);
   }
 
-  /** Number of open records. */
+  /** The number of unacknowledged records before the cursor: held, ready or delayed. */
   get openCount(): number {
     return this.held.size + this.ready.size + this.delayed.size;
   }
@@ -137,8 +141,9 @@ export class Group implements GroupName {
     return this.ready.size * openCost + this.delayed.size * (openCost + delayBytes(this));
   }
 
-  /** Includes trimmed records that the cursor has not passed yet. Delayed records that may have
-   * been trimmed count as waiting, so that a consumer comes and removes them. */
+  /** The group's counters as clients see them. `trimmed` includes records that the cursor has not
+   * passed yet. Delayed records that may have been trimmed count as waiting, so that a consumer
+   * asks for records, which removes them. */
   state({ firstSeq, nextSeq }: StreamEnds): GroupState {
     const skipped = Math.max(0, firstSeq - this.nextSeq);
     const undelayed = Math.min(this.delayed.size, Math.max(0, firstSeq - this.delayed.first));
@@ -153,7 +158,8 @@ export class Group implements GroupName {
     };
   }
 
-  /** Returns its state on the heap. Later changes do not affect it. */
+  /** Returns the snapshot rows for the group's state on the heap. Later changes do not affect
+   * them. */
   freeze(): Iterable<RowsOf<'groups'>> {
     const { stream, group, owner, nextSeq, trimmed } = this;
     const sets = { ready: this.ready.freeze(), delayed: this.delayed.freeze() };

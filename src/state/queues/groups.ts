@@ -1,10 +1,11 @@
 /**
- * All consumer groups, and the delays of records. This file decides who gets a record, and when it
- * is delivered again. It stores sequence numbers only: the records themselves stay in the log.
+ * All consumer groups, and the delays of records. This file decides who gets a record, and when a
+ * record is delivered again. Groups store sequence numbers only: the records themselves stay in the
+ * log.
  *
  * Invariants: each kept record of a stream is delivered to each of its groups until it is
- * acknowledged, and never after that. At most one lease holds it at a time. No record is delivered
- * before its delay has passed, or while its group is paused.
+ * acknowledged, and never after that. At most one lease holds a record at a time. No record is
+ * delivered before its delay has passed, or while its group is paused.
  * Source: docs/adr/0022.
  */
 
@@ -31,11 +32,13 @@ import { type Delay, Delays, type EndDelay } from './delays.js';
 import { Group, type StreamEnds } from './group.js';
 import { Holders } from './holders.js';
 
-/** The most delayed or trimmed records that one command passes: some milliseconds of work. */
+/** The most records that one `consume` command examines, including delayed and trimmed records that
+ * it skips: some milliseconds of work. */
 const passedAtOnceMax = 2000;
 
-/** At the quota, and for a user at the limit of stored bytes, a group opens no more records than
- * this. So a queue can be emptied, but its size not multiplied by the number of groups. */
+/** The most unacknowledged records that a group may track while the cluster's quota or the user's
+ * limit of stored bytes is reached. So a queue can still be emptied, but its size cannot be
+ * multiplied by the number of groups. */
 export const openAtLimitMax = 100;
 
 /** The parts of the machine that groups use. */
@@ -48,20 +51,20 @@ interface GroupParts {
   };
 }
 
-/** The consumer groups of a machine. */
+/** The part of the state machine that delivers the records of streams to consumer groups. */
 export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> {
   /** Called before a group is created, changed or deleted. */
   beforeChange: ((id: string) => void) | null = null;
-  /** Delays of appends and of retries. */
+  /** The delivery delays that appends and retries have asked for. */
   readonly deadlines: Delays;
   readonly #parts: GroupParts;
   readonly #byStream = new Map<string, Map<string, Group>>();
   readonly #holders = new Holders();
   #groups = 0;
-  /** The sums of the estimates of all groups. */
+  /** The estimated bytes of all groups together, on the heap and in the disk store. */
   #heapBytes = 0;
   #rowBytes = 0;
-  /** The group that is being restored. */
+  /** During a restore: the group of the last `group` row, to which the following rows belong. */
   #last: Group | null = null;
 
   constructor(parts: GroupParts) {
@@ -69,7 +72,8 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     this.deadlines = new Delays(parts.streamTable.rows);
   }
 
-  /** @param isAtLimit the caller has reached the limit of stored bytes */
+  /** Applies a command about a group. @param isAtLimit the user has reached the limit of stored
+   * bytes */
   apply(meta: ApplyMeta, command: GroupCommand, isAtLimit = false): Reply {
     if (command.op === 'consume') {
       return this.#consume(meta, command, isAtLimit || command.isFull === true);
@@ -100,15 +104,15 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     return bytes;
   }
 
-  /** Estimated bytes that a group takes; 0: it does not exist.
-   * @param id its name, a line break, and the name of its stream */
+  /** Estimated bytes that a group takes; 0: the group does not exist.
+   * @param id the group's name, a line break, and the name of its stream */
   bytesOf(id: string): number {
     const [name = '', stream = ''] = id.split('\n');
     const group = this.#find({ stream, group: name });
     return group === undefined ? 0 : group.heapBytes + group.rowBytes;
   }
 
-  /** The groups of a stream, by name. */
+  /** The states of all consumer groups of a stream, sorted by name. */
   list(stream: string): readonly GroupState[] {
     const ends = this.#endsOf(stream);
     return inOrder(this.#byStream.get(stream)).map((group) => group.state(ends));
@@ -124,7 +128,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     return [...this.#holders.of(lease).keys()];
   }
 
-  /** How many records the end of a lease releases. */
+  /** The number of records that a lease holds, which its end would release. */
   heldCount(lease: LeaseId): number {
     return this.#holders.countOf(lease);
   }
@@ -142,7 +146,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     this.#change(group, () => this.#unhold(group, seq));
   }
 
-  /** A lease has ended: its records can be delivered again. */
+  /** Releases the records held by a lease that has ended, so that they can be delivered again. */
   release(lease: LeaseId): void {
     for (const [group, seqs] of this.#holders.of(lease)) {
       this.#change(group, () => {
@@ -224,7 +228,8 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
       return this.#deliver(group, lease, group.isPaused ? 0 : limit, openMax);
     });
     if (command.trims) this.#trim(stream, meta.index);
-    // Each record that was opened may get a row, and one for its delay.
+    // Each record that the cursor has passed may get two rows: its own, and one for a delay.
+    // Deleting as many obsolete rows here keeps garbage from piling up.
     streamTable.collect(2 * (group.nextSeq - cursor));
     return { kind: 'delivered', ...delivered, index: meta.index, term: meta.term };
   }
@@ -255,7 +260,8 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   }
 
   /** Rejects a command that only asks for records, and would get none because of a limit. An empty
-   * reply would make the consumer ask again at once. Results are never rejected: they make room. */
+   * reply would make the consumer ask again at once. A command that acknowledges or releases
+   * records is not rejected, because it makes room. */
   #validateLimits(command: Consume, isAtLimit: boolean): ErrorInfo | null {
     const { stream, lease, limit, acknowledged, returned, retries } = command;
     const group = this.#find(command);
@@ -290,8 +296,8 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     }
   }
 
-  /** Delivers open records first, then new ones. A record that was delivered before comes alone: if
-   * it makes its consumer crash, no other record is blamed for that. */
+  /** Delivers the records that are ready again first, then new records. A record that was delivered
+   * before comes alone: if it makes its consumer crash, no other record is blamed for that. */
   #deliver(group: Group, lease: number, limit: number, openMax: number) {
     const { firstSeq, nextSeq } = this.#endsOf(group.stream);
     group.trimmed += Math.max(0, firstSeq - group.nextSeq);
@@ -316,7 +322,8 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     return { seqs, deliveries: 1 };
   }
 
-  /** Closes an open record that was trimmed, unless it is held. @returns false if there is none. */
+  /** Drops one ready or delayed record that the stream has trimmed. @returns false if there is
+   * none. */
   #closeTrimmed(group: Group, firstSeq: number): boolean {
     const { ready, delayed } = group;
     if (ready.first < firstSeq) ready.delete(ready.first);
@@ -328,7 +335,8 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     return true;
   }
 
-  /** Returns a test of whether their append has delayed records, for ascending records. */
+  /** Returns a function that tells whether a record of a stream is still delayed by its append. The
+   * function must be called with ascending sequence numbers. */
   #delayTest(name: string): (seq: number) => boolean {
     let next: Delay | null | undefined;
     return (seq) => {
@@ -348,14 +356,15 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     this.#parts.streams.trim(stream, seq, index);
   }
 
-  /** @returns the record's sequence */
+  /** Assigns a record to the lease of a consumer. @returns the record's sequence number */
   #hold(group: Group, record: HeldRecord): number {
     group.held.set(record.seq, record);
     this.#holders.add(record.lease, group, record.seq);
     return record.seq;
   }
 
-  /** Takes a record from its holder, if it has one. @returns how often it was delivered */
+  /** Takes a record away from the consumer that holds it, if any. @returns how often the record was
+   * delivered */
   #unhold(group: Group, seq: number): number {
     const record = group.held.get(seq);
     if (record === undefined) return 0;
@@ -366,7 +375,9 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
 
   readonly #endDelay: EndDelay = (delay, workMax) => {
     const { stream, group: name, owner, firstSeq, lastSeq } = delay;
-    // The timer of a deleted stream or group exists until the garbage is collected.
+    // The timer of a deleted stream or group stays until garbage collection removes it. The owner
+    // ids are compared, so that such a timer does not affect a new stream or group of the same
+    // name.
     const found = name === '' ? this.#parts.streams.find(stream) : this.#find(delay);
     const all = found?.owner === owner ? this.#groupsOf(delay) : [];
     const groups = all.filter(({ delayed }) => delayed.first <= lastSeq);
@@ -414,7 +425,8 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     this.#groups -= 1;
   }
 
-  /** Every change of a group's records runs in here, so that its size is counted. */
+  /** Runs a change of a group's records. Every change must go through here, or the size estimates
+   * would be wrong. */
   #change<Result>(group: Group, change: () => Result): Result {
     this.beforeChange?.(idOf(group));
     this.#count(group, -1);
@@ -437,7 +449,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   }
 }
 
-/** Names have no line breaks. */
+/** A unique id for a group. The separator is a line break, which names cannot contain. */
 function idOf({ stream, group }: GroupName): string {
   return `${group}\n${stream}`;
 }
@@ -454,7 +466,8 @@ function atLimit({ isFull }: Consume, allowed: string): ErrorInfo {
   return { code: 'STATE_FULL', message };
 }
 
-/** The values by ascending key: the order of a Map depends on the machine's past. */
+/** The values of a map by ascending key. The order of insertion must not be used: it differs
+ * between a restored replica and the others. */
 function inOrder<Value>(map: ReadonlyMap<string, Value> | undefined): Value[] {
   return [...(map?.keys() ?? [])].sort().map((key) => map?.get(key) as Value);
 }

@@ -1,7 +1,8 @@
 /**
  * The records that each lease holds, and the limits for their number. A lease also keeps the names
- * of groups that were deleted while it held records of them. It gets no records from a new group of
- * such a name: its consumer could acknowledge one of them, and mean the old one of that number.
+ * of groups that were deleted while the lease held their records ("lost groups"). The lease gets no
+ * records from a new group of such a name: its consumer could mean to acknowledge an old record,
+ * and hit the new record with the same number.
  *
  * Invariant: the end of a lease, or of a group, changes a bounded number of records.
  */
@@ -13,18 +14,19 @@ import { heldByLeaseMax, heldRecordsMax } from '../../base/limits.js';
 import type { RowOf } from '../snapshots/state-rows.js';
 import type { Group } from './group.js';
 
-/** Estimated bytes of a lease's entry, and of the name of a lost group, in V8. */
+/** Estimated heap bytes of a lease that holds records, and of the remembered name of a deleted
+ * group. */
 const holderCost = 500;
 const lostCost = 600;
 
 interface Holder {
   readonly seqs: Map<Group, Set<number>>;
   readonly lost: RowOf<'lostGroup'>[];
-  /** Records and lost groups. */
+  /** The number of records that the lease holds, plus the deleted groups that it remembers. */
   count: number;
 }
 
-/** The leases that hold records. */
+/** Tracks which records of consumer groups each lease holds. */
 export class Holders {
   readonly #byLease = new Map<LeaseId, Holder>();
   readonly #lost = new sortedBTree.default<string, RowOf<'lostGroup'>>();
@@ -35,13 +37,14 @@ export class Holders {
     return this.#byLease.size * holderCost + this.#lost.size * lostCost;
   }
 
-  /** How many records a lease holds. A lost group counts as one. */
+  /** How many records a lease holds. Each deleted group that the lease remembers counts as a
+   * record. */
   countOf(lease: LeaseId): number {
     return this.#byLease.get(lease)?.count ?? 0;
   }
 
-  /** How many more records a lease may get. It can always hold one, so that no consumer can stop
-   * the others. */
+  /** How many more records a lease may get. Every lease may hold one record even when the global
+   * limit is reached, so that no consumer can starve the others. */
   roomOf(lease: LeaseId): number {
     const count = this.countOf(lease);
     const room = Math.min(heldByLeaseMax - count, heldRecordsMax - this.#count);
@@ -71,12 +74,13 @@ export class Holders {
     return this.#lost.size > 0 && this.#lost.has(lostId({ lease, ...name }));
   }
 
-  /** Notes a lost group, unless it is known. */
+  /** Remembers that a group was deleted while a lease held its records, unless that is known
+   * already. */
   addLost(row: RowOf<'lostGroup'>): void {
     if (this.#lost.set(lostId(row), row)) this.#change(row.lease, 1).lost.push(row);
   }
 
-  /** Forgets the lost groups of a lease that has ended. */
+  /** Forgets the deleted groups that were remembered for a lease that has ended. */
   deleteLost(lease: LeaseId): void {
     for (const row of this.#byLease.get(lease)?.lost.splice(0) ?? []) {
       this.#lost.delete(lostId(row));
@@ -84,7 +88,8 @@ export class Holders {
     }
   }
 
-  /** The lost groups. Later changes do not affect them. */
+  /** The snapshot rows for the groups that were deleted while leases held their records. Later
+   * changes do not affect the rows. */
   freeze(): Iterable<RowOf<'lostGroup'>> {
     return this.#lost.clone().values();
   }
@@ -99,7 +104,8 @@ export class Holders {
   }
 }
 
-/** Names have no line breaks. */
+/** A unique id for a lease and a deleted group. The separator is a line break, which names cannot
+ * contain. */
 function lostId({ lease, stream, group }: Omit<RowOf<'lostGroup'>, 'kind'>): string {
   return `${lease}\n${stream}\n${group}`;
 }

@@ -1,11 +1,12 @@
 /**
  * Client sessions: each command is applied once, in the client's order, however often it is sent. A
  * session expects one sequence number. The command with that number is applied, and its reply
- * stored. An earlier one gets its stored reply. A later one is rejected and changes nothing.
- * Replies are stored until the client acknowledges them. All of this depends only on the log, so
- * all replicas delete the same replies.
+ * stored. A command with an earlier number gets its stored reply. A command with a later number is
+ * rejected and changes nothing. Replies are stored until the client acknowledges them. All of this
+ * depends only on the log, so all replicas delete the same replies.
  * Source: Raft thesis 6.3. When there are too many sessions, the least recently used one is closed.
- * A user who has much of a limit loses its own sessions first, so that it cannot close all others.
+ * A user who takes a large share of a limit loses its own sessions first, so that this user cannot
+ * displace all others.
  */
 
 import { assert } from '../../base/assert.js';
@@ -24,24 +25,27 @@ import { numberKey, table } from '../rows/tables.js';
 import { type RowsOf, StateRowError } from '../snapshots/state-rows.js';
 import type { FrozenPart, StatePart } from '../state-part.js';
 
-/** Most sessions. One more closes the least recently used one. */
+/** The most client sessions. Opening another closes the least recently used session. */
 export const sessionsMax = 10_000;
 
-/** Most stored replies of a session. Then its client must acknowledge some before it continues. */
+/** The most replies that a session stores. At this limit, the client must acknowledge some replies
+ * before it can send more commands. */
 export const storedRepliesMax = 4096;
 
 /** Most bytes of a session's stored replies, not counting the last one. */
 const sessionBytesMax = 8 * 1024 * 1024;
 
-/** Most such bytes of all sessions. Above it, sessions that store more than their equal share are
- * closed, the least recently used first. */
+/** The most bytes of stored replies in all sessions together. Above this limit, sessions that store
+ * more than an equal share are closed, the least recently used first. */
 export const repliesBytesMax = 64 * 1024 * 1024;
 
-/** A reply with more bytes of keys than this is a row of the store: each checkpoint encodes all
- * replies on the heap again. The lower limit applies while all replies exceed `busyFrom`. */
+/** A reply with more than `max` bytes of keys and values goes to the disk store, because every
+ * checkpoint encodes all replies on the heap again. While all replies together exceed `busyFrom`
+ * bytes, the lower threshold `busyMax` applies. */
 const heapReplyBytes = { max: 4096, busyMax: 256, busyFrom: 8 * 1024 * 1024 };
 
-/** A user with more than this share of either limit loses its own sessions first. */
+/** A user with more than this share of all sessions, or of all reply bytes, loses its own sessions
+ * first when the limit is reached. */
 const userShare = 1 / 4;
 
 /** Estimated bytes in V8 of a reply, and of each result and key-value pair in its lists. */
@@ -58,19 +62,21 @@ export type Admission =
 
 const proceed: Admission = { kind: 'proceed' };
 
-/** A reply, or the `replyBytes` of one that is a row. */
+/** A stored reply: the reply itself, or only its estimated bytes if the reply is in the disk
+ * store. */
 type Kept = Reply | number;
 
 interface Session {
   readonly id: number;
-  /** Whose permissions its commands need; null: they need none. */
+  /** The user whose permissions the session's commands need; null: the commands are not checked. */
   caller: SessionCaller | null;
-  /** The `Sessions.#epoch` it was made in. An older one means frozen: copied before it changes. */
+  /** The value of `Sessions.#epoch` when this object was created. If the value is outdated, a
+   * snapshot may share the object, so the object must be copied before a change. */
   readonly epoch: number;
   nextSequence: number;
   /** Sequence of the first stored reply; all earlier ones are deleted. */
   firstKept: number;
-  /** Replies of firstKept … nextSequence − 1. */
+  /** The stored replies for the sequence numbers from `firstKept` to `nextSequence` − 1. */
   readonly replies: Kept[];
   /** Bytes of the stored replies (`replyBytes`). */
   bytes: number;
@@ -78,13 +84,14 @@ interface Session {
 
 type Row = RowsOf<'sessions'>;
 
-/** All sessions of a machine. */
+/** The client sessions, which detect repeated commands and answer them with stored replies. */
 export class Sessions implements StatePart<SessionCommand, Row> {
   readonly #rows: Rows;
-  /** In the order of their last use, the least recent first. */
+  /** The sessions by id, in the order of their last use, the least recent first. */
   readonly #byId = new Map<number, Session>();
   #newest = 0;
-  /** The number of times that the sessions were frozen. */
+  /** Counts the calls of `freeze`. A session from an earlier epoch may be shared with a
+   * snapshot. */
   #epoch = 0;
   /** Bytes of all stored replies. */
   #bytes = 0;
@@ -120,7 +127,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     this.#newest = id;
   }
 
-  /** Whose permissions the commands of a session need; null: they need none. */
+  /** The user whose permissions a session's commands need; null: the commands are not checked. */
   callerOf(id: number): SessionCaller | null {
     return this.#byId.get(id)?.caller ?? null;
   }
@@ -134,8 +141,9 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     this.#byId.delete(id);
   }
 
-  /** Decides what to do with a command. 'proceed' must be followed by `store`; the others change no
-   * sequence. */
+  /** Decides by a command's session and sequence number whether to apply the command, repeat its
+   * stored reply, or reject it. After `proceed` the caller must call `store`. The other outcomes
+   * use up no sequence number. */
   admit(tag: SessionTag): Admission {
     const { session: id, sequence, acknowledgedBelow } = tag;
     const session = this.#byId.get(id);
@@ -168,7 +176,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     return proceed;
   }
 
-  /** Whether `admit` would let the command proceed. It changes nothing. */
+  /** Whether `admit` would let the command proceed. The check changes nothing. */
   isNext(tag: SessionTag): boolean {
     return (
       tag.sequence === this.#byId.get(tag.session)?.nextSequence && this.admit(tag) === proceed
@@ -193,14 +201,15 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     if (this.#bytes > repliesBytesMax) this.#makeSpace(session.caller);
   }
 
-  /** Copies only the list of sessions. Each session is copied when it changes for the first time
-   * after this. */
+  /** Returns the rows for a snapshot. Only the list of sessions is copied now; each session is
+   * copied before its next change. */
   freeze(): FrozenPart {
     this.#epoch += 1;
     return { rows: rowsOf([...this.#byId.values()]) };
   }
 
-  /** Sessions come with the least recently used first, each followed by its replies. */
+  /** Restores the next snapshot row. Sessions come with the least recently used first, each
+   * followed by its replies. */
   restore(row: Row): void {
     if (row.kind === 'caller') return this.#restoreCaller(row.caller);
     if (row.kind === 'reply') return this.#restoreReply(row.reply);
@@ -258,7 +267,8 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     return { kind: 'repeat', reply: decode(replyFormat, row) };
   }
 
-  /** Writes a long reply to its row. */
+  /** Returns what the session keeps for a reply: the reply itself, or for a long reply only its
+   * size, after writing the reply to the disk store. */
   #keep({ session, sequence }: SessionTag, reply: Reply): Kept {
     if (reply.kind !== 'put' && reply.kind !== 'deleted' && reply.kind !== 'txn') return reply;
     const { max, busyMax, busyFrom } = heapReplyBytes;
@@ -267,7 +277,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     return replyBytes(reply);
   }
 
-  /** Deletes the rows of a session's replies before a sequence. */
+  /** Deletes from the disk store a session's long replies with sequence numbers below `below`. */
   #deleteRows({ id, replies, firstKept }: Session, below: number): void {
     for (let sequence = firstKept; sequence < below; sequence++) {
       const isRow = typeof replies[sequence - firstKept] === 'number';
@@ -275,7 +285,7 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     }
   }
 
-  /** Closes sessions until `repliesBytesMax` is kept. */
+  /** Closes sessions until all stored replies fit into `repliesBytesMax`. */
   #makeSpace(caller: Caller | null): void {
     const own = this.#sessionsOf(caller);
     const ownBytes = own.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -286,17 +296,19 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     }
   }
 
-  /** The sessions of a user, the least recently used first. Only a full table needs this. */
+  /** The sessions of a user, the least recently used first. This scans all sessions, and is only
+   * called when a limit is reached. */
   #sessionsOf(caller: Caller | null): readonly Session[] {
     if (caller === null) return [];
     return [...this.#byId.values()].filter((session) => session.caller?.name === caller.name);
   }
 
-  /** Returns the session for a change. If it is frozen, a copy takes its place. */
+  /** Returns a session that may be modified. If a snapshot may share the session, a copy replaces
+   * it. */
   #writable(session: Session): Session {
     if (session.epoch === this.#epoch) return session;
     const copy = { ...session, epoch: this.#epoch, replies: [...session.replies] };
-    // A key of a Map that is set again keeps its position.
+    // Setting an existing key keeps its position in a Map, so the order of last use is unchanged.
     this.#byId.set(session.id, copy);
     return copy;
   }
@@ -349,7 +361,7 @@ function rejected(code: ErrorInfo['code'], message: string): Admission {
   return { kind: 'rejected', error: { code, message } };
 }
 
-/** Estimated bytes of a reply. Short ones count too: there can be millions of them. */
+/** Estimated bytes of a reply. Short replies count too: there can be millions of them. */
 function replyBytes(reply: Kept): number {
   return typeof reply === 'number' ? reply : resultCost + contentBytes(reply);
 }
@@ -357,7 +369,8 @@ function replyBytes(reply: Kept): number {
 function contentBytes(reply: Reply): number {
   switch (reply.kind) {
     case 'rejected':
-      // Not the length of its message, which may differ between versions of the program.
+      // An error counts with a fixed size. The length of its message may differ between versions of
+      // the program, so replicas would close different sessions.
       return messageCharsMax;
     case 'streamChanged':
       return resultCost * (2 + reply.state.views.length);
