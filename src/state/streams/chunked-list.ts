@@ -1,6 +1,7 @@
 /**
  * A list of tuples of whole numbers, which grows at its end and is trimmed at its front. Only its
- * tail is on the heap. The items before it are rows of the store, `chunkItems` in each.
+ * tail is on the heap. The items before the tail are in the disk store, in rows (chunks) of
+ * `chunkItems` items.
  *
  * Invariants: a chunk never changes. The tail is only empty if the list is. Chunks and tail depend
  * only on the calls of `push` and `trim`, so they are equal on all replicas.
@@ -12,31 +13,34 @@ import type { RowReader } from '../../base/store.js';
 import { type ListState, StateRowError } from '../snapshots/state-rows.js';
 import { keyOf, type Section, type StreamTable, spanOf } from './stream-table.js';
 
-/** Few, because every checkpoint encodes the tails of all streams. */
+/** The number of items in a stored chunk, and so the most in the in-memory tail. It is small,
+ * because every checkpoint encodes the tails of all streams. */
 const chunkItems = 32;
 
 /** Estimated bytes of a number in a chunk, with its share of the row's key. */
 const storedNumberBytes = 2;
 
-/** Where the rows of a stream are. */
+/** Tells where a stream's rows are: the table, a reader of it, and the stream's id in row keys. */
 export interface StreamRowsAt {
   readonly table: StreamTable;
-  /** The rows of the table, or a view of them. */
+  /** Reads the table's present rows, or a point-in-time view of them. */
   readonly reader: RowReader;
   readonly owner: number;
 }
 
-/** An item has a position from `front` to `end` − 1, which is valid until the next trim. */
+/** A list of number tuples that is mostly on disk, and grows at its end. An item is addressed by a
+ * position from `front` to `end` − 1, which is valid until the next trim. */
 export class ChunkedList {
   readonly #at: StreamRowsAt;
   readonly #section: Section;
-  /** Numbers in an item. */
+  /** How many numbers (columns) each item has. */
   readonly #width: number;
   #front = 0;
-  /** The position of the first item of the tail: a multiple of `chunkItems`. */
+  /** The position of the first item that is still on the heap: a multiple of `chunkItems`. */
   #tailAt = 0;
   #tail: number[] = [];
-  /** The chunk that was read last. The next read is most often close to it. */
+  /** The position and content of the chunk that was read last. The next read is most often close
+   * by. */
   #cachedAt = -1;
   #cached: readonly number[] = [];
 
@@ -58,17 +62,17 @@ export class ChunkedList {
     return this.#tail.length === 0;
   }
 
-  /** Estimated bytes of its numbers on the heap: the tail, and the cached chunk. */
+  /** Estimated heap bytes of the list: its newest items, and one cached chunk. */
   get heapBytes(): number {
     return 8 * (this.#tail.length + (this.#front < this.#tailAt ? chunkItems * this.#width : 0));
   }
 
-  /** Estimated bytes of its rows. */
+  /** Estimated bytes of the list's rows in the disk store. */
   get rowBytes(): number {
     return (this.#tailAt - this.#front) * this.#width * storedNumberBytes;
   }
 
-  /** A number of an item, which must exist. */
+  /** Returns the number in one column of the item at `position`. The item must exist. */
   get(position: number, column: number): number {
     const inTail = position - this.#tailAt;
     if (inTail >= 0) return this.#tail[inTail * this.#width + column] as number;
@@ -77,7 +81,7 @@ export class ChunkedList {
     return this.#cached[column * chunkItems + inChunk] as number;
   }
 
-  /** A number of the last item, which must exist. */
+  /** Returns the number in one column of the last item. The list must not be empty. */
   last(column: number): number {
     return this.#tail[this.#tail.length - this.#width + column] as number;
   }
@@ -92,22 +96,23 @@ export class ChunkedList {
     this.#tail.push(...item);
   }
 
-  /** Deletes the items before a position from `front` to `end`. */
+  /** Deletes the items before `position`, which must be from `front` to `end`. */
   trim(position: number): void {
     const front = Math.min(position, this.#tailAt);
     const [from, end] = [this.#front - (this.#front % chunkItems), front - (front % chunkItems)];
     if (from < end) this.#at.table.discard(spanOf(this.#at.owner, this.#section, from, end));
     this.#front = front;
     if (position < this.#tailAt) return;
-    // So a stream that keeps few records never writes a chunk.
+    // Trimmed items are removed from the tail too. Otherwise the tail would fill up, and even a
+    // stream that retains only a few records would write chunks to disk.
     this.#tail.splice(0, (position - front) * this.#width);
     this.#cachedAt = -1;
     this.#cached = [];
   }
 
   /**
-   * Finds the first item that passes a test; `end`: none does. It reads few chunks if the item is
-   * in the tail, or close to the last one that was read.
+   * Returns the position of the first item that passes a test; `end`: none does. The search reads
+   * few chunks if the item is in the tail, or close to the chunk that was read last.
    * @param passes must also be true for all items after one that passes.
    * @param from where to begin. @default at the front
    */
@@ -129,12 +134,13 @@ export class ChunkedList {
     return low;
   }
 
-  /** Its state on the heap. Later changes do not affect it. */
+  /** Returns the list's state on the heap, for a snapshot. Later changes do not affect the
+   * result. */
   freeze(): ListState {
     return { front: this.#front, tailAt: this.#tailAt, tail: transposed(this.#tail, this.#width) };
   }
 
-  /** Takes the state of another list. @throws StateRowError when no list has such a state. */
+  /** Restores a state from `freeze`. @throws StateRowError when no list can have such a state. */
   restore({ front, tailAt, tail }: ListState): void {
     const items = tail.length / this.#width;
     const isWhole = Number.isInteger(items) && items <= chunkItems && tailAt % chunkItems === 0;
@@ -154,8 +160,8 @@ export class ChunkedList {
   }
 }
 
-/** Swaps the rows and columns of a table. Column by column, neighbours differ little, so they are
- * encoded in few bytes. */
+/** Swaps the rows and columns of a matrix in a flat array. Within a column, adjacent numbers differ
+ * little, so they are encoded in few bytes. */
 function transposed(values: readonly number[], width: number): number[] {
   const swapped: number[] = [];
   for (let column = 0; column < width; column++) {

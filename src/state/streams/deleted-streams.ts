@@ -1,6 +1,7 @@
 /**
- * The last deletions of streams. Only a follow of a prefix needs them, to learn whether it has
- * missed records. They reserve no name. Older ones are merged into two numbers.
+ * The most recent deletions of streams. Only a client that follows all streams with a prefix needs
+ * this list, to learn whether it has missed records. A listed name can be used again. Of older
+ * deletions, only the highest log indexes are kept.
  *
  * Invariant: each deletion of a stream that ever had a record is listed, or covered by `forgotten`.
  */
@@ -12,14 +13,15 @@ import type { Rows } from '../rows/rows.js';
 import type { RowOf } from '../snapshots/state-rows.js';
 import { firstRows, keyOf, section, shared, spanOf } from './stream-table.js';
 
-/** So many deletions are listed: at most 3 MB in the store. */
+/** The most deletions of streams that are listed: at most 3 MB in the disk store. */
 export const deletionsMax = 10_000;
 
 const deletion = record({
-  /** The entry that deleted it. */
+  /** Index of the log entry that deleted the stream. */
   index: u64,
   stream: text(streamNameBytesMax, 'stream name'),
-  /** Its last record, the entry of that record, and the entry that trimmed or deleted it. */
+  /** The sequence number of the stream's last record, the index of the log entry with that record,
+   * and the index of the entry that trimmed or deleted the record. */
   lastSeq: u64,
   recordIndex: u64,
   trimIndex: u64,
@@ -28,7 +30,7 @@ const deletion = record({
 /** The deletion of a stream. */
 export type Deletion = ValueOf<typeof deletion>;
 
-/** The deletions of a machine. */
+/** The list of the most recently deleted streams. */
 export class DeletedStreams {
   readonly #rows: Rows;
   #state: RowOf<'deletions'> = {
@@ -43,12 +45,13 @@ export class DeletedStreams {
     this.#rows = rows;
   }
 
-  /** The greatest `index` and `recordIndex` of the deletions that are not listed any more. */
+  /** The highest `index` and `recordIndex` among the old deletions that were dropped from the
+   * list. */
   get forgotten(): Pick<Deletion, 'index' | 'recordIndex'> {
     return this.#state;
   }
 
-  /** The entry of the newest deletion; 0: there is none. */
+  /** The log index of the newest deletion of a stream; 0: there is none. */
   get lastIndex(): Index {
     return this.#state.lastIndex;
   }
@@ -66,7 +69,7 @@ export class DeletedStreams {
     this.#state = state;
   }
 
-  /** The first listed deletions after an entry. */
+  /** Returns up to `limit` listed deletions after the log entry `index`, the oldest first. */
   after(index: Index, limit: number): readonly Deletion[] {
     if (index >= this.#state.lastIndex) return [];
     const found = firstRows(this.#rows, spanOf(shared, section.deletions, index + 1), limit);

@@ -16,7 +16,8 @@ import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
 import { section } from './stream-table.js';
 
-/** The numbers of a run: its first record, its first entry, and the records in each entry. */
+/** The columns of a run (consecutive log entries with equally many records): its first sequence
+ * number, its first log index, and the number of records in each entry. */
 const [seqColumn, indexColumn, recordsColumn] = [0, 1, 2];
 
 /** Maps the records of one stream to log entries. Sequences begin at 1. */
@@ -24,19 +25,19 @@ export class OffsetIndex {
   readonly #runs: ChunkedList;
   #firstSeq = 1;
   #nextSeq = 1;
-  /** The entry of the last record. */
+  /** Index of the log entry with the stream's last record. */
   #lastIndex: Index = 0;
 
   constructor(at: StreamRowsAt) {
     this.#runs = new ChunkedList(at, section.runs, 3);
   }
 
-  /** The first kept record; `nextSeq` when there is none. */
+  /** The sequence number of the first retained record; `nextSeq` when there is none. */
   get firstSeq(): number {
     return this.#firstSeq;
   }
 
-  /** Sequence of the next record. */
+  /** The sequence number that the next record will get. */
   get nextSeq(): number {
     return this.#nextSeq;
   }
@@ -52,8 +53,9 @@ export class OffsetIndex {
   }
 
   /**
-   * Adds an entry with `records` records (1 … batchRecordsMax). Its index must be the highest.
-   * @returns the sequence of its first record.
+   * Adds a log entry with `records` records (1 … batchRecordsMax). `index` must be above all
+   * earlier indexes.
+   * @returns the sequence number of the entry's first record.
    */
   append(index: Index, records: number): number {
     assert(index > this.#lastIndex, 'a stream grows by rising log indexes');
@@ -80,8 +82,8 @@ export class OffsetIndex {
     this.#runs.trim(seq === this.#nextSeq ? this.#runs.end : this.#lastUpTo(seqColumn, seq));
   }
 
-  /** Returns the places of the kept records among fromSeq … fromSeq + limit − 1. A `fromSeq` below
-   * `firstSeq` counts as `firstSeq`. Skipped records cost nothing. Both are whole numbers. */
+  /** Returns the log positions of the retained records among fromSeq … fromSeq + limit − 1. A
+   * `fromSeq` below `firstSeq` counts as `firstSeq`. Both arguments must be whole numbers. */
   locate(fromSeq: number, limit: number): readonly RecordPosition[] {
     const runs = this.#runs;
     const positions: RecordPosition[] = [];
@@ -105,7 +107,7 @@ export class OffsetIndex {
     return positions;
   }
 
-  /** The first kept record in an entry at or after `index`; `nextSeq` when there is none. */
+  /** The first retained record in a log entry at or after `index`; `nextSeq` when there is none. */
   seqFrom(index: Index): number {
     const runs = this.#runs;
     if (runs.isEmpty) return this.#nextSeq;
@@ -115,19 +117,20 @@ export class OffsetIndex {
     return Math.max(this.#firstSeq, Math.min(seq, this.#endSeqOf(run)));
   }
 
-  /** Whether an entry among `first` … `last` contains a kept record. */
+  /** Whether a log entry among `first` … `last` contains a retained record of this stream. */
   holdsWithin(first: Index, last: Index): boolean {
     const [position] = this.locate(this.seqFrom(first), 1);
     return position !== undefined && position.index <= last;
   }
 
-  /** Its state on the heap. Later changes do not affect it. */
+  /** Returns the index's state on the heap, for a snapshot. Later changes do not affect the
+   * result. */
   freeze(): RowOf<'stream'>['offsets'] {
     const ends = { firstSeq: this.#firstSeq, nextSeq: this.#nextSeq, lastIndex: this.#lastIndex };
     return { ...ends, runs: this.#runs.freeze() };
   }
 
-  /** Takes the state of another index. @throws StateRowError when it contradicts itself. */
+  /** Restores a state from `freeze`. @throws StateRowError when the state contradicts itself. */
   restore({ firstSeq, nextSeq, lastIndex, runs: state }: RowOf<'stream'>['offsets']): void {
     const runs = this.#runs;
     runs.restore(state);
@@ -141,13 +144,14 @@ export class OffsetIndex {
     this.#lastIndex = lastIndex;
   }
 
-  /** The last run with a number of at most `value`, else the first. There must be one. */
+  /** The position of the last run (range of log entries) whose number in `column` is at most
+   * `value`, or else of the first run. The list of runs must not be empty. */
   #lastUpTo(column: number, value: number): number {
     const runs = this.#runs;
     return Math.max(runs.front, runs.search((run) => runs.get(run, column) > value) - 1);
   }
 
-  /** The first record after a run. */
+  /** The sequence number of the first record after a run (range of log entries). */
   #endSeqOf(run: number): number {
     return run + 1 === this.#runs.end ? this.#nextSeq : this.#runs.get(run + 1, seqColumn);
   }

@@ -1,9 +1,10 @@
 /**
- * The records of each key of one stream, as rows. Each append with a key has one row by that key
- * and its last sequence, and a link to it by that sequence alone, through which a trim finds it.
+ * An index of a stream's records by their keys, as rows. Each append with a key has one row, sorted
+ * by that key and the append's last sequence number. A second row links to the first by the
+ * sequence number alone, so that a trim can find the rows to delete.
  *
  * Invariant: no result depends on whether the rows of trimmed records are deleted yet, because
- * every query names the first kept record.
+ * every query names the first retained record.
  */
 
 import { decode, encode, record, u16, u64 } from '../../base/encoding/format.js';
@@ -14,13 +15,14 @@ import { numberInKey, numberKey } from '../rows/tables.js';
 import type { StreamRowsAt } from './chunked-list.js';
 import { firstRows, keyOf, prefixOf, section } from './stream-table.js';
 
-/** Estimated bytes of the two rows in the store, without the key that both contain. */
+/** Estimated bytes of the two index rows of an append with a key, without the key itself. */
 const rowsCost = 100;
 
-/** The records of an append: their entry, the offset of the first one, and their number. */
+/** Where the records of an append are: the index of their log entry, the offset of the first record
+ * within that entry, and the number of records. */
 const appended = record({ index: u64, offset: u16, count: u16 });
 
-/** The first sequence of a range, and the first after it. */
+/** A half-open range of sequence numbers: the first one, and the first one after the range. */
 export type SeqRange = readonly [fromSeq: number, endSeq: number];
 
 /** Which records of a key to find. */
@@ -28,11 +30,12 @@ export interface KeyQuery {
   readonly key: string;
   readonly range: SeqRange;
   readonly limit: number;
-  /** The last `limit` records of the range instead of the first. */
+  /** If true, the query finds the last `limit` records of the range instead of the first. */
   readonly backwards: boolean;
 }
 
-/** Adds consecutive records of one entry. @returns the estimated bytes of their rows. */
+/** Indexes `count` consecutive records of one log entry under `key`.
+ * @returns the estimated bytes of the new rows */
 export function addKeyedRecords(
   { table, owner }: StreamRowsAt,
   key: string,
@@ -46,7 +49,8 @@ export function addKeyedRecords(
   return rowsCost + 2 * key.length;
 }
 
-/** Finds records of a key, ascending. The range must contain only kept records. */
+/** Finds the log positions of the records with a key, ascending. The range of the query must
+ * contain only retained records. */
 export function findKeyedRecords(
   { reader, owner }: StreamRowsAt,
   { key, range: [fromSeq, endSeq], limit, backwards }: KeyQuery,
@@ -65,7 +69,8 @@ export function findKeyedRecords(
     return positions.length < limit;
   };
   const [from, end] = [prefix + numberKey(fromSeq), prefix + numberKey(endSeq)];
-  // One append may begin within the range, and end after it.
+  // Rows are sorted by an append's last record. So the scan below would miss an append that begins
+  // within the range and ends after it.
   const [across] = firstRows(reader, { from: end, end: `${prefix}\xff` }, 1);
   if (backwards && across !== undefined) take(...across);
   reader.scan({ from, end }, backwards ? 'descending' : 'ascending', take);
@@ -73,7 +78,8 @@ export function findKeyedRecords(
   return backwards ? positions.reverse() : positions;
 }
 
-/** The length comes first, so that no key's rows are among those of another. */
+/** The prefix of the index rows for one record key. The key's length comes first, so that the rows
+ * of a key are not mixed with those of a longer key that begins with it. */
 function keyPrefix(owner: number, key: string): string {
   const text = byteText(utf8Bytes(key));
   return prefixOf(owner, section.recordsByKey) + String.fromCharCode(text.length) + text;

@@ -1,7 +1,7 @@
 /**
  * Finds out which ranges of the log contain kept records; the files of other ranges can be deleted.
- * It checks a few streams at a time, because there may be many, while commands continue. An empty
- * range stays empty: trimmed records never return, and new ones come after all ranges.
+ * The search checks a few streams at a time, because there may be many, while commands continue. An
+ * empty range stays empty: trimmed records never return, and new ones come after all ranges.
  */
 
 import type { Index } from '../../raft/types.js';
@@ -13,7 +13,7 @@ export interface EntryRange {
   readonly last: Index;
 }
 
-/** Searches ranges of the log for kept records, a few streams at a time. */
+/** Searches ranges of the log for retained stream records, a few streams at a time. */
 export class RetainedRanges {
   readonly #streams: Iterator<Stream>;
   /** Ranges in which no record was found so far, in ascending order. */
@@ -35,8 +35,9 @@ export class RetainedRanges {
     return false;
   }
 
-  /** Returns a test whether a range may contain a record. Only valid after all streams are checked.
-   * Any range that was not checked may: the cleaner merges files meanwhile. */
+  /** Returns a function that tells whether a range of the log may contain a retained record. Valid
+   * only after all streams are checked. The answer is true for any range that was not checked, such
+   * as the range of log files that were merged meanwhile. */
   holdsRecords(): (range: EntryRange) => boolean {
     const empty = new Map(this.#empty.map(({ first, last }) => [first, last]));
     return ({ first, last }) => empty.get(first) !== last;
@@ -45,7 +46,8 @@ export class RetainedRanges {
   #visit(stream: Stream): void {
     const first = this.#empty[0] as EntryRange;
     const last = this.#empty[this.#empty.length - 1] as EntryRange;
-    // Most streams have no records in any of them.
+    // Most streams have no record in any of the ranges. One lookup then saves a lookup for each
+    // range.
     if (!stream.offsets.holdsWithin(first.first, last.last)) return;
     this.#empty = this.#empty.filter(
       (range) => !stream.offsets.holdsWithin(range.first, range.last),

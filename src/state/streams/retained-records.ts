@@ -1,7 +1,7 @@
 /**
- * The kept records of all streams at one applied entry, seen from the log: which entries hold them,
- * and how many bytes they take in a range of entries. There may be many streams, so both answers
- * come from generators that pause after a short time.
+ * The retained records of all streams at one applied entry, seen from the log: which entries hold
+ * such records, and how many bytes the records take in a range of entries. There may be many
+ * streams, so both answers come from generators that pause after a short time.
  *
  * Invariant: later commands change no answer. An entry without a kept record never has one again.
  */
@@ -20,14 +20,16 @@ const lookupsAtOnce = 200;
 /** Approximate bytes in the log for a record besides its payload. */
 const recordOverheadBytes = 4;
 
-/** A log entry with kept records. */
+/** A log entry that contains records which some stream still retains. */
 export interface RetainedEntry {
   readonly index: Index;
-  /** The streams that keep records of it; null: it was not applied yet, so any may. */
+  /** The streams that retain records of this entry; null: the entry was not applied yet, so any
+   * may. */
   readonly streams: readonly string[] | null;
 }
 
-/** A view of the kept records. Memory: the streams that change while it exists are there twice. */
+/** A point-in-time view of the retained records of all streams. A stream that changes while the
+ * view exists is in memory twice. */
 export class RetainedRecords {
   /** The last entry that was applied when the view was taken. */
   readonly index: Index;
@@ -38,14 +40,17 @@ export class RetainedRecords {
     this.index = index;
   }
 
-  /** Closes its view of the store. It must not be read afterwards. Further calls have no effect. */
+  /** Closes the view of the disk store. This object must not be read afterwards. Further calls have
+   * no effect. */
   release(): void {
     this.#streams.release();
   }
 
-  /** Yields the entries of a range that hold kept records, in ascending order. Null is a pause. */
+  /** Yields the log entries of a range that hold retained records, in ascending order. A null only
+   * lets the caller pause. */
   *entries({ first, last }: EntryRange): Generator<RetainedEntry | null, void> {
-    /** Each stream, under its next entry. */
+    /** A priority queue of the streams, by the index of their next log entry with a retained
+     * record. */
     const queue = new sortedBTree.default<Index, Stream[]>(undefined, (a, b) => a - b);
     const enqueue = (stream: Stream, from: Index): void => {
       const index = entryFrom(stream, from);
@@ -74,7 +79,7 @@ export class RetainedRecords {
    * Estimates the bytes that the kept records of each range take in the log. Keys of records are
    * not counted. The work grows with streams and ranges, but not with records.
    * @param ranges ascending, without overlaps.
-   * @returns bytes for each range; 0 exactly if it has no kept record.
+   * @returns bytes for each range; 0 exactly if the range has no kept record.
    */
   *measure(ranges: readonly EntryRange[]): Generator<null, readonly number[]> {
     const bytes = ranges.map(() => 0);

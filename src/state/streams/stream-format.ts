@@ -76,14 +76,14 @@ export const streamCommands: CommandFormats<StreamCommand> = {
   },
 };
 
-/** The format of a retention. */
+/** The byte format of a stream's retention limits: records, bytes and age. */
 export const retention = record<Retention>({
   recordsMax: u64OrNull,
   bytesMax: u64OrNull,
   ageMillisMax: u64OrNull,
 });
 
-/** The format of a view. */
+/** The byte format of a view: a numbered range of a stream's records. */
 export const streamView = record<StreamView>({ view: u64, firstSeq: u64, endSeq: u64OrNull });
 
 /** The format of a stream's state. */

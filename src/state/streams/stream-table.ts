@@ -1,10 +1,11 @@
 /**
  * The rows of streams and consumer groups in the store. A key is the letter of the table, the
- * number of the stream or group that owns the row, the letter of a section, and a rest that the
- * section defines. Owners' numbers are never reused. So a trim or a deletion only has to declare a
- * span of rows garbage: no query reaches it any more, and later entries delete its rows in steps.
+ * number of the stream or group that owns the row, the letter of a section (a kind of row), and a
+ * rest that the section defines. Owners' numbers are never reused. So a trim or a deletion only has
+ * to declare a range of rows garbage: no query reaches the range any more, and later entries delete
+ * its rows in steps.
  *
- * Invariant: only log entries change rows, also those of garbage. So they are equal on all
+ * Invariant: only log entries change rows, including garbage. So the rows are equal on all
  * replicas.
  */
 
@@ -15,82 +16,94 @@ import type { Rows } from '../rows/rows.js';
 import { numberKey, table, withPrefix } from '../rows/tables.js';
 import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 
-/** The letter of each section. The value of a row in a section with a capital letter is the key of
- * another row, which is deleted with it. */
+/** The letter that marks each kind of row (section) in the keys of streams and groups. In a section
+ * with a capital letter, a row's value is the key of another row, which is deleted together with
+ * it. */
 export const section = {
-  /** Of a stream: chunks of its indexes (offset-index.ts, time-index.ts). */
+  /** A stream's rows with the chunks of its two indexes (offset-index.ts, time-index.ts). */
   runs: 'r',
   marks: 'm',
-  /** Of a stream: its records by key, and links to these by sequence (record-keys.ts). */
+  /** A stream's index of records by key, and links to these rows by sequence number
+   * (record-keys.ts). */
   recordsByKey: 'k',
   keysBySeq: 'K',
-  /** Of a stream or a group: links to the timers of its delays, by sequence (delays.ts). */
+  /** A stream's or group's links to the timers of its delays, by sequence number
+   * (queues/delays.ts). */
   delays: 'D',
-  /** Of a group: the open records that no consumer holds (group.ts). */
+  /** A group's unacknowledged records that no consumer holds: ready, or delayed
+   * (queues/group.ts). */
   ready: 'o',
   delayed: 'w',
-  /** Shared: timers that have not begun, and the others by their end (delays.ts). */
+  /** The timers of all delivery delays: those that have not begun, and the running timers by their
+   * end (queues/delays.ts). */
   freshTimers: 'f',
   timers: 't',
-  /** Shared: the last deletions of streams (deleted-streams.ts). */
+  /** The list of recently deleted streams (deleted-streams.ts). */
   deletions: 'x',
-  /** Shared: the spans of garbage, the oldest first. */
+  /** The queue of row ranges that wait for deletion, the oldest first. */
   garbage: 'g',
 } as const;
 
-/** The letter of a section. */
+/** The letter that marks one kind of row of a stream or group, such as index chunks or timers. */
 export type Section = (typeof section)[keyof typeof section];
 
-/** The owner of the shared sections. */
+/** The owner id in the keys of rows that belong to no single stream or group, such as timers. */
 export const shared = 0;
 
-/** The position of the section's letter in a key. */
+/** The offset in a row key of the letter for the kind of row: after the table's letter and the
+ * 8-byte id of the stream or group. */
 const sectionAt = 9;
 
-/** The position in a key of what follows the section's letter. */
+/** The offset in a row key of the part after the table, the owner's id and the kind of row. */
 export const restAt = sectionAt + 1;
 
-/** So many rows of new garbage are deleted at once: all that the retention leaves after an append.
- * It is few, because one entry may trim a thousand streams. */
+/** The most rows that are deleted immediately when a range becomes garbage: enough for what the
+ * retention trims after one append. The number is small, because one entry may trim a thousand
+ * streams. */
 const discardedAtOnceMax = 4;
 
-/** One entry deletes so many rows of older garbage: a few milliseconds of work. */
+/** The most rows of queued garbage that one log entry deletes: a few milliseconds of work. */
 const collectedAtOnceMax = 1000;
 
-/** The longest keys are those of records by key, with 274 bytes. */
+/** The byte format of a row key. The longest keys, in the index of records by key, have 274
+ * bytes. */
 const rowKey = bytes(1024, 'key of a row');
 const garbageSpan = record({ from: rowKey, end: rowKey });
 
 /** A row's key and value. */
 export type Row = readonly [key: string, value: Uint8Array];
 
-/** The beginning of the keys of a section. */
+/** The key prefix of one kind of rows (`of`) of a stream or group (`owner`). */
 export function prefixOf(owner: number, of: Section): string {
   return table.streams + numberKey(owner) + of;
 }
 
-/** The key of a row whose section is ordered by a number. */
+/** The key of a row of a stream or group (`owner`), for a kind of rows that is sorted by a
+ * number. */
 export function keyOf(owner: number, of: Section, number: number): string {
   return prefixOf(owner, of) + numberKey(number);
 }
 
-/** The rows of such a section from a number on. @param end the first one after them. @default
- * all */
+/** The key range of the rows of one kind and owner whose numbers are at least `from`.
+ * @param end the first number after the range. @default no upper bound */
 export function spanOf(owner: number, of: Section, from: number, end?: number): RowSpan {
   const endKey = end === undefined ? withPrefix(prefixOf(owner, of)).end : keyOf(owner, of, end);
   return { from: keyOf(owner, of, from), end: endKey };
 }
 
-/** The first rows of a span. @param limit at least 1 */
+/** Reads up to `limit` rows from the start of a key range. @param limit at least 1 */
 export function firstRows(reader: RowReader, span: RowSpan, limit: number): readonly Row[] {
   const found: Row[] = [];
   reader.scan(span, 'ascending', (key, value) => found.push([key, value]) < limit);
   return found;
 }
 
-/** Gives out the numbers of owners, and deletes garbage. */
+/** Gives each stream and consumer group the id under which its rows are stored, and deletes
+ * obsolete rows in steps. */
 export class StreamTable {
   readonly rows: Rows;
+  /** The last id given to a stream or group, and the queue of garbage ranges: the number of its
+   * oldest range, and the number that the next range will get. */
   #state = { lastOwner: shared, firstGarbage: 0, nextGarbage: 0 };
 
   constructor(rows: Rows) {
@@ -101,7 +114,7 @@ export class StreamTable {
     return this.#state.firstGarbage < this.#state.nextGarbage;
   }
 
-  /** Returns the number for a new stream or group. */
+  /** Returns a new id for the rows of a stream or group. Ids are never reused. */
   newOwner(): number {
     this.#state.lastOwner += 1;
     return this.#state.lastOwner;
@@ -112,14 +125,15 @@ export class StreamTable {
     this.discard(withPrefix(table.streams + numberKey(owner)));
   }
 
-  /** Declares the rows of a span garbage. Nobody may add a row to it afterwards. */
+  /** Marks a range of rows as garbage, to be deleted in steps. No row may be added to the range
+   * later. */
   discard(span: RowSpan): void {
     const { rest } = this.#deleteSome(span, discardedAtOnceMax);
     if (rest !== null) this.#putGarbage(this.#state.nextGarbage++, rest);
   }
 
-  /** Deletes up to so many rows of garbage. A command that adds rows asks for more than it has
-   * added, so that garbage cannot pile up. */
+  /** Deletes up to `rowsMax` rows of garbage. A command that adds rows asks to delete more rows
+   * than it has added, so that garbage cannot pile up. */
   collect(rowsMax = collectedAtOnceMax): void {
     for (let left = rowsMax; left > 0 && this.hasGarbage; ) {
       const key = keyOf(shared, section.garbage, this.#state.firstGarbage);
@@ -141,14 +155,16 @@ export class StreamTable {
     this.#state = { lastOwner, firstGarbage, nextGarbage };
   }
 
-  /** @throws StateRowError when a restored stream or group has a number that was not given out. */
+  /** Checks the id under which a restored stream or group has its rows.
+   * @throws StateRowError when the id was never given out. */
   validateOwner(owner: number): void {
     if (owner === shared || owner > this.#state.lastOwner) {
       throw new StateRowError('a stream or group with an unknown number');
     }
   }
 
-  /** Deletes the first rows of a span. `rest`: what is left of it; null: nothing. */
+  /** Deletes up to `rowsMax` rows from the start of a range. `rest` is the part of the range that
+   * is left; null: the range is empty now. */
   #deleteSome(span: RowSpan, rowsMax: number): { deleted: number; rest: RowSpan | null } {
     const found = firstRows(this.rows, span, rowsMax + 1);
     for (const [key, value] of found.slice(0, rowsMax)) {

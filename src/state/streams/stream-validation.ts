@@ -1,8 +1,8 @@
 /**
  * Checks whether an append or a change of a stream is allowed. An error changes nothing, and
  * contains the value that would have been right. The result depends only on the stream's state, so
- * it is the same on every replica. A stream that does not exist counts as a new one: view 1, open
- * and empty.
+ * the result is the same on every replica. A stream that does not exist counts as a new one: view
+ * 1, open and empty.
  */
 
 import { unreachable } from '../../base/assert.js';
@@ -28,7 +28,7 @@ export const tooManyRecords: ErrorInfo = {
   message: `an append has at most ${batchRecordsMax} records`,
 };
 
-/** Returns why no stream accepts this append; null when its form is right. */
+/** Returns why an append is invalid for any stream, such as too many records; null: it is valid. */
 export function validateRecords({ records, key, delayMillis }: AppendOp): ErrorInfo | null {
   if (records.length === 0) return bad('an append needs at least one record');
   if (records.length > batchRecordsMax) return tooManyRecords;
@@ -44,8 +44,8 @@ export function validateRecords({ records, key, delayMillis }: AppendOp): ErrorI
   return bad(`a delay is 1 to ${leaseTtlMillisMax} ms`);
 }
 
-/** Returns why a stream is not the one that existed at a log entry; null: it is, or none is
- * given. */
+/** Returns NOT_FOUND if the stream that existed at the log index `existedAt` was deleted since,
+ * even if a new stream has its name. Null: it is still that stream, or `existedAt` is undefined. */
 export function validateSameStream(
   stream: { readonly id: Index } | null | undefined,
   name: string,
@@ -56,7 +56,8 @@ export function validateSameStream(
   return { code: 'NOT_FOUND', message };
 }
 
-/** Returns why the condition on the last record of a key does not hold; null when it does. */
+/** Checks the condition `lastOfKey` of an append: that the last record with the append's key has
+ * the expected sequence number. Returns the error, or null. */
 export function validateLastOfKey(stream: Stream | undefined, append: AppendOp): ErrorInfo | null {
   const { key, conditions } = append;
   if (conditions?.lastOfKey === undefined) return null;
@@ -67,7 +68,8 @@ export function validateLastOfKey(stream: Stream | undefined, append: AppendOp):
   return { code: 'CONFLICT', message, expected };
 }
 
-/** Returns why records cannot be appended; null when they can. */
+/** Checks an append's view, fencing token and expected sequence number, and that the stream is not
+ * sealed. Returns the error, or null. */
 export function validateAppend(
   stream: Stream | undefined,
   conditions: AppendConditions | undefined,

@@ -8,15 +8,18 @@ import type { StreamView } from '../../base/data.js';
 import { streamViewsReported } from '../../base/limits.js';
 import { type RowOf, StateRowError, streamPartMax } from '../snapshots/state-rows.js';
 
-/** Most stored views. Another one is rejected until the oldest are trimmed. */
+/** The most views (ranges of records) that a stream keeps. Opening another view is rejected until
+ * the oldest views are trimmed. */
 export const streamViewsMax = 10_000;
 
-/** The first view of every stream. It is shared, because most streams never have another. */
+/** The view (range of records) with which every stream begins. All streams share this object,
+ * because most streams never have another view. */
 const firstView: StreamView = { view: 1, firstSeq: 1, endSeq: null };
 
-/** The views of one stream. */
+/** The views of one stream: consecutive, numbered ranges of its records. */
 export class StreamViews {
-  /** By ascending number, without gaps. All but the last are sealed. Never empty. */
+  /** The stream's views by ascending number, without gaps. All but the last are sealed. Never
+   * empty. */
   #views: StreamView[] = [firstView];
 
   /** Whether the newest view is sealed, so that the stream accepts no records. */
@@ -39,7 +42,8 @@ export class StreamViews {
     return this.#views.slice(-streamViewsReported);
   }
 
-  /** The first sequence after a view; null: it is open, deleted, or does not exist yet. */
+  /** The first sequence number after a view; null: the view is open, deleted, or does not exist
+   * yet. */
   endOf(view: number): number | null {
     const first = this.#views[0] as StreamView;
     return this.#views[view - first.view]?.endSeq ?? null;
@@ -48,7 +52,8 @@ export class StreamViews {
   /** Seals the newest view before `nextSeq`. No effect if it is sealed already. */
   seal(nextSeq: number): void {
     if (this.isSealed) return;
-    // The array is not shared, but the view objects are: replies contain them.
+    // The view is replaced, not modified, because stored replies and snapshots may share the old
+    // object.
     this.#views[this.#views.length - 1] = { ...this.#last(), endSeq: nextSeq };
   }
 
@@ -72,15 +77,16 @@ export class StreamViews {
     return copy;
   }
 
-  /** Yields all stored views. Do not continue to iterate after a change. */
+  /** Yields all views as snapshot rows. Do not continue to iterate after a change. */
   *rows(): Generator<RowOf<'views'>> {
     for (let at = 0; at < this.#views.length; at += streamPartMax) {
       yield { kind: 'views', views: this.#views.slice(at, at + streamPartMax) };
     }
   }
 
-  /** Restores a row. The first one replaces the view that every stream begins with.
-   * @throws StateRowError when its views do not follow the earlier ones. */
+  /** Restores a snapshot row with views. The first row replaces the view that every stream begins
+   * with.
+   * @throws StateRowError when the row's views do not follow the earlier views. */
   restoreViews(row: RowOf<'views'>, isFirst: boolean): void {
     const views = isFirst ? [] : this.#views;
     for (const view of row.views) {
@@ -97,7 +103,8 @@ export class StreamViews {
     this.#views = views;
   }
 
-  /** Called after the last row. @throws StateRowError when views and stream end differently. */
+  /** Checks the restored views. @throws StateRowError when they do not end where the stream
+   * ends. */
   restored(nextSeq: number): void {
     const { firstSeq, endSeq } = this.#last();
     if (firstSeq > nextSeq || (endSeq !== null && endSeq !== nextSeq)) {
@@ -110,7 +117,8 @@ export class StreamViews {
   }
 }
 
-/** An empty view is deleted once the stream has trimmed a record after it. */
+/** Whether a sealed view can be deleted because its records are trimmed. An empty view can be
+ * deleted once the stream has trimmed a record after that view. */
 function isGone(view: StreamView, firstSeq: number): boolean {
   if (view.endSeq === null) return false;
   return view.endSeq < firstSeq || (view.endSeq === firstSeq && view.firstSeq < view.endSeq);

@@ -1,11 +1,11 @@
 /**
  * One stream: the log entries of its records, its views, its fence and its retention. Callers check
- * in stream-validation.ts whether an operation is allowed; this class performs it. All data of a
- * stream is reached through this object.
+ * in stream-validation.ts whether an operation is allowed; this class performs the operation. All
+ * data of a stream is reached through this object.
  *
  * Invariants: sequences are assigned once, 1, 2, 3 … without gaps, regardless of trims; the first
- * kept one never falls; a sealed stream accepts no records. Everything, including retention,
- * depends on the log alone, so all replicas keep the same records.
+ * retained sequence number never falls; a sealed stream accepts no records. Everything, including
+ * retention, depends on the log alone, so all replicas keep the same records.
  */
 
 import { assert } from '../../base/assert.js';
@@ -35,9 +35,11 @@ export const entryOverheadBytes = 40;
 /** The state of one stream. Callers validate an operation first (stream-validation.ts). */
 export class Stream {
   readonly name: string;
-  /** See `StreamState.id`. */
+  /** Index of the log entry that created the stream. It tells the stream from others of the same
+   * name. */
   readonly id: Index;
-  /** The `Streams` epoch it was made in. An older one means frozen: copied before it changes. */
+  /** The value of `Streams.#epoch` when this object was created. If the value is outdated, a
+   * snapshot may share the object, so the object must be copied before a change. */
   readonly epoch: number;
   readonly #at: StreamRowsAt;
   readonly #runs: OffsetIndex;
@@ -45,7 +47,8 @@ export class Stream {
   readonly views: StreamViews;
   #fence = 0;
   #retention = unlimited;
-  /** A trim behind these records need not look for rows of keys, or of delays. */
+  /** The sequence numbers of the last record with a key, and of the last with a delay; 0: none. A
+   * trim of later records need not look for rows of keys or delays. */
   #lastKeyedSeq = 0;
   #lastDelayedSeq = 0;
   #lastTrim: Trim | null = null;
@@ -66,32 +69,32 @@ export class Stream {
     this.#marks = new TimeIndex(at);
   }
 
-  /** The number of its rows (stream-table.ts). */
+  /** The id in the keys of this stream's rows in the disk store (stream-table.ts). */
   get owner(): number {
     return this.#at.owner;
   }
 
-  /** Finds the log entries of its records. */
+  /** The index that maps the stream's records to log entries. */
   get offsets(): Pick<OffsetIndex, 'locate' | 'seqFrom' | 'holdsWithin'> {
     return this.#runs;
   }
 
-  /** The first kept record; `nextSeq` when there is none. */
+  /** The sequence number of the first retained record; `nextSeq` when there is none. */
   get firstSeq(): number {
     return this.#runs.firstSeq;
   }
 
-  /** Sequence of the next record. */
+  /** The sequence number that the next record will get. */
   get nextSeq(): number {
     return this.#runs.nextSeq;
   }
 
-  /** The greatest fence of any append; 0: none. */
+  /** The greatest fencing token of any append so far; 0: no append had one. */
   get fence(): number {
     return this.#fence;
   }
 
-  /** How much it keeps. */
+  /** The limits for the number, bytes and age of the records that the stream retains. */
   get retention(): Retention {
     return this.#retention;
   }
@@ -102,18 +105,20 @@ export class Stream {
     return streamCost + this.name.length + this.views.count * viewCost + indexes;
   }
 
-  /** Estimated bytes of its indexes, record keys and delays, and of what `noteAppend` counts. */
+  /** Estimated bytes of the stream's indexes, record keys and delays in the disk store, plus the
+   * overhead of its appends in the log. */
   get rowBytes(): number {
     return this.#runs.rowBytes + this.#marks.rowBytes;
   }
 
-  /** Estimated bytes of all that it keeps: on the heap, in the store and in the log. */
+  /** Estimated bytes of all that the stream keeps: on the heap, in the disk store and in the
+   * log. */
   get storedBytes(): number {
     const records = this.#marks.bytes + (this.nextSeq - this.firstSeq) * recordCost;
     return this.heapBytes + this.rowBytes + records;
   }
 
-  /** Null: it was never trimmed. */
+  /** The log indexes that describe the stream's last trim; null: the stream was never trimmed. */
   get lastTrim(): Trim | null {
     return this.#lastTrim;
   }
@@ -132,8 +137,9 @@ export class Stream {
   }
 
   /**
-   * Adds `records` records of the entry at `index`, with `bytes` bytes in total. Then it deletes
-   * records above the limits for number and bytes; those that are too old go with `Streams.expire`.
+   * Adds `records` records of the entry at `index`, with `bytes` bytes in total. Then deletes the
+   * oldest records beyond the limits for number and bytes. Records that are too old are deleted by
+   * `Streams.expire`.
    * @returns the sequence of the first new record.
    */
   append(index: Index, timeMillis: number, records: number, bytes: number): number {
@@ -144,57 +150,62 @@ export class Stream {
     return seq;
   }
 
-  /** Counts what the log keeps of an append besides its records. Its claim may be a long key. */
+  /** Adds to the stream's size what an append takes in the log besides its records.
+   * @param claimBytes the length of the lock key that the append names, which may be long */
   noteAppend(claimBytes: number): void {
     this.#marks.charge(entryOverheadBytes + this.name.length + claimBytes);
   }
 
-  /** Sets the key of kept records of the last entry. Call it in the order of the records. */
+  /** Indexes retained records of the newest log entry under `key`. Calls must come in the order of
+   * the records. */
   setKey(firstSeq: number, lastSeq: number, key: string): void {
     const first = this.#runs.locate(firstSeq, 1)[0] as RecordPosition;
     this.#marks.charge(addKeyedRecords(this.#at, key, first, lastSeq - firstSeq + 1));
     this.#lastKeyedSeq = lastSeq;
   }
 
-  /** Notes that records of the last entry have a delay, whose rows have this size. */
+  /** Notes that records of the newest log entry, up to `lastSeq`, have a delivery delay, whose rows
+   * take `bytes`. */
   noteDelay(lastSeq: number, bytes: number): void {
     this.#marks.charge(bytes);
     this.#lastDelayedSeq = lastSeq;
   }
 
-  /** The last kept record with this key; 0: there is none. */
+  /** The sequence number of the last retained record with this key; 0: there is none. */
   lastOfKey(key: string): number {
     return (
       this.locateKey({ key, range: [1, this.nextSeq], limit: 1, backwards: true })[0]?.seq ?? 0
     );
   }
 
-  /** Finds kept records of a key, ascending. */
+  /** Finds the log positions of retained records with a key, ascending. */
   locateKey(query: KeyQuery): RecordPosition[] {
     const [from, end] = query.range;
     const range = [Math.max(from, this.firstSeq), Math.min(end, this.#lastKeyedSeq + 1)] as const;
     return findKeyedRecords(this.#at, { ...query, range });
   }
 
-  /** Activates a fence. An older one has no effect. */
+  /** Raises the stream's fencing token to `fence`. A lower token has no effect. */
   raiseFence(fence: number): void {
     if (fence > this.#fence) this.#fence = fence;
   }
 
-  /** Closes the newest view for ever. */
+  /** Closes the newest view (range of records) for ever. Appends fail until the next view is
+   * opened. */
   seal(): void {
     this.views.seal(this.nextSeq);
   }
 
-  /** Opens the next view. The newest one must be sealed. */
+  /** Opens the next view (range of records), so that appends succeed again. The newest view must be
+   * sealed. */
   openView(): void {
     assert(this.views.isSealed, 'only one view is open');
     this.views.open(this.nextSeq);
     this.views.trim(this.firstSeq);
   }
 
-  /** Deletes the records below `beforeSeq`, at most all. No effect below the first kept one.
-   * @param index the entry that is being applied */
+  /** Deletes the records below `beforeSeq`, which may be beyond the end. No effect if they are gone
+   * already. @param index the log entry that is being applied */
   trim(beforeSeq: number, index: Index): void {
     const seq = Math.min(beforeSeq, this.nextSeq);
     if (seq <= this.firstSeq) return;
@@ -211,19 +222,20 @@ export class Stream {
     this.views.trim(seq);
   }
 
-  /** What `lastTrim` would be after such a trim. @param beforeSeq at most `nextSeq` */
+  /** Returns what `lastTrim` would be if log entry `index` trimmed the records below `beforeSeq`.
+   * @param beforeSeq at most `nextSeq` */
   trimAt(beforeSeq: number, index: Index): Trim | null {
     if (beforeSeq <= this.firstSeq) return this.#lastTrim;
     return { recordIndex: (this.#runs.locate(beforeSeq - 1, 1)[0] as RecordPosition).index, index };
   }
 
-  /** Sets how much it keeps. It deletes nothing yet. */
+  /** Sets the limits for the records that the stream retains. This call deletes no record. */
   setRetention({ recordsMax, bytesMax, ageMillisMax }: Retention): void {
     const isNone = recordsMax === null && bytesMax === null && ageMillisMax === null;
     this.#retention = isNone ? unlimited : { recordsMax, bytesMax, ageMillisMax };
   }
 
-  /** Deletes the records beyond its limits of number and size. */
+  /** Deletes the oldest records beyond the stream's limits for their number and size. */
   retain(index: Index): void {
     const { recordsMax, bytesMax } = this.#retention;
     if (recordsMax !== null) this.trim(this.nextSeq - recordsMax, index);
@@ -232,12 +244,14 @@ export class Stream {
     }
   }
 
-  /** See `TimeIndex.bytesBefore`. */
+  /** Estimates the bytes of all records ever appended before `seq`, a retained record or
+   * `nextSeq`. */
   bytesBefore(seq: number): number {
     return this.#marks.bytesBefore(seq, this.nextSeq);
   }
 
-  /** See `TimeIndex.intervalAt`, limited to kept records. Null: there is none. */
+  /** Returns the first range of retained records, from `fromSeq` on, that may contain a record
+   * appended at `timeMillis` or later (`TimeIndex.intervalAt`). Null: there is none. */
   intervalAt(timeMillis: number, fromSeq: number): Interval | null {
     const found = this.#marks.intervalAt(timeMillis, fromSeq);
     if (found === null) return null;
@@ -245,22 +259,26 @@ export class Stream {
     return { fromSeq: Math.max(found.fromSeq, firstSeq), toSeq: Math.min(found.toSeq, nextSeq) };
   }
 
-  /** Returns a copy with the same rows. Only one of the two may change from now on.
-   * @param reader a view of the rows at this moment, for a copy that is only read while they
-   * change */
+  /**
+   * Returns a copy of the stream that shares its stored rows. Only one of the two objects may
+   * change from now on.
+   * @param reader a point-in-time view of the rows, for a copy that is read while the rows change
+   */
   copy(epoch: number, reader = this.#at.reader): Stream {
     const copy = new Stream(this, epoch, { ...this.#at, reader }, this.views.copy());
     copy.#load(this.#row());
     return copy;
   }
 
-  /** Yields its rows. Do not iterate after a change: it is copied before that (`Streams.own`). */
+  /** Yields the stream's snapshot rows. The stream must not change during the iteration, which
+   * `Streams.own` ensures by copying the stream. */
   *rows(): Generator<RowsOf<'streams'>> {
     yield this.#row();
     yield* this.views.rows();
   }
 
-  /** Restores an empty stream, after its views. @param lastIndex the end of the log.
+  /** Fills this empty stream from its snapshot row, after its views were restored.
+   * @param lastIndex the last log index that the snapshot covers
    * @throws StateRowError when the rows contradict each other. */
   restore(row: RowOf<'stream'>, lastIndex: Index): void {
     if (Math.max(row.id, row.offsets.lastIndex) > lastIndex) {

@@ -1,8 +1,8 @@
 /**
- * All streams by name. The records themselves are stored only once, in the log; a stream contains
- * the log entries of its sequences. It is created by its first record, by sealing it or by setting
- * its retention. A deleted stream leaves nothing under its name: the next one is new in every way,
- * and has another id.
+ * All streams by name. The records themselves are stored only once, in the log; a stream only maps
+ * its sequence numbers to log entries. A stream is created by its first record, by sealing it or by
+ * setting its retention. A deleted stream leaves nothing under its name: the next stream of that
+ * name is new in every way, and has another id.
  * Source: docs/adr/0022.
  */
 
@@ -49,18 +49,20 @@ import {
 } from './stream-validation.js';
 import { TimeCheckpoints } from './time-checkpoints.js';
 
-/** Most places in one result: about half a megabyte of objects. */
+/** The most record positions that one call of `locate` returns: about half a megabyte of
+ * objects. */
 export const locatedRecordsMax = 10_000;
 
-/** Time checkpoints per shortest age limit: records are deleted up to one interval late. */
+/** How many time checkpoints (log entries that advance time) are wanted within the shortest age
+ * limit of any stream. Old records are deleted up to one interval between checkpoints late. */
 const checkpointsPerAgeLimit = 100;
 
-/** Shortest and longest interval between time checkpoints, milliseconds. */
+/** The shortest and the longest interval at which streams ask the leader to log the time. */
 const checkpointMillisMin = 1000;
 const checkpointMillisMax = 600_000;
 
-/** One time checkpoint applies the age limits of this many streams. The leader writes the next one
- * at once if more are left. */
+/** The most streams whose age limits one log entry applies. If more are left, the leader logs the
+ * next advance of time at once. */
 const agedAtOnceMax = 500;
 
 /** An append adds at most this many rows for its key, its delay and the indexes. */
@@ -68,25 +70,25 @@ const rowsPerAppend = 6;
 
 /** Which streams to list. */
 export interface StreamsPage {
-  /** Only names that begin with this. */
+  /** Lists only streams whose names begin with this prefix. */
   readonly prefix: string;
-  /** Only names after this one; empty: from the first. */
+  /** Lists only streams whose names sort after this name; empty: from the first stream. */
   readonly after: string;
   readonly limit: number;
 }
 
-/** Streams by ascending name. */
+/** One page of a listing of streams, by ascending name. */
 export interface StreamsFound {
   readonly streams: readonly { readonly name: string; readonly state: StreamState }[];
-  /** Whether there are more of them. */
+  /** Whether more matching streams follow this page. */
   readonly more: boolean;
 }
 
-/** What readers outside the machine may use. */
+/** The read-only interface of the streams, for code outside the state machine. */
 export interface StreamsView
   extends Pick<Streams, 'size' | 'list' | 'names' | 'locate' | 'takeChanged'> {
   readonly deletions: Pick<DeletedStreams, 'after' | 'forgotten' | 'lastIndex'>;
-  /** The result is valid until the next entry is applied. */
+  /** Finds a stream by name. The result is valid until the next log entry is applied. */
   find(name: string): Pick<Stream, 'state' | 'lastTrim' | 'locateKey' | 'intervalAt'> | undefined;
 }
 
@@ -94,43 +96,47 @@ type StreamTree = InstanceType<typeof sortedBTree.default<string, Stream>>;
 
 /** The parts of the machine that streams use. */
 interface StreamParts {
-  /** Returns why a claim does not hold; null: it holds. */
+  /** Checks that the writer of an append still holds its lock key. Returns the error, or null. */
   readonly keys: { validateClaim(claim: Claim): ErrorInfo | null };
   readonly znodes: StreamParts['keys'];
   readonly groups: { readonly deadlines: Pick<Delays, 'add'>; deleteAll(stream: string): number };
   readonly streamTable: StreamTable;
 }
 
-/** The streams of a machine. Before you change a stream, get it from `own`. */
+/** The part of the state machine that holds all streams. Before you change a stream, get it from
+ * `own`, because a snapshot may share the stream's object. */
 export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'>> {
   /** Called before a stream is created, changed or deleted. */
   beforeChange: ((name: string) => void) | null = null;
   readonly deletions: DeletedStreams;
   readonly #parts: StreamParts;
-  /** For fast lookups. */
+  /** All streams by name, for fast lookups. `#inOrder` has the same streams, sorted. */
   readonly #byName = new Map<string, Stream>();
-  /** In the order of JavaScript strings, by UTF-16 units. */
+  /** All streams sorted by name, in the order of JavaScript strings (by UTF-16 units). */
   readonly #inOrder: StreamTree = new sortedBTree.default(undefined, ascending);
   /** Streams with an age limit: time alone may trim them. */
   readonly #aging = new sortedBTree.default<string, undefined>(undefined, ascending);
-  /** The last one that a time checkpoint has trimmed, while others are left; empty: none is
-   * left. */
+  /** The name of the stream at which an unfinished pass over the streams with age limits has
+   * stopped; empty: no pass is under way. */
   #agedName = '';
   readonly #timeCheckpoints = new TimeCheckpoints();
-  /** Streams that have got records or were deleted since `takeChanged`. No part of the state. */
+  /** The names of the streams that have got records or were deleted since `takeChanged`. The set is
+   * no part of the replicated state. */
   readonly #changed = new Set<string>();
-  /** The shortest age limit. */
+  /** The shortest age limit of any stream; infinite: no stream has one. */
   #shortestAgeMillis = Number.POSITIVE_INFINITY;
   /** Whether a stream with an age limit may contain records. */
   #hasAgingRecords = false;
-  /** The sums of the estimates of all streams, except the one that changed last. */
+  /** The estimated bytes of all streams together, except for `#uncounted`: the stream that changed
+   * last, whose size is added when the total is read. */
   #heapBytes = 0;
   #storedBytes = 0;
   #uncounted: Stream | null = null;
-  /** The number of times that the streams were frozen. */
+  /** Counts the snapshots and views taken of the streams. A stream from an earlier epoch may be
+   * shared with one of them. */
   #epoch = 0;
 
-  /** The stream that is being restored, and whether it already has views. */
+  /** During a restore: the stream whose rows are arriving, and whether it has got views yet. */
   #restoring: { readonly row: RowOf<'stream'>; readonly stream: Stream; hasViews: boolean } | null =
     null;
 
@@ -147,13 +153,15 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return reply;
   }
 
-  /** It includes the records, which are in the log, but no garbage. */
+  /** The estimated size of all streams. It includes the records, which are in the log, but not the
+   * obsolete rows that wait for deletion. */
   get weight(): Weight {
     const heap = this.#heapBytes + (this.#uncounted?.heapBytes ?? 0);
     return { heap, total: this.#storedBytes + (this.#uncounted?.storedBytes ?? 0) };
   }
 
-  /** Asks for the next time checkpoint at once while the last one has left work. */
+  /** Asks the leader to advance time at once while old records or obsolete rows are left to
+   * delete. */
   get deadlines(): Timed['deadlines'] {
     const hasWork = this.#agedName !== '' || this.#parts.streamTable.hasGarbage;
     return { hasFresh: false, nextEndMillis: hasWork ? -1 : null };
@@ -164,7 +172,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return this.#byName.get(name);
   }
 
-  /** Creates a stream, ready for a change. The name must be unused. @param id the present entry */
+  /** Creates a stream, which the caller may change at once. The name must be unused.
+   * @param id the index of the log entry that is being applied */
   make(name: string, id: Index, owner = this.#parts.streamTable.newOwner()): Stream {
     this.beforeChange?.(name);
     const table = this.#parts.streamTable;
@@ -175,8 +184,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return stream;
   }
 
-  /** Returns a stream for a change, which must end before the next call of `own` or `make`. If the
-   * stream is frozen, a copy takes its place. */
+  /** Returns a stream that the caller may change until the next call of `own` or `make`. If a
+   * snapshot may share the stream, a copy takes its place. */
   own(found: Stream): Stream {
     this.beforeChange?.(found.name);
     this.#uncount(found);
@@ -188,7 +197,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return copy;
   }
 
-  /** Changes a stream from `own`. The change must have passed stream-validation.ts. */
+  /** Applies a change to a stream that `own` returned. The change must have passed
+   * `validateChange`. */
   change(stream: Stream, change: StreamChange, index: Index): void {
     switch (change.kind) {
       case 'seal':
@@ -208,19 +218,21 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     }
   }
 
-  /** Deletes the records below `beforeSeq`, if there are any. @param index the present entry */
+  /** Deletes a stream's records below `beforeSeq`, if there are any.
+   * @param index the log entry that is being applied */
   trim(name: string, beforeSeq: number, index: Index): void {
     const stream = this.find(name);
     if (stream === undefined || beforeSeq <= stream.firstSeq) return;
     this.own(stream).trim(beforeSeq, index);
   }
 
-  /** Applies the time checkpoint at `index`. Call `expire` next. */
+  /** Records the cluster's uptime at the log entry `index`, from which the age of records is
+   * derived. Call `expire` next. */
   addTimeCheckpoint(index: Index, uptimeMillis: number): void {
     this.#timeCheckpoints.take(index, uptimeMillis);
   }
 
-  /** Deletes records that are too old, and rows of garbage. No record is deleted before it has
+  /** Deletes records that are too old, and some obsolete rows. No record is deleted before it has
    * reached the age limit (time-checkpoints.ts). */
   expire(): void {
     this.#trimOld();
@@ -228,8 +240,9 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   }
 
   /**
-   * Returns how long after the newest time checkpoint the next one is needed, milliseconds; null:
-   * none is needed. Streams without an age limit need them too, because they may get one later.
+   * Returns how many milliseconds after the newest time checkpoint (a log entry that records the
+   * uptime) the next checkpoint is needed; null: none is needed. Streams without an age limit need
+   * checkpoints too, because they may get a limit later.
    * @param appliedIndex the last applied entry.
    */
   nextCheckpointWithin(appliedIndex: Index): number | null {
@@ -251,7 +264,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return { streams, more: false };
   }
 
-  /** The names that begin with `prefix`, ascending. Later changes do not affect them. */
+  /** Yields the stream names that begin with `prefix`, ascending. Streams may change meanwhile. */
   *names(prefix: string): Generator<string> {
     for (const name of this.#inOrder.clone().keys(prefix)) {
       if (!name.startsWith(prefix)) return;
@@ -282,7 +295,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return this.#byName.values();
   }
 
-  /** The streams as they are now, with a view of their rows, which the caller must release. */
+  /** Returns a point-in-time view of all streams and their rows. The caller must release the
+   * view. */
   view(): { values(): Iterable<Stream>; release(): void } {
     this.#epoch += 1;
     const [streams, rows] = [this.#inOrder.clone(), this.#parts.streamTable.rows.view()];
@@ -292,7 +306,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return { values, release: () => rows.release() };
   }
 
-  /** Shares the tree, and each stream until it changes. */
+  /** Returns the rows for a snapshot. Nothing is copied now: the snapshot shares each stream until
+   * the stream changes. */
   freeze(): FrozenPart {
     this.#epoch += 1;
     const table = this.#parts.streamTable.freeze();
@@ -307,7 +322,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     };
   }
 
-  /** Streams come by ascending name, each followed by its other rows. */
+  /** Restores the next snapshot row. Streams come by ascending name, each followed by its views. */
   restore(row: RowsOf<'streams'>, base: LogBase): void {
     switch (row.kind) {
       case 'streamTable':
@@ -350,7 +365,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return stream;
   }
 
-  /** Returns why the appends of one entry are not possible; null: they are. */
+  /** Returns why the appends of one log entry cannot all be executed; null: they can. */
   validateAppends(appends: readonly AppendOp[]): ErrorInfo | null {
     let count = 0;
     for (const append of appends) {
@@ -385,8 +400,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     });
   }
 
-  /** An append without conditions to an existing stream is the hot path of the whole system: one
-   * lookup, and no allocation except the reply. */
+  /** Applies an append command. An append without conditions to an existing stream is the hot path
+   * of the whole system: one lookup, and no allocation except the reply. */
   #append(meta: ApplyMeta, append: Append): Reply {
     const found = this.find(append.stream);
     const error = this.#validateAppend(append, found);
@@ -421,7 +436,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return found === undefined ? this.make(name, index) : this.own(found);
   }
 
-  /** Adds all records of an entry to a stream. @returns the sequence of the first one. */
+  /** Adds all records that a log entry has for a stream. @returns the first record's sequence
+   * number */
   #addRecords(
     { index, timeMillis }: ApplyMeta,
     stream: Stream,
@@ -433,7 +449,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return firstSeq;
   }
 
-  /** Applies the fence, the key and the delay of an append, and counts what it keeps in the log. */
+  /** Completes an append whose records were added: applies its fencing token, key and delay, and
+   * counts its overhead in the log. */
   #finish(
     { records, key, delayMillis, conditions }: AppendOp,
     stream: Stream,
@@ -489,7 +506,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return { kind: 'streamDeleted', records: nextSeq - firstSeq, groups, index, term };
   }
 
-  /** Applies the age limits of the next streams. */
+  /** Deletes the records that are too old from the next batch of streams with an age limit. */
   #trimOld(): void {
     if (this.#agedName === '') {
       this.#shortestAgeMillis = Number.POSITIVE_INFINITY;
@@ -507,7 +524,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     }
   }
 
-  /** Takes a stream out of the sums, before it changes. Appends to one stream need no counting. */
+  /** Takes a stream's size out of the totals before the stream changes. The size is added back only
+   * when another stream changes, so successive appends to one stream need no counting. */
   #uncount(stream: Stream): void {
     if (stream === this.#uncounted) return;
     this.#heapBytes -= stream.heapBytes;

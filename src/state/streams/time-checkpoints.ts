@@ -1,6 +1,7 @@
 /**
- * The age of log entries. Leaders write time checkpoints of uptime (leases.ts) into the log;
- * this file stores the index of each. Wall clocks are not used.
+ * The age of log entries. Leaders write time checkpoints into the log: entries with the cluster's
+ * uptime (leases/leases.ts). This file stores the index and uptime of each checkpoint. Wall clocks
+ * are not used.
  *
  * Invariant: everything in the log before a time checkpoint was there when its time was measured.
  * So an entry is at least as old as the first time checkpoint after it. The calculated age may be
@@ -11,17 +12,17 @@ import { firstIndex } from '../../base/collections/search.js';
 import type { Index } from '../../raft/types.js';
 import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 
-/** The distance between old time checkpoints may be this fraction of their age. Records are deleted
- * later by the same fraction. */
+/** Old time checkpoints are thinned out until their distance is up to 1/128 of their age. So an age
+ * limit may delete a record later by that fraction. */
 const agePart = 128;
 
-/** At this number, old time checkpoints are thinned out. After a hundred years about 4,500
- * remain. */
+/** When this many time checkpoints are stored, the old ones are thinned out. Even after a hundred
+ * years only about 4,500 remain. */
 const checkpointsMax = 8192;
 
-/** The time checkpoints of a machine. */
+/** Maps log indexes to the cluster's uptime, so that the age of a log entry is known. */
 export class TimeCheckpoints {
-  /** Index and uptime both ascend. */
+  /** All stored time checkpoints. Both their indexes and their uptimes ascend. */
   #all: RowOf<'reading'>[] = [];
 
   /** Index of the newest time checkpoint; 0: there is none. */
@@ -35,12 +36,14 @@ export class TimeCheckpoints {
     if (this.#all.length >= checkpointsMax) this.#thin();
   }
 
-  /** Returns an index: all entries before it are older than `ageMillis`. 0: there are none. */
+  /** Returns a log index before which all entries are older than `ageMillis`; 0: no entry is that
+   * old. */
   olderBefore(ageMillis: number): Index {
     const all = this.#all;
     const latest = this.#lastMillis - ageMillis;
-    // Time checkpoints are whole milliseconds. If two differ by exactly `ageMillis`, less time may
-    // have passed.
+    // Logged times are rounded to whole milliseconds. Two checkpoints that differ by exactly
+    // `ageMillis` may be less far apart, so counting the earlier one as old could delete records
+    // early.
     const older = firstIndex(all.length, (at) => (all[at]?.uptimeMillis as number) >= latest);
     return all[older - 1]?.index ?? 0;
   }
@@ -64,7 +67,7 @@ export class TimeCheckpoints {
   }
 
   /** Drops time checkpoints that are close to others, relative to their age. Entries before a
-   * dropped one then count from the next one, so they seem younger than they are. */
+   * dropped checkpoint then count from the next checkpoint, so they seem younger than they are. */
   #thin(): void {
     const now = this.#lastMillis;
     let keptMillis = Number.NEGATIVE_INFINITY;

@@ -1,50 +1,60 @@
 /**
  * The index of a stream by time and size. A *mark* is the first record of some entry, with its time
- * and the number of bytes before it. The *interval* from one mark to the next is short in time,
- * bytes and records. Marks are used to find a time and to trim by bytes, and need a few bytes per
- * interval instead of per record. The index only distinguishes whole intervals.
+ * and the number of bytes before that record. The *interval* from one mark to the next is short in
+ * time, bytes and records. Marks are used to find a time and to trim by bytes, and need a few bytes
+ * per interval instead of per record. The index only distinguishes whole intervals.
  *
- * Times are for people: they fall when a clock is corrected. So they are never used to trim.
+ * Times are for people: they fall when a clock is corrected. So times are never used to trim.
  *
  * Invariants: from mark to mark, sequences strictly ascend and bytes never fall. Times never fall
  * within an interval or an *era*: the marks between two corrections of a clock. All entries of an
- * interval are less than `intervalMillis` younger than its mark. The first mark is the one at or
- * before the first kept record.
+ * interval are less than `intervalMillis` younger than its mark. The first mark is the last mark at
+ * or before the first kept record.
  */
 
 import { type RowOf, StateRowError } from '../snapshots/state-rows.js';
 import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
 import { section } from './stream-table.js';
 
-/** Longest interval, milliseconds: an entry this much younger than the mark begins the next one. */
+/** The longest time that one interval of the time index covers. An entry that is this much later
+ * than the interval's first entry begins the next interval. */
 export const intervalMillis = 1000;
 
-/** Bytes of records after which the next entry begins a new interval. */
+/** Once an interval of the time index has this many bytes of records, the next entry begins a new
+ * one. */
 export const intervalBytes = 64 * 1024;
 
-/** Records after which the next entry begins a new interval, so that small ones are found as fast
- * as others. An entry that is older than the one before also begins one. */
+/** Once an interval of the time index has this many records, the next entry begins a new interval,
+ * so that small records are found as fast as large ones. A clock that goes back also begins one. */
 export const intervalRecords = 1000;
 
-/** The numbers of a mark: its record, its time, its era, and both totals of bytes before it. */
+/** The columns of a mark (the start of an interval): its first sequence number, its time, its era
+ * (how often the clock went back before), and the bytes of all earlier records and of their
+ * overhead. */
 const [seqColumn, millisColumn, eraColumn, bytesColumn, chargedColumn] = [0, 1, 2, 3, 4];
 
-/** An interval: its first record, and the first one after it. */
+/** A range of a stream's records: the first sequence number, and the first one after the range. */
 export interface Interval {
   readonly fromSeq: number;
   readonly toSeq: number;
 }
 
-/** The marks of one stream. */
+/** A sparse index of one stream, which finds records by time and by cumulative size. */
 export class TimeIndex {
   readonly #marks: ChunkedList;
+  /**
+   * `totalBytes` counts the bytes of all records ever appended, and `frontBytes` those before the
+   * first retained interval. `totalCharged` and `frontCharged` do the same for the overhead given
+   * to `charge`. `lastMillis` is the time of the last entry.
+   */
   #counters = { totalBytes: 0, frontBytes: 0, totalCharged: 0, frontCharged: 0, lastMillis: 0 };
 
   constructor(at: StreamRowsAt) {
     this.#marks = new ChunkedList(at, section.marks, 5);
   }
 
-  /** Bytes of the kept records, including trimmed ones of the first interval. */
+  /** Bytes of the retained records. Trimmed records still count until their whole interval is
+   * trimmed. */
   get bytes(): number {
     return this.#counters.totalBytes - this.#counters.frontBytes;
   }
@@ -54,12 +64,13 @@ export class TimeIndex {
     return this.#marks.heapBytes;
   }
 
-  /** Estimated bytes of its rows, and those charged to the kept intervals. */
+  /** Estimated bytes of this index's rows, plus the overhead that `charge` has added for retained
+   * records. */
   get rowBytes(): number {
     return this.#marks.rowBytes + this.#counters.totalCharged - this.#counters.frontCharged;
   }
 
-  /** Adds an entry. `seq` is its first record, `bytes` the size of all its records. */
+  /** Adds a log entry. `seq` is its first record, and `bytes` the size of all its records. */
   append(seq: number, timeMillis: number, bytes: number): void {
     const marks = this.#marks;
     const hasFallen = timeMillis < this.#counters.lastMillis;
@@ -77,8 +88,8 @@ export class TimeIndex {
     this.#counters.lastMillis = timeMillis;
   }
 
-  /** Counts other bytes of the last entry's records, until their interval is trimmed. So a trim
-   * knows what it frees without reading any row. */
+  /** Adds overhead bytes (such as rows for keys and delays) to the newest entry's interval. They
+   * count until that interval is trimmed, so a trim knows what it frees without reading any row. */
   charge(bytes: number): void {
     this.#counters.totalCharged += bytes;
   }
@@ -92,15 +103,16 @@ export class TimeIndex {
     this.#counters.frontCharged = marks.get(marks.front, chargedColumn);
   }
 
-  /** Deletes all marks, when no record is kept. */
+  /** Empties the index. Call this when the stream retains no record any more. */
   trimAll(): void {
     this.#marks.trim(this.#marks.end);
     this.#counters.frontBytes = this.#counters.totalBytes;
     this.#counters.frontCharged = this.#counters.totalCharged;
   }
 
-  /** Returns where the newest intervals begin that have at most `bytesMax` bytes in total. The last
-   * one is always included, whatever its size. 0: there is no mark. */
+  /** Returns the first sequence number of the newest intervals that together have at most
+   * `bytesMax` bytes. The last interval is always included, whatever its size. 0: the index is
+   * empty. */
   firstWithin(bytesMax: number): number {
     const marks = this.#marks;
     if (marks.isEmpty) return 0;
@@ -112,7 +124,8 @@ export class TimeIndex {
 
   /**
    * Returns the first interval at or after `fromSeq` that may contain a record of `timeMillis` or
-   * later. Times never fall within it. Null: there is none. `toSeq` is infinite for the last one.
+   * later. Times never fall within an interval. Null: there is none. `toSeq` is infinite for the
+   * last interval.
    */
   intervalAt(timeMillis: number, fromSeq: number): Interval | null {
     const marks = this.#marks;
@@ -140,13 +153,15 @@ export class TimeIndex {
     return fromBytes + Math.floor(((toBytes - fromBytes) * (seq - fromSeq)) / (toSeq - fromSeq));
   }
 
-  /** Its state on the heap. Later changes do not affect it. */
+  /** Returns the index's state on the heap, for a snapshot. Later changes do not affect the
+   * result. */
   freeze(): RowOf<'stream'>['times'] {
     return { ...this.#counters, marks: this.#marks.freeze() };
   }
 
-  /** Takes the state of another index. @param keptBelow the stream's `nextSeq`; null: it keeps no
-   * record. @throws StateRowError when the marks do not match the stream. */
+  /** Restores a state from `freeze`.
+   * @param keptBelow the stream's `nextSeq`; null: the stream retains no record
+   * @throws StateRowError when the state does not match the stream. */
   restore({ marks: list, ...counters }: RowOf<'stream'>['times'], keptBelow: number | null): void {
     const marks = this.#marks;
     marks.restore(list);

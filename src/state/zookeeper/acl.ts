@@ -1,5 +1,5 @@
 /**
- * ZooKeeper's access control lists (ACLs): which lists are valid, and what they allow. An ACL
+ * ZooKeeper's access control lists (ACLs): which lists are valid, and what a list allows. An ACL
  * applies to one node only, not to its descendants. Source: ZooKeeper Programmer's Guide,
  * "ZooKeeper access control using ACLs".
  */
@@ -9,27 +9,29 @@ import type { AclEntry, Identity } from './znode-commands.js';
 /** The bits of `AclEntry.permissions`. */
 export const permission = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const;
 
-/** Most entries of an ACL, the longest id in one, and most characters of all. Every read may have
- * to load and check them all. */
+/** Limits of an ACL: the most entries, the longest id, and the most characters in all entries.
+ * Every read of a znode may have to load and check its whole ACL. */
 export const aclEntriesMax = 1000;
 const idCharsMax = 1024;
 const aclCharsMax = 64 * 1024;
 
-/** Most identities of a connection, and most characters of all together. */
+/** The most identities that one connection may have, and the most characters in all of them. */
 const identitiesMax = 32;
 const identityCharsMax = 4096;
 
-/** Most characters that the entries of the scheme `auth` in one request may stand for. That is
- * enough for a `multi` of 1 MB with the usual identities. */
+/** The most characters into which the ACL entries of the scheme `auth` in one request may expand.
+ * That is enough for a `multi` of 1 MB with the usual identities. */
 export const authCharsMax = 2_000_000;
 
-/** The schemes that identify a user. An entry of the scheme `auth` stands for these identities. */
+/** The ACL schemes that identify a user. An entry of the scheme `auth` expands to the client's
+ * identities of these schemes. */
 const userSchemes: ReadonlySet<string> = new Set(['digest', 'sasl', 'x509']);
 
-/** The permissions that each long ACL gives to each list of identities. One `multi` may repeat a
- * check 50,000 times, for its writer and for each watcher. */
+/** Caches the permissions that each long ACL gives to each list of identities. One `multi` may
+ * repeat a check 50,000 times, for its writer and for each watcher. */
 let checks = new WeakMap<readonly AclEntry[], WeakMap<readonly Identity[], number>>();
-/** They are all forgotten when there were `checksMax`, to limit their memory. */
+/** Counts the results added to the cache of ACL checks. The cache is emptied after every
+ * `checksMax` results, to limit its memory. */
 let checkCount = 0;
 const checksMax = 65_536;
 const shortEntriesMax = 4;
@@ -61,8 +63,11 @@ function granted(acl: readonly AclEntry[], identities: readonly Identity[]): num
   return identities.some(({ scheme }) => scheme === 'super') ? permission.all : bits;
 }
 
-/** The ACL to store for the one that a client asks for; null: that one is not valid.
- * @param authChars what is left of `authCharsMax`; it is reduced */
+/**
+ * Validates the ACL that a client asks for, and returns the ACL to store: without duplicates, and
+ * with `auth` entries expanded. Null: the ACL is not valid.
+ * @param authChars the characters into which the request's `auth` entries may still expand; reduced
+ */
 export function storedAcl(
   asked: readonly AclEntry[],
   identities: readonly Identity[],
@@ -75,7 +80,8 @@ export function storedAcl(
   for (const entry of distinct) {
     if (entry.scheme === 'auth') {
       const users = identities.filter(({ scheme }) => userSchemes.has(scheme));
-      // Otherwise a request of 16 KB could make an ACL of 4 MB, in the memory of every server.
+      // The expansion of `auth` entries is limited. Otherwise a request of 16 KB could make an ACL
+      // of 4 MB, in the memory of every server.
       const chars = charsOf(users);
       charsLeft -= chars;
       authChars.left -= chars;
@@ -107,7 +113,7 @@ export function withIdentities(
   return charsOf(all) > identityCharsMax ? null : all;
 }
 
-/** The characters of all these identities. */
+/** The total length of the schemes and ids of these identities. */
 export function charsOf(identities: readonly Identity[]): number {
   return identities.reduce((sum, { scheme, id }) => sum + scheme.length + id.length, 0);
 }
@@ -128,7 +134,8 @@ function matches(entry: AclEntry, { scheme, id }: Identity): boolean {
   return network.bits === 0 || (network.address ^ host.address) >>> (32 - network.bits) === 0;
 }
 
-/** Reads `10.0.0.1` or `10.0.0.0/8`. Like ZooKeeper 3.8, it knows only IPv4. */
+/** Parses an address such as `10.0.0.1` or `10.0.0.0/8`; null: invalid. As in ZooKeeper 3.8, only
+ * IPv4 is supported. */
 function networkOf(text: string): { readonly address: number; readonly bits: number } | null {
   const found = /^(\d+)\.(\d+)\.(\d+)\.(\d+)(?:\/(\d+))?$/.exec(text);
   if (found === null) return null;

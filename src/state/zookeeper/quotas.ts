@@ -1,7 +1,7 @@
 /**
  * ZooKeeper's quotas. The limits of a subtree PATH are in `/zookeeper/quota/PATH/zookeeper_limits`.
- * Its usage is in `zookeeper_stats` beside it, which changes without a new version or an event.
- * Only hard limits reject writes. Source: ZooKeeper Quota's Guide; StatsTrack.java.
+ * Its usage is in `zookeeper_stats` beside the limits, and that node changes without a new version
+ * or an event. Only hard limits reject writes. Source: ZooKeeper Quota's Guide; StatsTrack.java.
  */
 
 import { byteText, textBytes } from '../../base/text/byte-text.js';
@@ -9,13 +9,15 @@ import type { Znode } from './znode.js';
 import { limitsName, quotaDepthMax, quotaPath, quotaTopOf, statsName } from './znode-path.js';
 import type { ZnodeTree } from './znode-tree.js';
 
-/** What is needed to find a quota. */
+/** The part of the znode tree that is needed to look up a quota. */
 type QuotaTree = Pick<ZnodeTree, 'find'>;
 
-/** A new quota scans about this many rows at most: the rest of its subtree is in totals. */
+/** About the most rows that are scanned to measure the subtree of a new quota. The rest of the
+ * subtree is known from stored totals. */
 const measuredMax = 1000;
 
-/** One command sets no further quota after it has scanned this many rows. */
+/** Once a command has scanned this many rows to measure new quotas, it may create no further
+ * quota. */
 export const measuredPerCommandMax = 100 * measuredMax;
 
 /** A change of usage: nodes, and bytes of data. */
@@ -38,7 +40,8 @@ export function exceedsQuota(tree: ZnodeTree, path: string, growth: Growth): boo
   return exceeds('count', 'countHardLimit') || exceeds('bytes', 'byteHardLimit');
 }
 
-/** The path of the subtree around a node, if its usage is above a soft limit; else null. */
+/** If a node lies in a subtree whose usage is above a soft quota, returns that subtree's path; else
+ * null. */
 export function softQuotaExceeded(tree: QuotaTree, path: string): string | null {
   const quota = quotaOf(tree, path);
   if (quota === null) return null;
@@ -57,13 +60,14 @@ export function countUsage(tree: ZnodeTree, path: string, { count, bytes }: Grow
   store(tree, stats, { count: before.count + count, bytes: before.bytes + bytes });
 }
 
-/** Whether a node with this path would set a quota that no write looks for. */
+/** Whether a node with this path would set a quota on a subtree so deep that writes do not look for
+ * the quota (`quotaDepthMax`). */
 export function isQuotaTooDeep(path: string): boolean {
   return (quotaTopOf(path, limitsName)?.split('/').length ?? 0) > quotaDepthMax + 1;
 }
 
-/** If this node is for the usage of a quota, measures the subtree and stores the result.
- * @returns about how many rows that has scanned */
+/** If `stats` is the `zookeeper_stats` node of a quota, measures the quota's subtree and stores the
+ * usage in that node. @returns about how many rows were scanned */
 export function measureUsage(tree: ZnodeTree, stats: Znode): number {
   const topPath = quotaTopOf(stats.path, statsName);
   if (topPath === null) return 0;
@@ -74,10 +78,12 @@ export function measureUsage(tree: ZnodeTree, stats: Znode): number {
   return Math.min(count, measuredMax);
 }
 
-/** The quota of the nearest node, from this one upwards, that has one. */
+/** The quota that applies to a path: that of the node itself, or of its nearest ancestor with a
+ * quota. */
 function quotaOf(tree: QuotaTree, path: string) {
   let nearest: { readonly top: string; readonly limits: Znode } | null = null;
-  // The nodes below `quotaPath` repeat the paths that have quotas, so the search goes downwards.
+  // The nodes below `quotaPath` mirror the paths that have quotas. So the search goes down from the
+  // root, and can stop at the first name that has no mirror.
   let mirror = tree.find(quotaPath);
   for (let depth = 0, end = 0; depth < quotaDepthMax && end !== -1 && mirror?.children; depth++) {
     end = path.indexOf('/', end + 1);
@@ -90,8 +96,9 @@ function quotaOf(tree: QuotaTree, path: string) {
   return nearest && stats ? { ...nearest, stats } : null;
 }
 
-/** Reads a number from a text such as `count=5,bytes=-1=;byteHardLimit=9`; −1: there is none.
- * Long data, which is not loaded with its node, has none: zkCli writes less than 150 bytes. */
+/** Reads the named number from a quota node's data, such as `count=5,bytes=-1=;byteHardLimit=9`;
+ * −1: the number is missing. Data too long for the node's row is ignored: zkCli writes less than
+ * 150 bytes. */
 function numberIn({ loadedData: data }: Znode, name: string): number {
   const pairs = data ? byteText(data).split(/[,;]/) : [];
   const number = Number(pairs.find((pair) => pair.startsWith(`${name}=`))?.split('=')[1] || -1);

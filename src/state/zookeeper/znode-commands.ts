@@ -26,7 +26,8 @@ import { caller } from '../commands/auth-commands.js';
 /** ZooKeeper's error codes, as its clients get them. */
 export const zkError = {
   none: 0,
-  /** In a failed `multi`: an earlier operation has failed. */
+  /** The result of an operation in a `multi` that was not tried, because an earlier operation
+   * failed. */
   notTried: -2,
   connectionLoss: -4,
   marshalling: -5,
@@ -48,7 +49,7 @@ export const zkError = {
   quotaExceeded: -125,
 } as const;
 
-/** One of the codes of `zkError`. */
+/** An error code of ZooKeeper; 0 means success. */
 export type ZkError = (typeof zkError)[keyof typeof zkError];
 
 /** The kinds of nodes, by ZooKeeper's numbers. */
@@ -68,7 +69,8 @@ export interface Identity {
   readonly id: string;
 }
 
-/** An entry of an access control list (ACL). `permissions` has the bits of znodes/acl.ts. */
+/** An entry of an access control list (ACL). `permissions` has the bits of `permission` in
+ * acl.ts. */
 export interface AclEntry extends Identity {
   readonly permissions: number;
 }
@@ -78,22 +80,23 @@ const i32: Format<number> = {
   read: (reader) => reader.u32() | 0,
 };
 
-// Only the size of the command limits these. The machine answers what is too long with an error.
+// The format allows any length that fits into a command. The state machine checks the real limits,
+// so that a client gets an error for a long path instead of a failed decoding.
 const name = text(commandBytesMax, 'a path or an identity');
 
-/** The data of a node, or a password. */
+/** The byte format of a znode's data, or of a session's password. */
 export const blob = bytes(commandBytesMax, 'the data of a znode');
 const data = optional(blob);
 const many = <T>(of: Format<T>): Format<readonly T[]> => list(u32, of, commandBytesMax, 'items');
 
-/** A list of identities. */
+/** The byte format of a list of client identities. */
 export const identities = many(record<Identity>({ scheme: name, id: name }));
 
-/** An ACL. */
+/** The byte format of an access control list. */
 export const aclFormat = many<AclEntry>({
   write: (writer, { permissions, scheme, id }) => {
     i32.write(writer, permissions);
-    // Most entries are for everyone.
+    // Most entries are for `world:anyone`, so a flag replaces these two strings.
     const isWorld = scheme === 'world' && id === 'anyone';
     flag.write(writer, isWorld);
     if (isWorld) return;
@@ -109,7 +112,8 @@ export const aclFormat = many<AclEntry>({
   },
 });
 
-/** A node and its expected version. −1 matches any version. */
+/** The fields that name a node and the version that it must have. Version −1 matches any
+ * version. */
 const expected = { path: name, version: i32 };
 
 const ops = {
@@ -118,12 +122,12 @@ const ops = {
     code: 1,
     body: record({
       path: name,
-      /** Null is not the same as empty. */
+      /** The node's data. ZooKeeper distinguishes null from empty data. */
       data,
       acl: aclFormat,
-      /** One of `createMode`. */
+      /** The kind of node, such as ephemeral or sequential: a value of `createMode`. */
       mode: u8,
-      /** 0 unless the mode has a time to live. */
+      /** The node's time to live; 0 unless `mode` is one of the two TTL modes. */
       ttlMillis: u64,
     }),
   },
@@ -131,7 +135,7 @@ const ops = {
   setData: { code: 2, body: record({ path: name, data, version: i32 }) },
   delete: { code: 3, body: record(expected) },
   check: { code: 4, body: record(expected) },
-  /** The version is that of the ACL. */
+  /** Replaces the ACL of a node. `version` is the expected version of the ACL, not of the data. */
   setAcl: { code: 5, body: record({ ...expected, acl: aclFormat }) },
 };
 
@@ -143,7 +147,8 @@ export type CreateZnode = Extract<ZnodeOp, { readonly op: 'create' }>;
 
 const requests = {
   ...ops,
-  /** All operations succeed, or none has an effect. Each sees the earlier ones. */
+  /** A transaction: all operations succeed, or none has an effect. Each operation sees the earlier
+   * ones. */
   multi: { code: 6, body: record({ ops: many(union<ZnodeOp, 'op'>('op', ops, 'an op')) }) },
   /** Opens a session if the write names none. Otherwise moves the session to a new connection. */
   connect: {
@@ -151,36 +156,38 @@ const requests = {
     body: record({
       /** The password that a new session gets, or that an existing one must have. */
       password: blob,
-      /** Only for a new session. */
+      /** The session timeout. It is ignored if the session exists already. */
       timeoutMillis: u32,
       /** The highest zxid that the client has seen. */
       lastZxid: u64,
-      /** What the connection itself proves: its address and its certificate. */
+      /** The identities that the connection itself proves: its IP address and its certificate. */
       identities,
-      /** The user of its certificate. @default none */
+      /** The user that the connection's client certificate names. @default none */
       caller: maybe(caller),
     }),
   },
-  /** Adds identities that the server has verified. `caller`: the user from now on. */
+  /** Adds to a session the identities that the server has verified. `caller`, if given, becomes the
+   * session's user. */
   auth: { code: 8, body: record({ identities, caller: maybe(caller) }) },
   close: { code: 10, body: record({}) },
-  /** Writes `/zookeeper/config`, unless it shows this configuration or a newer one. It belongs to
-   * no session. */
+  /** Writes `/zookeeper/config`, unless that node already shows the configuration of log entry
+   * `index`, or a newer one. This request belongs to no session. */
   setConfig: { code: 11, body: record({ index: u64, data: blob }) },
 };
 
-/** What a write does. */
+/** A request that changes ZooKeeper's state: an operation on nodes, or a change of a session. */
 export type ZnodeRequest = UnionOf<'op', typeof requests>;
 
-/** Opens a session, or moves it. */
+/** The request that opens a ZooKeeper session, or moves a session to a new connection. */
 export type ConnectSession = Extract<ZnodeRequest, { readonly op: 'connect' }>;
 
 const write = record({
-  /** The id of the session and of its lease; 0: none yet. */
+  /** The id of the ZooKeeper session, which is also the id of its lease; 0: no session yet. */
   session: leaseId,
-  /** Identifies the connection among those of all servers. */
+  /** An id of the client's connection, unique among all servers. Only a session's newest connection
+   * may write. */
   attachment: u64,
-  /** Counts the writes of the connection. Its `connect` has 0. */
+  /** The number of this write within its connection. The `connect` request has 0. */
   sequence: u64,
   request: union<ZnodeRequest, 'op'>('op', requests, 'a write of znodes'),
 });
@@ -190,31 +197,36 @@ export type ZnodeWrite = ValueOf<typeof write>;
 
 const edit = record({
   path: name,
-  /** Null: deletes it. */
+  /** The node's new data; null: the node is deleted. */
   data,
-  /** The zxid of its last write; 0: it must not exist; null: any. */
+  /** The zxid that the node's last write must have; 0: the node must not exist; null: no check. */
   expected: optional(u64),
 });
 
-/** Sets, creates or deletes a node. */
+/** An operator's change of one znode, outside any ZooKeeper session: sets, creates or deletes
+ * it. */
 export type ZnodeEdit = ValueOf<typeof edit>;
 
 /** The commands about znodes. */
 export const znodeCommands = {
-  /** The writes that one server got in one turn of its event loop. Each succeeds or fails by
-   * itself. The server learns the results from its machine (`ZnodeListener`), not from the reply.
-   * `isFull`: the state is at its limit, so operations that add to it fail with `quotaExceeded`. */
+  /**
+   * The writes that one server received in one turn of its event loop. Each write succeeds or fails
+   * by itself. The server learns the results from a `ZnodeListener`, not from the reply. `isFull`:
+   * the storage quota is reached, so operations that add data fail with `quotaExceeded`.
+   */
   writeZnodes: {
     code: 70,
-    // An operator must be able to connect and to delete nodes when space has run out.
+    // A batch that adds no data counts as `frees`, and an `isFull` batch as `keeps`. Otherwise an
+    // operator could not connect and delete nodes when space has run out.
     weight: ({ isFull, writes }: { isFull: boolean; writes: readonly ZnodeWrite[] }) => {
       if (!writes.some((one) => addsData(one.request))) return 'frees';
       return isFull ? 'keeps' : 'adds';
     },
     body: record({ tag: sessionTag, isFull: flag, writes: many(write) }),
   },
-  /** Changes from `quorate.v1`. They belong to no session of ZooKeeper. All succeed, or none. With
-   * `isSuper`, ACLs do not apply. Without it, they have the rights of `world:anyone`. */
+  /** Changes of znodes through the `quorate.v1` API, outside any ZooKeeper session. All edits
+   * succeed, or none. With `isSuper`, ACLs do not apply; otherwise the edits have the rights of
+   * `world:anyone`. */
   editZnodes: {
     code: 71,
     weight: ({ edits }: { edits: readonly ZnodeEdit[] }) =>
@@ -223,15 +235,15 @@ export const znodeCommands = {
   },
 } satisfies CommandTable;
 
-/** One of `znodeCommands`. */
+/** A command that changes ZooKeeper's tree or sessions. */
 export type ZnodeCommand = UnionOf<'op', typeof znodeCommands>;
 
-/** The reply to both has the zxid after the last write. */
+/** The format of the reply to `writeZnodes` and `editZnodes`: the zxid after the last write. */
 export const znodeReplies = {
   znodesWritten: { code: 70, body: record({ ...logPosition, zxid: u64 }) },
 };
 
-/** One of `znodeReplies`. */
+/** The reply to a command about znodes. */
 export type ZnodeReply = UnionOf<'kind', typeof znodeReplies>;
 
 /** Whether a request may make the tree larger. */

@@ -1,7 +1,7 @@
 /**
  * Carries out an operator's changes of znodes, by the same operations as those of a client.
  *
- * Invariant: a new node gets the ACL of its parent, so it is as protected as its place in the tree.
+ * Invariant: a new node gets the ACL of its parent, so the node is as well protected as its parent.
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
@@ -17,10 +17,12 @@ import {
 import { applyOp, type WriteContext } from './znode-ops.js';
 import { fixedPaths, isValidPath, parentOf } from './znode-path.js';
 
-/** Most ancestors that one edit creates. Each takes as much space as its path. */
+/** The most missing ancestors that one edit creates. Each ancestor takes as much space as its
+ * path. */
 const newAncestorsMax = 8;
 
-/** Higher numbers in names are times or ids, not those of sequential nodes. */
+/** The highest ten-digit suffix of a name that is taken for the counter of a sequential node.
+ * Higher numbers are more likely timestamps or ids. */
 const sequenceMax = 1_000_000_000;
 
 const errors: Readonly<Partial<Record<ZkError, readonly [ErrorCode, string]>>> = {
@@ -33,7 +35,8 @@ const errors: Readonly<Partial<Record<ZkError, readonly [ErrorCode, string]>>> =
   [zkError.quotaExceeded]: ['STATE_FULL', 'would exceed a quota'],
 };
 
-/** Applies one edit. @returns null, or why it failed. It may have created ancestors then. */
+/** Applies an operator's edit of one znode. @returns null, or the error. A failed edit may have
+ * created ancestors, so the caller must roll back. */
 export function applyEdit(context: WriteContext, edit: ZnodeEdit): ErrorInfo | null {
   const isAllowed = isValidPath(edit.path) && !fixedPaths.includes(edit.path);
   const result = isAllowed ? resultOf(context, edit) : zkError.badArguments;
@@ -44,7 +47,8 @@ export function applyEdit(context: WriteContext, edit: ZnodeEdit): ErrorInfo | n
 
 function resultOf(context: WriteContext, { path, data, expected }: ZnodeEdit) {
   const node = context.tree.find(path);
-  // Otherwise a guess would show when a protected node has changed.
+  // Comparing the zxid needs permission to read the node. Otherwise a guessed zxid would reveal
+  // when a protected node has changed.
   const isHidden = node && !allows(node.acl.entries, permission.read, context.session.identities);
   if (expected && isHidden) return zkError.noAuth;
   if (expected !== null && expected !== (node?.mzxid ?? 0)) return zkError.badVersion;
@@ -70,7 +74,8 @@ function create(
   const { entries: acl } = parent.acl;
   const mode = createMode.persistent;
   const node = applyOp(context, { op: 'create', path, data, acl, mode, ttlMillis: 0 });
-  // The copy of a sequential node must not take a name that its parent will give out later.
+  // If the name looks like that of a sequential node, the parent's counter is moved past it.
+  // Otherwise a later sequential create could get the same name, and fail.
   const next = Number(/\d{10}$/.exec(path.slice(-10))?.[0] ?? -1) + 1;
   if (typeof node !== 'number' && next > 0 && next <= sequenceMax) {
     const counting = context.tree.find(above) as Znode;

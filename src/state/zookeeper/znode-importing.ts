@@ -1,7 +1,8 @@
 /**
  * Stores the nodes of another system's tree as they are.
  *
- * Invariant: whatever it is given, the result is a sound tree, or it throws StateRowError.
+ * Invariant: whatever the input, either the result is a valid tree, or the import throws
+ * StateRowError.
  */
 
 import type { LeaseId } from '../../base/lease-id.js';
@@ -17,7 +18,7 @@ import { fixedPaths, isValidPath, parentOf, quotaPath } from './znode-path.js';
 import { ZnodeTree } from './znode-tree.js';
 import type { Znodes } from './znodes.js';
 
-/** A node of another system. */
+/** A znode as it was exported from ZooKeeper, with its data, ACL and stat. */
 export interface ImportedZnode extends Readonly<ZnodeFields> {
   readonly path: string;
   readonly data: Uint8Array | null;
@@ -30,7 +31,8 @@ export class ZnodeImporting {
   readonly #znodes: Znodes;
   readonly #tree: ZnodeTree;
 
-  /** @param passwords those of all sessions, whose leases must exist */
+  /** @param passwords the passwords of all imported sessions, by id. Their leases must exist
+   * already. */
   constructor(
     parts: { readonly rows: Rows; readonly znodes: Znodes },
     tree: { readonly zxid: number; readonly nodes: number },
@@ -46,7 +48,7 @@ export class ZnodeImporting {
     }
   }
 
-  /** Adds a node, after its parent. */
+  /** Adds an imported node. Its parent must have been added before. */
   add(node: ImportedZnode): void {
     const tree = this.#tree;
     const { path } = node;
@@ -56,13 +58,15 @@ export class ZnodeImporting {
     }
     if (parent !== undefined) tree.put(parent, { ...parent, children: parent.children + 1 });
     tree.put(undefined, newZnode(path, node, aclOf(node.acl)), node.data);
-    // A node that still has children at its deadline stays.
+    // The deadline is set whether or not the node has children, which are added later. A node that
+    // has children at its deadline is not deleted.
     const isUsedContainer = node.isContainer && node.creates > 0;
     const ttlMillis = isUsedContainer ? containerSetting.initial : node.ttlMillis;
     if (ttlMillis > 0) this.#znodes.deadlines.set(utf8Text(path), ttlMillis);
   }
 
-  /** Measures the usage of quotas, which ZooKeeper changes without a transaction. */
+  /** Completes the import. The usage of each quota is measured again, because ZooKeeper changes the
+   * usage without a transaction, so the exported value may be stale. */
   finish(): void {
     const tree = this.#tree;
     for (const [key] of rowsIn(this.#rows, deeperSpan(quotaPath))) {

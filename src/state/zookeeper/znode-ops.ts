@@ -36,13 +36,14 @@ import type { ZnodeTree } from './znode-tree.js';
 /** ZooKeeper's longest time to live, milliseconds. */
 export const ttlMillisMax = 2 ** 40 - 1;
 
-/** Most ephemeral nodes of a session, by `loadOf`. Its end deletes them all at once. */
+/** The most ephemeral nodes of one session; a node with a long path or ACL counts as several
+ * (`loadOf`). The limit exists because the end of a session deletes all its nodes in one step. */
 export const ephemeralLoadMax = 25_000;
 
-/** The kinds of events, by ZooKeeper's numbers. */
+/** The kinds of watch events, by ZooKeeper's numbers. */
 export const eventType = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const;
 
-/** One of the numbers of `eventType`. */
+/** The kind of a watch event, by ZooKeeper's number. */
 export type EventType = (typeof eventType)[keyof typeof eventType];
 
 /** A change of a node. */
@@ -51,20 +52,21 @@ export interface ZnodeEvent {
   readonly node: Znode;
 }
 
-/** The write that operations belong to. */
+/** What the operations of one ZooKeeper write share: the tree, the zxid, the session and
+ * budgets. */
 export interface WriteContext {
   readonly tree: ZnodeTree;
   readonly zxid: number;
   readonly timeMillis: number;
   readonly isFull: boolean;
   readonly session: { readonly id: LeaseId; readonly identities: readonly Identity[] };
-  /** Whether the user of the session has a permission; null: authentication is off. */
+  /** Tells whether the session's user has the needed permissions; null: authentication is off. */
   readonly isPermitted: ((need: Need) => boolean) | null;
-  /** How many more rows the whole command may scan for new quotas. */
+  /** How many more rows the whole command may scan to measure the subtrees of new quotas. */
   readonly scans: { left: number };
-  /** See `storedAcl`. */
+  /** Into how many more characters the request's ACL entries of the scheme `auth` may expand. */
   readonly authChars: { left: number };
-  /** Operations add their events here. */
+  /** The watch events of the write. Each operation appends its events. */
   readonly events: ZnodeEvent[];
 }
 
@@ -91,7 +93,7 @@ export function applyOp(context: WriteContext, op: ZnodeOp): Znode | ZkError {
   }
 }
 
-/** What an operation needs of the roles of its user. */
+/** The role-based permissions that an operation on a znode needs, in addition to the ACL. */
 export function needOf(op: ZnodeOp): Need {
   if (op.op === 'create' && isSequential(op.mode)) return [toWrite(prefixed('znodes', op.path))];
   return [(op.op === 'check' ? toRead : toWrite)(named('znodes', op.path))];
@@ -146,7 +148,8 @@ function create(context: WriteContext, op: CreateZnode): Znode | ZkError {
   return node;
 }
 
-/** Whether a node would be too much for its session. @param before its present `loadOf` */
+/** Whether an ephemeral node would take its session above `ephemeralLoadMax`.
+ * @param before the node's `loadOf` before the change; 0 for a new node */
 function exceedsEphemerals(tree: ZnodeTree, { owner, path, acl }: Znode, before: number): boolean {
   if (owner === 0) return false;
   const growth = loadOf(path, acl) - before;
@@ -209,7 +212,8 @@ function setAcl(context: WriteContext, op: ZnodeOp & { op: 'setAcl' }): Znode | 
   return tree.put(found, node);
 }
 
-/** The node, if the client has this permission for it. */
+/** Returns the node at `path` if its ACL gives the client the `needed` permission; else the
+ * error. */
 function permitted(context: WriteContext, path: string, needed: number): Znode | ZkError {
   const { tree, session } = context;
   const node = tree.find(path);

@@ -3,10 +3,11 @@
  */
 
 /** The longest path, UTF-16 units. ZooKeeper only limits the size of the request. V8 hashes a
- * string of more than 16,383 by its length alone, so such keys make every lookup in a Map slow. */
+ * string of more than 16,383 units by its length alone, so such keys make every lookup in a Map
+ * slow. */
 export const pathCharsMax = 16_000;
 
-/** The node that lists the members. */
+/** The path of the znode that lists the cluster's members. */
 export const configPath = '/zookeeper/config';
 
 /** The node below which quotas are stored. */
@@ -15,13 +16,15 @@ export const quotaPath = '/zookeeper/quota';
 /** The name of the node with the limits of a quota. */
 export const limitsName = '/zookeeper_limits';
 
-/** The name of the node with its usage. */
+/** The name of the node with the present usage of a quota. */
 export const statsName = '/zookeeper_stats';
 
-/** Most names in the path of a subtree with a quota. Each write looks for a quota at each. */
+/** The deepest path, in names, that can have a quota. Every write looks for a quota at each
+ * level. */
 export const quotaDepthMax = 32;
 
-/** If a node of a quota with this name has this path: the path of the subtree. Otherwise null. */
+/** If `path` is that of a quota's node called `name` (limits or usage), returns the path of the
+ * subtree that the quota covers. Otherwise null. */
 export function quotaTopOf(path: string, name: string): string | null {
   const isOfQuota = path.endsWith(name) && path.startsWith(quotaPath);
   return isOfQuota && path[quotaPath.length] === '/'
@@ -32,7 +35,8 @@ export function quotaTopOf(path: string, name: string): string | null {
 /** The nodes that always exist, parents first. */
 export const fixedPaths: readonly string[] = ['/', '/zookeeper', configPath, quotaPath];
 
-/** A forbidden character, or a name that is empty, `.` or `..`. */
+/** Matches an invalid path: one with a forbidden character, or with a name that is empty, `.` or
+ * `..`. */
 const invalid = /[^\u0020-\u007e\u00a0-\ud7ff\uf900-\uffef]|\/\.{0,2}(?:\/|$)/;
 
 /** Whether a node can have this path. */
@@ -46,7 +50,8 @@ export function parentOf(path: string): string {
   const slash = path.lastIndexOf('/');
   if (slash <= 0) return '/';
   if (path.length <= 2 * slash) return path.slice(0, slash);
-  // `join` copies. As the key of a cache, a slice would keep a long name in memory.
+  // `join` makes a copy. A slice would keep the child's whole long path in memory for as long as
+  // the result is the key of a cache.
   return [path[0], path.slice(1, slash)].join('');
 }
 

@@ -18,24 +18,25 @@ import type { RowTable } from '../command-format.js';
 import { type Caller, caller } from '../commands/auth-commands.js';
 import { blob, type Identity, identities } from './znode-commands.js';
 
-/** A session. Its timeout is the duration of the lease with the same id. */
+/** A ZooKeeper session. Its timeout is the duration of the lease with the same id. */
 export interface ZnodeSession {
   readonly id: LeaseId;
   readonly password: Uint8Array;
-  /** Its connection, and the sequence of that connection's last write (`ZnodeWrite`). */
+  /** The id of the session's current connection, and the number of that connection's last write. */
   attachment: number;
   sequence: number;
-  /** The identities of that connection. */
+  /** The identities of the session's current connection, against which ACLs are checked. */
   identities: readonly Identity[];
-  /** Whose permissions its writes need. @default nobody has logged in */
+  /** The user whose permissions the session's writes need. @default nobody has logged in */
   caller?: Caller | undefined;
-  /** The users who have logged in on any of its connections, the latest last. */
+  /** The users who have logged in on any connection of the session, the latest last. */
   owners: readonly Caller[];
 }
 
-/** The formats of the rows. */
+/** The formats of the snapshot rows of ZooKeeper's tree and sessions. */
 export const znodeRows = {
-  /** The first row. `configIndex`: the configuration that `/zookeeper/config` shows. */
+  /** The counters of the tree; always the first of these rows. `configIndex` is the log index of
+   * the configuration that `/zookeeper/config` shows. */
   znodeTree: { code: 70, body: record({ zxid: u64, configIndex: u64, nodes: u64, sessions: u64 }) },
   znodeSession: {
     code: 71,
@@ -51,5 +52,5 @@ export const znodeRows = {
   },
 } satisfies RowTable;
 
-/** One of `znodeRows`. */
+/** A snapshot row of ZooKeeper's state: the tree's counters, or one session. */
 export type ZnodeRow = UnionOf<'kind', typeof znodeRows>;

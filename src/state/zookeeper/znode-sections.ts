@@ -1,7 +1,7 @@
 /**
- * The number and size of the znodes in any span of rows, from their sections (store/sections.ts).
- * Counts in the ancestors of a node would not do, because a path can have 8,000 of them, and a
- * permission may begin anywhere.
+ * The number and size of the znodes in any range of rows, from the totals of sections: ranges of a
+ * few hundred adjacent rows (rows/sections.ts). Counts in the ancestors of a node would not do,
+ * because a path can have 8,000 ancestors, and a permission may begin anywhere.
  *
  * Invariant: the sections depend only on the order of changes, so they are equal on all servers.
  */
@@ -13,21 +13,22 @@ import type { Rows } from '../rows/rows.js';
 import { overlap, type SectionOf, Sections, shortestAbove } from '../rows/sections.js';
 import { table, withPrefix } from '../rows/tables.js';
 
-/** Sums over some nodes. */
+/** The number and sizes of a set of znodes. */
 export interface Totals {
   count: number;
   ephemerals: number;
-  /** Their paths in UTF-8, and their data. */
+  /** The bytes of the nodes' paths in UTF-8, and of their data. */
   pathBytes: number;
   dataBytes: number;
-  /** All that they take in the store. */
+  /** The estimated bytes that the nodes take in the disk store, including ACLs and overhead. */
   bytes: number;
 }
 
-/** A section is split above this load. To scan it then takes about a millisecond. */
+/** A section (range of adjacent znodes) is split when its scan takes more work than this, counted
+ * in nodes with a short path. Such a scan takes about a millisecond. */
 const loadMax = 512;
 
-/** The rows of all nodes. */
+/** The key range of the rows of all znodes. */
 export const allNodes = withPrefix(table.znodes);
 
 const sums = ['count', 'ephemerals', 'pathBytes', 'dataBytes', 'bytes'] as const;
@@ -39,7 +40,7 @@ const format = record<Totals>({
   bytes: u64,
 });
 
-/** The totals of no nodes. */
+/** Returns new totals in which all sums are 0. */
 export function noTotals(): Totals {
   return { count: 0, ephemerals: 0, pathBytes: 0, dataBytes: 0, bytes: 0 };
 }
@@ -54,14 +55,14 @@ export function addTo(sum: Totals, totals: Readonly<Totals>, sign: 1 | -1 = 1): 
   return sum;
 }
 
-/** The sections of one tree. */
+/** Divides the znodes into sections (ranges of adjacent rows), and keeps the totals of each. */
 export class ZnodeSections extends Sections<keyof Totals, Totals> {
   /** The totals of all nodes. */
   readonly all: Totals;
   readonly #rows: Rows;
   readonly #totalsOfRow: (key: ByteText, row: Uint8Array) => Totals;
 
-  /** Reads the sections, if there are any. */
+  /** Loads the sections that are stored in `rows`, if there are any. */
   constructor(rows: Rows, totalsOfRow: (key: ByteText, row: Uint8Array) => Totals) {
     super(rows, { letter: table.znodeSections, sums, empty: noTotals(), format });
     this.#rows = rows;
@@ -69,7 +70,7 @@ export class ZnodeSections extends Sections<keyof Totals, Totals> {
     this.all = this.load();
   }
 
-  /** Counts a change. Call it just after the row with this key has changed. */
+  /** Adds the change of a node to the totals. Call this just after the node's row has changed. */
   add(key: ByteText, change: Readonly<Totals>): void {
     const section = this.of(key);
     addTo(this.all, change);
@@ -82,7 +83,7 @@ export class ZnodeSections extends Sections<keyof Totals, Totals> {
     }
   }
 
-  /** The totals of a span of nodes. It scans at most two sections. */
+  /** The totals of the nodes in a range of rows. Only the rows near both ends are scanned. */
   measure(span: RowSpan): Totals {
     const sum = noTotals();
     for (const section of this.within(span)) {
@@ -116,7 +117,8 @@ export class ZnodeSections extends Sections<keyof Totals, Totals> {
   }
 }
 
-/** The work to scan nodes, in nodes with a short path. One node has less than half of `loadMax`. */
+/** The work to scan some nodes, where 1 is a node with a short path. Even the longest path counts
+ * as less than half of `loadMax`. */
 function loadOf({ count, pathBytes }: Totals): number {
   return count + pathBytes / 256;
 }

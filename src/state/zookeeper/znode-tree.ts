@@ -34,47 +34,50 @@ import {
 import { parentOf, pathCharsMax } from './znode-path.js';
 import { addTo, allNodes, noTotals, type Totals, ZnodeSections } from './znode-sections.js';
 
-/** The memory for nodes, and for lists of children, bytes. */
+/** The sizes of the cache of nodes and of the cache of lists of children, in bytes. */
 const nodeCacheBytes = 16 * 1024 * 1024;
 const listCacheBytes = 8 * 1024 * 1024;
 
-/** A transaction may use nodes of this much memory, bytes: 55,000 plain ones, or 140 with the
- * longest ACL. A short request can name many nodes, which could take gigabytes. */
+/** The most memory of the nodes that one transaction may use: 55,000 plain nodes, or 140 with the
+ * longest ACL. Without a limit, a short request could name nodes that take gigabytes. */
 const transactionBytesMax = 32 * 1024 * 1024;
 
-/** The longest list of children that `childrenOf` returns, by `listBytesOf`. That is about 10,000
- * short names, which take 10 to 30 ms to read. */
+/** The largest list of children that `childrenOf` returns at once, in estimated bytes. That is
+ * about 10,000 short names, which take 10 to 30 ms to read. */
 const listBytesMax = 1024 * 1024;
 
 /** The names of a node's children, sorted. */
 interface ChildList {
-  /** Null: they are too long. A herd of waiting clients asks for that again and again. */
+  /** The names; null: the list is too large to return at once. That fact is cached too, because a
+   * herd of waiting clients asks for the list again and again. */
   readonly names: string[] | null;
   readonly bytes: number;
 }
 
 /** The children of a node at one moment, to be read in slices. */
 export interface ChildListing {
-  /** Sorted. They can be iterated once. */
+  /** The names of the children, sorted. They can be iterated only once. */
   readonly names: IterableIterator<string>;
-  /** Must be called soon: until then the store cannot reuse space. */
+  /** Closes the view of the disk store. Call this soon: until then the store cannot reuse space. */
   release(): void;
 }
 
-/** What is needed to end a transaction. */
+/** What is needed to commit or roll back a transaction on the znode tree. */
 interface Transaction {
-  /** Each change as the node before and after it; undefined: there was none. */
+  /** The undo log: for each change, the node before and after it; undefined: the node did not
+   * exist. */
   readonly steps: (readonly [Znode | undefined, Znode | undefined])[];
-  /** Changes of long data by key. They wait for the end, so that the old data need not be read. */
+  /** New long data by row key; null: deleted. These changes are written only on commit, so that a
+   * rollback does not need the old data. */
   readonly longData: Map<ByteText, Uint8Array | null>;
-  /** The nodes that it has used and that still exist, by path. So none is read twice. */
+  /** The existing nodes that the transaction has used, by path, so that no node is read twice. */
   readonly nodes: Map<string, Znode>;
-  /** The memory of all nodes that it has used, by `heapBytesOf`. It does not depend on the
-   * cache. */
+  /** The estimated memory of all nodes that the transaction has used. The number does not depend on
+   * what is cached, so all replicas reach the limit at the same operation. */
   bytes: number;
 }
 
-/** The nodes of a machine. It does not keep parents and children consistent: its owner does. */
+/** Stores and caches the znodes. The caller must keep parents and children consistent. */
 export class ZnodeTree {
   /** Called before the size of a node changes. */
   beforeChange: ((path: string) => void) | null = null;
@@ -97,7 +100,8 @@ export class ZnodeTree {
     return this.#sections.all;
   }
 
-  /** Estimated memory that grows with the nodes, bytes. The caches have limits of their own. */
+  /** Estimated heap bytes that grow with the number of nodes. The caches are not included: they
+   * have limits of their own. */
   get heapBytes(): number {
     return this.#sections.heapBytes;
   }
@@ -115,13 +119,14 @@ export class ZnodeTree {
     return node;
   }
 
-  /** The data of a node that has not been replaced. */
+  /** Returns a node's data, reading long data from the store. `node` must be the current
+   * version. */
   dataOf({ loadedData, key }: Znode): Uint8Array | null {
     return loadedData === undefined ? this.#readLong(table.znodeData, key) : loadedData;
   }
 
-  /** The names of a node's children, sorted, and valid until the next write. Null: they are too
-   * many to read at once, and need `listChildren`. */
+  /** The names of a node's children, sorted, and valid until the next write. Null: there are too
+   * many to read at once, so use `listChildren`. */
   childrenOf({ path, children }: Znode): readonly string[] | null {
     if (children === 0) return [];
     const cached = this.#lists.get(path);
@@ -151,13 +156,13 @@ export class ZnodeTree {
     return { names: names(), release: () => view.release() };
   }
 
-  /** The length of the names of a node's children in UTF-8. */
+  /** The total length of the names of a node's children, in UTF-8 bytes. */
   nameBytesBelow({ path, children }: Znode): number {
     const stem = stemOf(path);
     return this.#sections.measure(childrenSpan(stem)).pathBytes - children * (stem.length + 1);
   }
 
-  /** The totals of a node's descendants. It scans at most 2,000 rows. */
+  /** The totals of a node's descendants. At most 2,000 rows are scanned. */
   totalsBelow({ path, children }: Znode): Totals {
     if (children === 0) return noTotals();
     const stem = stemOf(path);
@@ -172,8 +177,8 @@ export class ZnodeTree {
     return (end === null ? this.totals.bytes : this.#bytesBefore(end)) - this.#bytesBefore(from);
   }
 
-  /** The node at this share of the bytes of all paths and data, from 0 to below 1. It reads one
-   * section. */
+  /** The node at the fraction `share` (0 to below 1) of the bytes of all paths and data, taken in
+   * row order. Used to sample nodes by size; only a few hundred rows are read. */
   nodeAt(share: number): Znode | undefined {
     const bytesOf = ({ pathBytes, dataBytes }: Totals): number => pathBytes + dataBytes;
     const found = this.#sections.seek(share * bytesOf(this.totals), bytesOf);
@@ -188,13 +193,15 @@ export class ZnodeTree {
     return last;
   }
 
-  /** Passes the nodes to `take` in the order of their keys, until it returns false. */
+  /** Passes the nodes from the row key `fromKey` on to `take`, in row order, until `take` returns
+   * false. */
   ascend(fromKey: ByteText, take: (node: Znode) => boolean): void {
     const span = { ...allNodes, from: fromKey > allNodes.from ? fromKey : allNodes.from };
     this.#rows.scan(span, 'ascending', (key, row) => take(decodeZnode(key, row, this.#readLong)));
   }
 
-  /** All nodes in that order. The caller may take its time, if nothing is written meanwhile. */
+  /** Yields all nodes, parents before children. The caller may pause, if nothing is written
+   * meanwhile. */
   *all(): Generator<Znode> {
     for (const [key, row] of rowsIn(this.#rows, allNodes)) {
       yield decodeZnode(key, row, this.#readLong);
@@ -204,7 +211,7 @@ export class ZnodeTree {
   /**
    * Adds a node, or replaces one.
    * @param before the node that has this path now
-   * @param data its new data, which is copied. @default it stays
+   * @param data the node's new data, which is copied. @default the data stays
    * @returns the node as it is stored
    */
   put(before: Znode | undefined, node: Znode, data?: Uint8Array | null): Znode {
@@ -233,7 +240,7 @@ export class ZnodeTree {
     else for (const [before, after] of transaction.steps.reverse()) this.#replace(after, before);
   }
 
-  /** See `StatePart.flush`. */
+  /** Writes the buffered totals to their rows, before a checkpoint or snapshot reads the rows. */
   flush(): void {
     this.#sections.flush();
   }
@@ -247,7 +254,8 @@ export class ZnodeTree {
     return this.#nodes.add(path, node, heapBytesOf(node));
   }
 
-  /** Tells the transaction, if there is one, of a node that it has found or replaced. */
+  /** Records in the current transaction, if any, a node that was read or replaced, and counts its
+   * memory. */
   #use(path: string, before: Znode | undefined, after: Znode | undefined): void {
     const transaction = this.#transaction;
     if (transaction === null) return;
@@ -291,14 +299,15 @@ export class ZnodeTree {
   }
 
   #replaceLongAcl(key: ByteText, before?: Acl, after?: Acl): void {
-    // Watchers of a deleted node are checked against it, and a transaction may put it back.
+    // A long ACL is read lazily, so the old ACL must be loaded before its row changes: watchers of
+    // a deleted node are checked against that ACL, and a rollback must put it back.
     before?.load();
     if (after && after.length > inlineBytesMax) this.#rows.put(table.znodeAcls + key, after.load());
     else if (before && before.length > inlineBytesMax) this.#rows.delete(table.znodeAcls + key);
   }
 
-  /** Updates the cached children of a node's parent. The recipe for locks lists after each
-   * change. */
+  /** Updates the cached list of children of a node's parent, instead of dropping the list:
+   * ZooKeeper's lock recipe lists the children after each change. */
   #changeList(child: string, isAdded: boolean): void {
     const path = parentOf(child);
     const list = this.#lists.get(path);
@@ -317,12 +326,14 @@ export class ZnodeTree {
     else this.#lists.add(path, { names, bytes }, bytes);
   }
 
-  /** The stored bytes of the nodes whose paths are before a text. */
+  /** The stored bytes of all nodes whose paths in UTF-8 sort before `text`. */
   #bytesBefore(text: ByteText): number {
     if (text <= '/') return 0;
     const end = table.znodes + text;
     let { bytes } = this.#sections.measure({ from: table.znodes, end });
-    // A key is in another order than its path only if the text begins with the path of its parent.
+    // Row keys replace a path's last slash, so they sort differently from paths. That only matters
+    // for children of a node whose path is a prefix of `text`. The loop subtracts the children
+    // counted wrongly.
     for (let at = 0; at < text.length; at++) {
       const next = text[at] as string;
       if (next === '\0' || next > '/') continue;
@@ -334,7 +345,8 @@ export class ZnodeTree {
   }
 }
 
-/** Estimated bytes of a name in a list. V8 may keep the whole path for it. */
+/** Estimated heap bytes of a name in a list of children. V8 may keep the whole path for the
+ * name. */
 function listBytesOf(parent: string, name: string): number {
   return 70 + parent.length + name.length;
 }
@@ -356,12 +368,14 @@ class Ephemerals {
     this.#rows = rows;
   }
 
-  /** The work to delete a session's nodes: the sum of their `loadOf`. */
+  /** The work to delete all ephemeral nodes of a session, where 1 is a node with a short path and
+   * ACL. */
   loadOf(session: LeaseId): number {
     return counterAt(this.#rows, prefixOf(session));
   }
 
-  /** The paths of a session's nodes, sorted. The caller may delete those that it has received. */
+  /** Yields the paths of a session's ephemeral nodes, sorted. The caller may delete the nodes that
+   * it has received. */
   *pathsOf(session: LeaseId): Generator<string> {
     const prefix = prefixOf(session);
     for (const [key] of rowsIn(this.#rows, { ...withPrefix(prefix), from: `${prefix}/` })) {
@@ -369,14 +383,16 @@ class Ephemerals {
     }
   }
 
-  /** The first path of a session that is not before `from`, both in UTF-8; null: there is none. */
+  /** The first path of a session's ephemeral nodes at or after `from`, both in UTF-8; null:
+   * none. */
   firstFrom(session: LeaseId, from: ByteText): ByteText | null {
     const prefix = prefixOf(session);
     const key = firstKeyIn(this.#rows, { ...withPrefix(prefix), from: prefix + from });
     return key?.slice(prefix.length) ?? null;
   }
 
-  /** Follows the change of an ephemeral node. Undefined: it did not, or does not exist. */
+  /** Updates the index after an ephemeral node has changed. `before` is undefined for a new node,
+   * and `after` for a deleted node. */
   replace(before: Znode | undefined, after: Znode | undefined): void {
     const { owner, path } = (after ?? before) as Znode;
     const growth = (after ? loadOf(path, after.acl) : 0) - (before ? loadOf(path, before.acl) : 0);

@@ -2,7 +2,7 @@
  * A znode, and its row in the store. The key of the row is the path in UTF-8, with U+0001 in place
  * of the last slash. So the children of a node are one span, all its descendants are two, and
  * parents come before their children. Long data and long ACLs have rows of their own, with the same
- * key in other tables: a new child does not rewrite them, and a list of children skips them.
+ * key in other tables: a new child does not rewrite these rows, and a list of children skips them.
  */
 
 import { ByteReader } from '../../base/encoding/byte-reader.js';
@@ -16,38 +16,43 @@ import { aclEntriesMax, permission } from './acl.js';
 import { type AclEntry, aclFormat } from './znode-commands.js';
 import type { Totals } from './znode-sections.js';
 
-/** The longest data and the longest encoded ACL in the row of a node, bytes. */
+/** The longest data, and the longest encoded ACL, that is stored in a znode's own row, in bytes. */
 export const inlineBytesMax = 256;
 
 /** Estimated bytes of a node in the store, without its path, its data and its ACL. */
 const nodeCost = 100;
 
-/** About the shortest encoding of an entry of an ACL with names of its own, bytes. */
+/** About the shortest encoding of an ACL entry other than `world:anyone`, in bytes. */
 const aclEntryBytesMin = 12;
 
-/** What a node has besides its path, data, ACL and children. */
+/** The metadata of a znode: zxids, times, versions and kind. Not its path, data, ACL or
+ * children. */
 export interface ZnodeFields {
-  /** The zxids of its creation, of the last change of its data, and of that of its children. */
+  /** The zxids of the node's creation, of the last change of its data, and of the last change of
+   * its list of children. */
   czxid: number;
   mzxid: number;
   pzxid: number;
-  /** The times of the first two, milliseconds since 1970. */
+  /** The times of the node's creation and of the last change of its data, milliseconds since
+   * 1970. */
   ctime: number;
   mtime: number;
-  /** Changes of its data, changes of its ACL, and children ever created: signed, 32 bits. */
+  /** Three signed 32-bit counters: changes of the node's data, changes of its ACL, and children
+   * ever created. */
   version: number;
   aversion: number;
   creates: number;
-  /** The session of an ephemeral node; else 0. */
+  /** The session that owns the node, if the node is ephemeral; else 0. */
   owner: LeaseId;
   isContainer: boolean;
-  /** 0: it has no time to live. */
+  /** The node's time to live; 0: it has none. */
   ttlMillis: number;
 }
 
-/** An ACL. It is read and decoded when it is first used: most work on a node does not need it. */
+/** An access control list that is read and decoded only on first use, because most work on a node
+ * does not need the list. */
 export class Acl {
-  /** The length of its encoding, bytes. */
+  /** The length of the encoded ACL, in bytes. */
   readonly length: number;
   #bytes: Uint8Array | (() => Uint8Array);
   #entries: readonly AclEntry[] | null;
@@ -63,29 +68,31 @@ export class Acl {
     return this.#entries;
   }
 
-  /** Returns its encoding. The first call must come before the node's row gets another ACL. */
+  /** Returns the encoded ACL, reading it from the store if necessary. The first call must come
+   * before the node gets another ACL, which overwrites the row. */
   load(): Uint8Array {
     if (typeof this.#bytes === 'function') this.#bytes = this.#bytes();
     return this.#bytes;
   }
 }
 
-/** A node at one moment. A change replaces it by another object. */
+/** A znode at one moment. The object is immutable: a change creates another object. */
 export interface Znode extends Readonly<ZnodeFields> {
   readonly path: string;
-  /** The key of its row. */
+  /** The key of the node's row in the store. */
   readonly key: ByteText;
   readonly children: number;
   readonly acl: Acl;
   readonly dataBytes: number;
-  /** Undefined: it is longer than `inlineBytesMax`. Use `ZnodeTree.dataOf`. */
+  /** The node's data; null: it has none. Undefined: the data is longer than `inlineBytesMax`, and
+   * must be read with `ZnodeTree.dataOf`. */
   readonly loadedData: Uint8Array | null | undefined;
 }
 
 /** Reads the row of a node in the table of long data or of long ACLs. */
 type ReadLong = (letter: string, key: ByteText) => Uint8Array;
 
-/** The ACL of most nodes. They share this object. */
+/** The ACL that allows everything to everyone. Most nodes have this ACL, and share this object. */
 const openAcl = encoded([{ permissions: permission.all, scheme: 'world', id: 'anyone' }]);
 
 /** The bits of the flags in a row. */
@@ -98,13 +105,13 @@ export function aclOf(entries: readonly AclEntry[]): Acl {
   return isOpen && entries.length === 1 ? openAcl : encoded(entries);
 }
 
-/** The changes of a node's children: each was created, and all but the present ones were
- * deleted. */
+/** ZooKeeper's `cversion`: the number of changes of a node's list of children. Each child was
+ * created once, and all but the present children were deleted once. */
 export function cversionOf({ creates, children }: Znode): number {
   return (2 * creates - children) | 0;
 }
 
-/** The work to delete a node, in nodes with a short path and a short ACL. */
+/** The work to delete a node, where 1 is a node with a short path and a short ACL. */
 export function loadOf(path: string, acl: Acl): number {
   return 1 + Math.floor(path.length / 100) + Math.floor(acl.length / inlineBytesMax);
 }
@@ -114,7 +121,8 @@ export function keyOf(path: string): ByteText {
   if (path === '/') return table.znodes;
   const text = utf8Text(path);
   const slash = text.lastIndexOf('/');
-  // A sum of strings would keep its parts, and so a longer string that `path` may be a slice of.
+  // `join` makes a flat copy. A concatenation with `+` would keep its parts in memory, and with
+  // them a longer string of which `path` may be a slice.
   return [table.znodes, text.slice(0, slash), '\u0001', text.slice(slash + 1)].join('');
 }
 
@@ -123,38 +131,41 @@ export function pathOf(key: ByteText): string {
   return fromUtf8Text(key.slice(1).replace('\u0001', '/')) || '/';
 }
 
-/** The rows of a node's children. @param stem its path in UTF-8; empty for the root */
+/** The key range of the rows of a node's children.
+ * @param stem the node's path in UTF-8; empty for the root */
 export function childrenSpan(stem: ByteText): RowSpan {
   return withPrefix(`${table.znodes}${stem}\u0001`);
 }
 
-/** The rows of its other descendants. */
+/** The key range of the rows of a node's descendants below its children.
+ * @param stem the node's path in UTF-8; empty for the root */
 export function deeperSpan(stem: ByteText): RowSpan {
   return withPrefix(`${table.znodes}${stem}/`);
 }
 
-/** A path in UTF-8, without a slash at its end: only the root has one. */
+/** A node's path in UTF-8 without a trailing slash, so the result is empty for the root. */
 export function stemOf(path: string): ByteText {
   return path === '/' ? '' : utf8Text(path);
 }
 
-/** What a node adds to the totals of its section. */
+/** What one znode adds to the count and the sizes of the tree. */
 export function totalsOf(node: Znode): Totals {
   return totals(node.key, flagsOf(node), node.dataBytes, node.acl.length);
 }
 
-/** The same for a row, of which it reads only the beginning. */
+/** What the znode in a row adds to the count and the sizes of the tree. Only the row's header is
+ * read. */
 export function totalsOfRow(key: ByteText, row: Uint8Array): Totals {
   const reader = new ByteReader(row);
   return totals(key, reader.u8(), reader.u32(), reader.u32());
 }
 
-/** The value of a node's row. */
+/** Encodes a znode as the value of its row. */
 export function encodeZnode(node: Znode): Uint8Array {
   return encode(rowWriter, node);
 }
 
-/** Decodes the row of a node. The result has no view of it. */
+/** Decodes the row of a znode. The result keeps no reference to the row's bytes. */
 export function decodeZnode(key: ByteText, row: Uint8Array, readLong: ReadLong): Znode {
   const reader = new ByteReader(row);
   const [flags, dataBytes, aclBytes] = [reader.u8(), reader.u32(), reader.u32()];
@@ -183,18 +194,20 @@ export function decodeZnode(key: ByteText, row: Uint8Array, readLong: ReadLong):
   };
 }
 
-/** A node without children and data. */
+/** Creates a znode that has no children and no data yet. */
 export function newZnode(path: string, fields: Readonly<ZnodeFields>, acl: Acl): Znode {
   const key = keyOf(path);
   return znodeOf(fields, { path, key, children: 0, acl, dataBytes: 0, loadedData: null });
 }
 
-/** A copy of a node with some changes. A spread of the node takes several times as long. */
+/** Returns a copy of a node with some fields changed. An object spread takes several times as
+ * long. */
 export function changed(node: Znode, changes: Partial<Znode>): Znode {
   return Object.assign(znodeOf(node, node), changes);
 }
 
-/** All nodes have their fields in one order, so that V8 gives them one shape. */
+/** Builds a znode with its fields in a fixed order, so that V8 gives all znodes one hidden
+ * class. */
 function znodeOf(fields: Readonly<ZnodeFields>, rest: Omit<Znode, keyof ZnodeFields>): Znode {
   return {
     path: rest.path,
@@ -259,7 +272,8 @@ function flagsOf({ loadedData, owner, isContainer, ttlMillis, acl }: Znode): num
 function totals(key: ByteText, flags: number, dataBytes: number, aclBytes: number): Totals {
   const pathBytes = Math.max(key.length - 1, 1);
   const ephemerals = flags & flag.isEphemeral ? 1 : 0;
-  // The rows of its session and of its deadline repeat its path.
+  // The path is stored again in the index of ephemeral nodes, and twice for a deadline, so these
+  // copies must count too.
   const paths = 1 + ephemerals + (flags & (flag.isContainer | flag.hasTtl) ? 2 : 0);
   const bytes = nodeCost + paths * pathBytes + dataBytes + aclBytes;
   return { count: 1, ephemerals, pathBytes, dataBytes, bytes };
@@ -270,7 +284,8 @@ function encoded(entries: readonly AclEntry[]): Acl {
   return new Acl(bytes.length, bytes, entries);
 }
 
-/** A function of its own, because a closure in `decodeZnode` would keep the row in memory. */
+/** Returns a function that reads a long ACL when it is needed. This is not a closure in
+ * `decodeZnode`, because such a closure would keep the node's row in memory. */
 function longAclLoader(key: ByteText, readLong: ReadLong): () => Uint8Array {
   return () => new Uint8Array(readLong(table.znodeAcls, key));
 }

@@ -1,12 +1,12 @@
 /**
- * ZooKeeper's data model: a tree of nodes, and the sessions that change it. It is separate from the
- * keys. A session is a lease with a password. The zxid counts the successful writes, and the
- * sessions that were opened or ended. Source: docs/adr/0026.
+ * ZooKeeper's data model: a tree of nodes, and the sessions that change it. The tree is separate
+ * from the keys. A session is a lease with a password. The zxid counts the successful writes, and
+ * the sessions that were opened or ended. Source: docs/adr/0026.
  *
  * Invariants: only the newest connection of a session can write, and only in its own order, without
  * gaps. An ephemeral node exists only while its session does, unless there are too many to delete
- * in one entry: then time checkpoints delete the rest. The listener gets the events of a write
- * before its result, and both before the next write is applied.
+ * in one entry: then later entries delete the rest. The listener gets the events of a write before
+ * its result, and both before the next write is applied.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -52,10 +52,12 @@ import { configPath, fixedPaths, parentOf } from './znode-path.js';
 import type { ZnodeRow, ZnodeSession } from './znode-rows.js';
 import { ZnodeTree } from './znode-tree.js';
 
-/** Most sessions. `freeze` copies them, which takes a few milliseconds at this number. */
+/** The most ZooKeeper sessions. Every checkpoint copies all sessions, which takes a few
+ * milliseconds at this number. */
 const znodeSessionsMax = 100_000;
 
-/** Most owners of a session. One more replaces the earliest. */
+/** The most users that a session remembers as having logged in. A further user replaces the
+ * earliest. */
 const ownersMax = 16;
 
 /** The length of a session's password, bytes. */
@@ -64,32 +66,35 @@ export const passwordBytes = 16;
 /** Estimated bytes of a session in V8, without its lease and the text of its names. */
 const sessionCost = 500;
 
-/** Sessions are accepted when the memory is full, so that an operator can delete nodes. So when all
- * their names have this many characters, a session may have only the second number. */
+/** Once the identities and user names of all sessions have `nameCharsMax` characters, a session's
+ * identities may have only `fewNameChars`. This limit is needed because sessions are accepted even
+ * when memory is full, so that an operator can delete nodes. */
 const [nameCharsMax, fewNameChars] = [16_000_000, 200];
 
-/** Receives what the machine does to the tree, while it applies an entry. It may read the tree, and
- * must neither throw nor execute commands. */
+/** Receives the changes of znodes and the results of writes while the state machine applies an
+ * entry. A listener may read the tree, and must neither throw nor execute commands. */
 export interface ZnodeListener {
-  /** Whether any client is connected. The machine does not depend on it. */
+  /** Whether any ZooKeeper client is connected to this server. No replicated result depends on
+   * this. */
   readonly hasClients?: boolean;
   changed(event: ZnodeEvent): void;
-  /** A `connect` has succeeded. */
+  /** Called when a `connect` request has opened or moved a session. */
   connected(session: Readonly<ZnodeSession>, timeoutMillis: number): void;
-  /** Any other write was applied or rejected. `nodes` has the result of each operation, up to the
-   * one that failed, and is valid only during this call. */
+  /** Called when a write was applied or rejected, except for a successful `connect`. `nodes` has
+   * the result of each operation before the first failed one, and is valid only during this
+   * call. */
   written(write: ZnodeWrite, error: ZkError, nodes: readonly Znode[]): void;
-  /** A session has ended, and its ephemeral nodes are gone. */
+  /** Called when a session has ended, after its ephemeral nodes were deleted. */
   ended(session: LeaseId): void;
 }
 
-/** The part of the tree that only reads. */
+/** The read-only methods of the znode tree. */
 export type ReadableTree = Omit<
   ZnodeTree,
   'beforeChange' | 'put' | 'remove' | 'transact' | 'flush'
 >;
 
-/** What a front end may use. */
+/** The interface of the tree and its sessions for the code that serves ZooKeeper's clients. */
 export interface ZnodeView {
   readonly zxid: number;
   readonly tree: ReadableTree;
@@ -97,9 +102,12 @@ export interface ZnodeView {
   /** Whether the members have changed since `/zookeeper/config` was written. */
   readonly isConfigOld: boolean;
   listener: ZnodeListener | null;
-  /** Whether all users of a session are gone or have other passwords, or it has an ephemeral node
-   * that none of the rest may write. Such a session gets no connection, so it expires. It does not
-   * end at once: its client may count on a lock until then. Source: docs/adr/0028. */
+  /**
+   * Whether a session has lost its authorization: all its users were deleted or have new passwords,
+   * or the session has an ephemeral node that none of the remaining users may write. Such a session
+   * gets no connection, so it expires. It is not ended at once, because its client may rely on a
+   * lock until the timeout. Source: docs/adr/0028.
+   */
   isRevoked(session: LeaseId): boolean;
 }
 
@@ -116,24 +124,26 @@ interface ZnodeParts {
 
 const none: readonly Znode[] = [];
 
-/** What readers see until the first write. It is never changed. */
+/** The tree with only ZooKeeper's built-in nodes, which readers see until the first write. All
+ * state machines share this object, so it is never changed. */
 const unusedTree = withFixedNodes(new ZnodeTree(new Rows()));
 
-/** The tree and the sessions of a machine. */
+/** The part of the state machine that holds ZooKeeper's tree and sessions. */
 export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRow> {
-  /** By path in UTF-8; or by the id of a session that has ended and still has nodes. */
+  /** When nodes are deleted: containers and TTL nodes, by path in UTF-8, and the remaining
+   * ephemeral nodes of an ended session, by the session's id. */
   readonly deadlines: StoredDeadlines;
   readonly sessions = new Map<LeaseId, ZnodeSession>();
   listener: ZnodeListener | null = null;
-  /** See `ZnodeTree`. */
+  /** A hook that is called before the size of a node changes, with the node's path. */
   beforeChange: ZnodeTree['beforeChange'] = null;
   readonly #parts: ZnodeParts;
   #tree = unusedTree;
   #zxid = 0;
   #configIndex: Index = 0;
-  /** The characters of the identities and owners of all sessions. */
+  /** The total length of the identities and user names of all sessions. */
   #nameChars = 0;
-  /** While rows are restored: how many nodes and sessions there must be. */
+  /** During a restore: the numbers of nodes and sessions that the snapshot announces. */
   #restoring: { readonly nodes: number; readonly sessions: number } | null = null;
 
   constructor(parts: ZnodeParts) {
@@ -172,7 +182,8 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     return { kind: 'znodesWritten', zxid: this.#zxid, index: meta.index, term: meta.term };
   }
 
-  /** Returns the error for a claim that does not hold; null: its node still exists as created. */
+  /** Checks that a writer still holds its lock. Returns null if the lock's znode still exists with
+   * the claimed czxid, and FENCED otherwise. */
   validateClaim({ key, createRevision: czxid }: Claim): ErrorInfo | null {
     const node = this.#tree.find(decodeUtf8(key) ?? '');
     const isOrphan = node !== undefined && node.owner !== 0 && !this.sessions.has(node.owner);
@@ -187,9 +198,11 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     const { ephemerals } = this.#tree;
     const owners = this.sessions.get(session)?.owners ?? [];
     const valid = owners.filter((owner) => auth.denial(owner, []) === null);
-    // Clients get their session before they log in.
+    // Clients get their session before they log in. So a session that never had a user is valid, as
+    // long as it has no ephemeral nodes.
     if (valid.length === 0) return owners.length > 0 || ephemerals.loadOf(session) > 0;
-    // It looks at one node for each permission, since each change of a user asks this of all.
+    // The loop skips to the end of each permitted range instead of checking every node, because
+    // each change of a user makes servers run this check for all sessions.
     for (let path = ephemerals.firstFrom(session, '/'); path !== null; ) {
       const first = path;
       const [span] = valid.flatMap(({ name }) => auth.writableZnodes(name, first) ?? []);
@@ -199,13 +212,15 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     return false;
   }
 
-  /** The work to delete the ephemeral nodes of a lease, by `loadOf`. */
+  /** The work to delete the ephemeral nodes of a lease's session, where 1 is a node with a short
+   * path and ACL. 0 if the lease is no session. */
   ephemeralLoadOf(lease: LeaseId): number {
     return this.sessions.has(lease) ? this.#tree.ephemerals.loadOf(lease) : 0;
   }
 
-  /** A lease has ended. If it was a session, one zxid ends it and deletes its ephemeral nodes. Only
-   * an imported session can have too many for that, or one below very many long ACLs. */
+  /** Ends the ZooKeeper session of a lease that has ended, if any, and deletes its ephemeral nodes
+   * with one zxid. Some nodes are left to later entries only if the session was imported with too
+   * many, or if their parents have very many long ACLs. */
   release(lease: LeaseId): void {
     const session = this.sessions.get(lease);
     if (session !== undefined) this.#end(session, ephemeralLoadMax);
@@ -223,8 +238,8 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     }
   }
 
-  /** Begins a new cluster. Clients may have seen later states of the old one, such as a lock that
-   * they took. So all sessions end, and zxids continue far above. */
+  /** Begins a new cluster. Clients may have seen later states of the old cluster, such as a lock
+   * that they took. So all sessions end, and zxids continue far above the old zxids. */
   beginAnew(floor: number): void {
     this.#ensureTree();
     this.#zxid = numbersBehind(this.#zxid, floor);
@@ -263,10 +278,12 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     if (this.sessions.size !== sessions) throw new StateRowError('a tree without all its sessions');
   }
 
-  /** Call it before a write that needs no session. The first one stores the fixed nodes. */
+  /** Replaces the shared empty tree by this machine's own, and stores the built-in nodes. Call this
+   * before any write that needs no session. */
   #ensureTree(): void {
     if (this.#tree !== unusedTree) return;
-    // They keep their size, so nothing is reported.
+    // The built-in nodes are stored before `#open` sets the `beforeChange` hook. Readers have
+    // already seen them with the same size, so no change must be reported.
     this.#open(withFixedNodes(new ZnodeTree(this.#parts.rows)));
   }
 
@@ -298,7 +315,8 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
 
   #connectError(id: LeaseId, request: ConnectSession): ZkError {
     const { lastZxid, password, identities, caller } = request;
-    // The client has seen a state that this log does not lead to: it belongs to another cluster.
+    // A client that has seen a higher zxid comes from another cluster. Accepting it would let the
+    // client see the state go back in time.
     if (lastZxid > this.#zxid) return zkError.connectionLoss;
     if (this.#withIdentities([], identities) === null) return zkError.authFailed;
     if (id !== 0) {
@@ -312,20 +330,23 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     return isFull || this.#hasTooMany(caller, id) ? zkError.quotaExceeded : zkError.none;
   }
 
-  /** See `withIdentities`. It also keeps the limit for all sessions. */
+  /** Adds identities to those of a connection; null: they exceed the limit for one connection, or
+   * the limit for all sessions together. */
   #withIdentities(...lists: Parameters<typeof withIdentities>): ReturnType<typeof withIdentities> {
     const all = withIdentities(...lists);
     return all && this.#nameChars >= nameCharsMax && charsOf(all) > fewNameChars ? null : all;
   }
 
-  /** Whether a user may not have this session, because of its other sessions and leases. */
+  /** Whether a user may not take on this session, because the user has too many sessions and
+   * leases. */
   #hasTooMany(caller: Caller | undefined, session: LeaseId): boolean {
     const { auth, holders } = this.#parts;
     const isChecked = caller !== undefined && auth.state.tokenKey !== null;
     return isChecked && holders.isFull(caller.name, session);
   }
 
-  /** Counts a session for its user, if it is the first one with a limit. */
+  /** Counts a session towards the limit of its user, unless it already counts for an earlier
+   * user. */
   #chargeUser({ id, caller }: ZnodeSession): void {
     if (caller !== undefined) this.#parts.holders.add(id, caller.name, heldBytes.session);
   }
@@ -338,9 +359,11 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     const { request } = write;
     const session = this.sessions.get(write.session);
     if (session === undefined) return this.listener?.written(write, zkError.sessionExpired, none);
-    // Otherwise a write that a dead server had sent could be applied after newer ones.
+    // Only the session's newest connection may write. Otherwise a write that a dead server had sent
+    // could be applied after newer writes.
     const isMoved = session.attachment !== write.attachment;
-    // The leader has rejected an earlier write of this connection.
+    // A gap means that the leader has rejected an earlier write of this connection. Applying this
+    // write would break ZooKeeper's order of a client's writes.
     const hasGap = write.sequence !== session.sequence + 1;
     if (isMoved || hasGap) return this.listener?.written(write, zkError.sessionMoved, none);
     session.sequence = write.sequence;
@@ -378,7 +401,8 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     this.listener?.written(write, error, nodes);
   }
 
-  /** The machine has checked that the sender is root. */
+  /** Applies an operator's edits of znodes, all or none. The machine has checked that the sender is
+   * root. */
   #edit(
     { index, term, timeMillis }: ApplyMeta,
     { isSuper, edits }: CommandOf<'editZnodes'>,
@@ -422,7 +446,8 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     this.#commit({ zxid: node.mzxid, events: [{ type: eventType.dataChanged, node }] });
   }
 
-  /** Ends a session, but not its lease. For the rest, see `#remove`. */
+  /** Ends a session, but not its lease, and deletes its ephemeral nodes up to the work `loadMax`.
+   * @returns the work done */
   #end(session: ZnodeSession, loadMax: number): number {
     this.#nameChars -= nameCharsOf(session);
     this.sessions.delete(session.id);
@@ -431,7 +456,8 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     return load;
   }
 
-  /** Deletes nodes of a session that has ended, and leaves the rest to `expire`. See `#remove`. */
+  /** Deletes ephemeral nodes of an ended session up to the work `loadMax`, and schedules the rest
+   * for `expire`. @returns the work done */
   #removeEphemerals(session: LeaseId, loadMax: number): number {
     const { ephemerals } = this.#tree;
     const load = this.#remove(loadMax > 0 ? ephemerals.pathsOf(session) : [], loadMax);
@@ -440,9 +466,9 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     return load;
   }
 
-  /** Deletes nodes without children, with one zxid, until their `loadOf` has reached `loadMax`, or
-   * the long ACLs of their parents have: a watcher of a parent is checked against its ACL.
-   * @returns that load */
+  /** Deletes childless nodes with one zxid, until the work reaches `loadMax`. The work is the sum
+   * of the nodes' `loadOf`, or that of their parents' long ACLs if higher, because a watcher of a
+   * parent is checked against the parent's ACL. @returns the work done */
   #remove(paths: Iterable<string>, loadMax: number): number {
     const context = { tree: this.#tree, zxid: this.#zxid + 1, events: [] };
     let [load, parentsLoad, lastParent] = [0, 0, ''];
@@ -466,7 +492,8 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     }
   }
 
-  /** Decides when a container or a node with a time to live is deleted, if it has no child then. */
+  /** Sets or removes the deadline of a container or TTL node after an event. At its deadline, the
+   * node is deleted if it has no children. */
   #schedule({ type, node: { path, ttlMillis, isContainer, children } }: ZnodeEvent): void {
     const { deadlines } = this;
     const id = utf8Text(path);
@@ -489,7 +516,7 @@ export class Znodes implements ZnodeView, Timed, StatePart<ZnodeCommand, ZnodeRo
     this.#nameChars += nameCharsOf(session);
   }
 
-  /** @returns false if the row contradicts earlier ones. */
+  /** Restores one snapshot row. @returns false if the row contradicts earlier rows. */
   #restore(row: ZnodeRow): boolean {
     if (row.kind === 'znodeTree') {
       if (this.#restoring !== null || row.zxid === 0) return false;
@@ -514,7 +541,7 @@ function nameCharsOf({ identities, owners }: ZnodeSession): number {
   return owners.reduce((sum, { name }) => sum + name.length, charsOf(identities));
 }
 
-/** Whether this is the password of a session. The time taken does not show where they differ. */
+/** Whether `given` is a session's password. The comparison takes constant time. */
 export function isPassword({ password }: Readonly<ZnodeSession>, given: Uint8Array): boolean {
   const difference = password.reduce((bits, byte, at) => bits | (byte ^ (given[at] ?? 0)), 0);
   return difference === 0 && given.length === password.length;
