@@ -36,7 +36,7 @@ export class SpanTotals {
    * totals of the ranges that contain the names from there to the next border. */
   #borders: ByteText[] = [];
   #covering: Total[][] = [];
-  /** The names that may have changed, with their earlier sizes. */
+  /** The names of the items that may have changed since `flush`, with their earlier sizes. */
   readonly #touched = new Map<string, number>();
 
   constructor(sized: Sized) {

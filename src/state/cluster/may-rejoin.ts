@@ -3,8 +3,8 @@
  * automatically (dead for too long, stuck, replaced). The member may not if an operator removed it,
  * or if it left by its own request.
  *
- * The configuration's reason ends with a mark if the member may rejoin. A server's name never
- * stands at the end of a reason, so a name cannot imitate the mark.
+ * The reason in the configuration entry ends with a mark if the member may rejoin. No server name
+ * can be at that place in the text, so all servers derive the same answer from the log.
  */
 
 const mark = '; it may join again';

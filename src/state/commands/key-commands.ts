@@ -27,7 +27,7 @@ export interface PutOp {
   /** Attaches the key to a new lease of this duration, instead of `lease`. That lease also ends
    * when it has no keys any more. */
   readonly ttlMillis?: number;
-  /** Return the previous value. */
+  /** If true, the result contains the previous value. */
   readonly prevKv: boolean;
 }
 
@@ -107,7 +107,7 @@ export interface AcknowledgeOp {
 /** Deletes the keys of a range. An empty range creates no revision. */
 export interface DeleteRangeOp extends KeyRange {
   readonly op: 'deleteRange';
-  /** Return the deleted keys. */
+  /** If true, the result contains the deleted keys with their values. */
   readonly prevKv: boolean;
 }
 

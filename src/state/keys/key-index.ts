@@ -268,7 +268,7 @@ export class KeyIndex {
     }
   }
 
-  /** Splits a section in the middle, unless it has only one row. */
+  /** Splits a section (range of adjacent keys) in the middle, unless it has only one row. */
   #halve(section: Section): void {
     const lower = { count: 0, bytes: 0, keyKib: 0, size: 0 };
     let [last, next] = ['', ''];

@@ -76,7 +76,7 @@ export class SpanSet {
     return span !== undefined && isWithin(key, span) ? span : null;
   }
 
-  /** How many spans begin at a key or before it. */
+  /** How many of the ranges begin at or before `key`. */
   #countUpTo(key: ByteText): number {
     return firstIndex(this.#spans.length, (at) => (this.#spans[at] as KeySpan).from > key);
   }

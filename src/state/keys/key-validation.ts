@@ -19,7 +19,7 @@ export function validateKeyOp(op: KeyOp): ErrorInfo | null {
 }
 
 function validateSimpleOp(op: Exclude<KeyOp, TxnOp>): ErrorInfo | null {
-  // Streams and groups check their own operations.
+  // Appends and acknowledgements have no key to check. Streams and groups validate them.
   if (op.op === 'append' || op.op === 'acknowledge') return null;
   if (op.op !== 'put' && op.op !== 'add') return validateRange(op);
   const error = validateRange({ key: op.key, end: null });

@@ -23,7 +23,7 @@ import { ascending } from '../commands/byte-order.js';
 /** The new values of changed rows, sorted by key. A null value marks a deleted row. */
 type Changes = InstanceType<typeof sortedBTree.default<string, Uint8Array | null>>;
 
-/** Estimated bytes in V8 of a changed row, without its key and value. */
+/** Estimated heap bytes of a changed row, without its key and value. */
 const changeCost = 160;
 
 /** The most rows, and about the most bytes, that `rowsIn` reads ahead in one scan. Its first scan

@@ -27,12 +27,12 @@ export class StreamViews {
     return this.#last().endSeq !== null;
   }
 
-  /** Number of the newest view. */
+  /** The number that identifies the stream's newest view (range of records). */
   get newest(): number {
     return this.#last().view;
   }
 
-  /** Number of stored views. */
+  /** How many views (ranges of records) the stream still keeps. */
   get count(): number {
     return this.#views.length;
   }

@@ -423,7 +423,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
       validateRecords(append) ??
       validateSameStream(stream, append.stream, conditions?.existedAt);
     if (error !== null) return error;
-    // The names of existing streams were checked at their creation.
+    // Only the name of a new stream is checked, so that ordinary appends do not pay for the check.
     const message = stream === undefined ? validateStreamName(append.stream) : null;
     if (message !== null) return { code: 'BAD_REQUEST', message };
     if (conditions !== undefined || stream?.views.isSealed === true) {

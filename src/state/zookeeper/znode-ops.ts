@@ -46,7 +46,7 @@ export const eventType = { created: 1, deleted: 2, dataChanged: 3, childrenChang
 /** The kind of a watch event, by ZooKeeper's number. */
 export type EventType = (typeof eventType)[keyof typeof eventType];
 
-/** A change of a node. */
+/** A change of a znode, as a watch reports it. */
 export interface ZnodeEvent {
   readonly type: EventType;
   readonly node: Znode;

@@ -172,7 +172,7 @@ export class ZnodeTree {
     );
   }
 
-  /** The stored bytes of the nodes whose paths in UTF-8 are in a span. */
+  /** The stored bytes of the nodes whose paths in UTF-8 are in a range. */
   bytesIn({ from, end }: KeySpan): number {
     return (end === null ? this.totals.bytes : this.#bytesBefore(end)) - this.#bytesBefore(from);
   }
