@@ -95,6 +95,10 @@ interface SocketHandle {
 
 const nothing = (): void => undefined;
 
+/** `goingAway`: GOAWAY was sent, and new streams are refused. `closing`: in addition, the session
+ * ends with its last stream. */
+type Phase = 'open' | 'goingAway' | 'closing';
+
 /** The server's end of one connection. */
 export class Http2Session {
   windowBytes = firstWindowBytes;
@@ -115,8 +119,7 @@ export class Http2Session {
   #tinyPieces = 0;
   #hadReasonToLeave: boolean;
   #isSentAway = false;
-  #refusesStreams = false;
-  #isClosing = false;
+  #phase: Phase = 'open';
   #isDestroyed = false;
   readonly #streams = new Set<ServerHttp2Stream>();
   /** How much the socket may have read by now. */
@@ -176,7 +179,7 @@ export class Http2Session {
     if (bytesRead > this.#readBytes) {
       [this.#readBytes, this.#readAt, this.#probesLeft] = [bytesRead, nowMillis, 2];
     }
-    for (const stream of this.#isClosing ? this.#streams : []) {
+    for (const stream of this.#phase === 'closing' ? this.#streams : []) {
       // Node 20 may keep a stream that nghttp2 has forgotten.
       if (stream.closed && stream.state.state === constants.NGHTTP2_STREAM_STATE_IDLE)
         stream.destroy();
@@ -228,14 +231,15 @@ export class Http2Session {
   }
 
   #goAway(): void {
-    if (!this.#refusesStreams && !this.#session.destroyed) this.#session.goaway();
-    this.#refusesStreams = true;
+    if (this.#phase !== 'open') return;
+    if (!this.#session.destroyed) this.#session.goaway();
+    this.#phase = 'goingAway';
   }
 
   /** Ends the session with its last stream. Node's `close` is unsafe until its GOAWAY has left. */
   #close(): void {
     this.#goAway();
-    this.#isClosing = true;
+    this.#phase = 'closing';
     if (this.#streams.size > 0) return;
     setImmediate(() => {
       // Without this, Node would reset the connection while the client reads its last reply.
@@ -280,7 +284,7 @@ export class Http2Session {
     const { clock, call, request } = this.#deps;
     stream.on('error', nothing);
     if (this.#isDestroyed || this.#socket.destroyed) return;
-    if (this.#refusesStreams) {
+    if (this.#phase !== 'open') {
       setImmediate(() => stream.close(constants.NGHTTP2_REFUSED_STREAM));
       return;
     }
@@ -293,7 +297,7 @@ export class Http2Session {
     stream.on('end', () => stream.closed && setImmediate(() => stream.destroy()));
     stream.on('close', () => {
       this.#streams.delete(stream);
-      if (this.#isClosing) this.#close();
+      if (this.#phase === 'closing') this.#close();
       if (stream.readableEnded && stream.headersSent) return;
       // The rest of its window may be under way.
       if (stream.readableDidRead || stream.headersSent) this.allow(this.windowBytes);
