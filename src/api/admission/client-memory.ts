@@ -108,6 +108,7 @@ export class ClientMemory {
   /** For accounts. */
   readonly clock: Clock;
   readonly log: Log;
+  readonly pacer: Pacer;
   readonly authenticated: Pools;
   readonly unauthenticated: Pools;
   /** The accounts with bytes in transit, and those with waiters. */
@@ -119,7 +120,6 @@ export class ClientMemory {
    * their entries would only wait behind those, and so would the renewals of leases. */
   replica: { readonly isApplying: boolean } | null = null;
   readonly #limit: number;
-  readonly #pacer: Pacer;
   /** The oldest is first. They have no timer, which would delay the end of the process. */
   readonly #abandoned = new Queue<Abandoned>();
   #writesBytes = 0;
@@ -129,7 +129,7 @@ export class ClientMemory {
   constructor(clock: Clock, limit = 1024 * mebibyte, log: Log = silentLog) {
     this.log = log;
     this.clock = clock;
-    this.#pacer = new Pacer(clock, () => this.replica?.isApplying === true);
+    this.pacer = new Pacer(clock, () => this.replica?.isApplying === true);
     this.#limit = limit;
     this.authenticated = poolsOf(limit, 1 - unauthenticatedShare);
     this.unauthenticated = poolsOf(limit, unauthenticatedShare);
@@ -170,12 +170,6 @@ export class ClientMemory {
     this.freed();
   }
 
-  /** For accounts: see `Account.overloadMillis`. */
-  get overloadMillis(): number {
-    const { waitMillis } = this.#pacer;
-    return waitMillis < overloadMillisMin ? 0 : waitMillis;
-  }
-
   /** For accounts: memory has become free. */
   freed(): void {
     if (this.#willWake || this.waiting.size === 0) return;
@@ -200,11 +194,6 @@ export class ClientMemory {
       count(first, -1);
       this.freed();
     }
-  }
-
-  /** For accounts: see `Account.pace`. */
-  pace(account: Account, work: () => void): () => void {
-    return this.#pacer.run(() => account.guard(work));
   }
 
   /** For accounts: an account has begun to wait, so stalled clients must be looked for. */
@@ -266,7 +255,8 @@ export class Account {
 
   /** How long calls wait to begin at this server, milliseconds; 0: it is not overloaded. */
   get overloadMillis(): number {
-    return this.#memory.overloadMillis;
+    const { waitMillis } = this.#memory.pacer;
+    return waitMillis < overloadMillisMin ? 0 : waitMillis;
   }
 
   /** The client waits for room, and has none yet. */
@@ -316,7 +306,7 @@ export class Account {
    * So heartbeats and calls with priority never wait for long.
    * @returns a function that cancels it */
   pace(work: () => void): () => void {
-    return this.#memory.pace(this, work);
+    return this.#memory.pacer.run(() => this.guard(work));
   }
 
   /** Does work for its client. An error in our code ends only the connection, not the server. */

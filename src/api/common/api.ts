@@ -53,7 +53,10 @@ export interface Api {
 }
 
 /** The status of the cluster, without addresses that would mislead this client. */
-export function statusFor(replica: ReplicaApi, { isOnThisHost }: ClientPath): ClusterStatus {
+export function statusFor(
+  replica: ReplicaApi,
+  { isOnThisHost }: Pick<ClientPath, 'isOnThisHost'>,
+): ClusterStatus {
   return isOnThisHost ? replica.status() : statusForRemote(replica.status());
 }
 

@@ -18,11 +18,11 @@ import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import type { ClientPath } from '../../proto/client/client-path.js';
-import { statusForRemote } from '../../proto/client/remote-view.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { action, toRead } from '../../state/commands/auth-commands.js';
 import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.js';
 import { type HostRules, validateHost } from '../auth/foreign-page.js';
+import { type Page as ApiPage, statusFor } from '../common/api.js';
 import type { Front } from '../common/front.js';
 import { Sampler } from './sampler.js';
 
@@ -78,10 +78,7 @@ export interface HttpFrontDeps extends HostRules {
   /** That of the replica in use; null: there is none. */
   readonly authorizer: () => Authorizer | null;
   /** The answer of the ports for clients to one of etcd's health checks; undefined: none. */
-  readonly healthPage: (
-    path: string,
-    query: URLSearchParams,
-  ) => { readonly status: number; readonly body: object | string } | undefined;
+  readonly healthPage: (path: string, query: URLSearchParams) => ApiPage | undefined;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
 }
@@ -255,9 +252,8 @@ export class HttpFront implements Front {
       case '/ready':
         return this.#ready();
       case '/status': {
-        const status = this.#served.status();
         const isOnThisHost = requester.remoteAddress === requester.localAddress;
-        return pageOf(200, isOnThisHost ? status : statusForRemote(status));
+        return pageOf(200, statusFor(this.#served, { isOnThisHost }));
       }
       case '/metrics':
         this.#nextMetrics ??= this.#metricsPage();

@@ -2,7 +2,6 @@
  * The methods that read and write keys.
  */
 
-import { assert } from '../../base/assert.js';
 import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
@@ -21,7 +20,7 @@ import {
 import { compareBytes } from '../../state/commands/byte-order.js';
 import type { Reply } from '../../state/commands/commands.js';
 import { isReadOnly, type RangeOp, sequentialKey } from '../../state/commands/key-commands.js';
-import type { Backend } from '../common/api.js';
+import { type Backend, replyOf } from '../common/api.js';
 import { whileOpen } from '../grpc/methods.js';
 import {
   badRequest,
@@ -50,8 +49,7 @@ export function keyMethods(backend: Backend, operations: Operations) {
       reads: ({ prefix, end }) => !prefix && end === null,
       handle: (request, call) => {
         const answer = orFail(call, ({ revision: currentRevision, result }: KeysRead) => {
-          assert(result.kind === 'range', 'a range has a result of its kind');
-          const { keys, more, count } = result;
+          const { keys, more, count } = replyOf(result, 'range');
           const revision = request.revision || currentRevision;
           call.reply({ keys: keys.map(keyValueOf), more, count, revision, currentRevision });
         });
@@ -130,8 +128,7 @@ function txnMethod({ replica }: Backend, operations: Operations): Methods['txn']
       const op = opOf(request);
       if (!isReadOnly(op)) return asWrite.handle(request, call);
       const answer = orFail(call, ({ result, revision }: KeysRead) => {
-        assert(result.kind === 'txn', 'a transaction has a result of its kind');
-        replyWith(call, () => ({ ...withoutFence(result, request), revision }));
+        replyWith(call, () => ({ ...withoutFence(replyOf(result, 'txn'), request), revision }));
       });
       replica.readKeys(op, consistencyOf(request), answer, whileOpen(call));
     },

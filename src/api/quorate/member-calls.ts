@@ -6,6 +6,7 @@
  */
 
 import { WireError } from '../../base/encoding/wire-error.js';
+import type { ApiMethod } from '../../proto/client/api.js';
 import type { MissingServer } from '../../proto/generated/quorate/v1/quorate.js';
 import {
   type Decoded,
@@ -17,13 +18,6 @@ import {
 } from '../../proto/protobuf.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
 
-/** The name and the messages of such a call. */
-interface MemberMethod<Request, Response> {
-  readonly name: string;
-  readonly requestType: MessageType<Request>;
-  readonly responseType: MessageType<Response>;
-}
-
 /** What the members have answered. */
 export interface MemberAnswers<Response> {
   /** That of this server is first. */
@@ -34,7 +28,7 @@ export interface MemberAnswers<Response> {
 /** Lets this server answer such a call. @returns a function that asks all members */
 export function memberCall<Request, Response>(
   replica: ReplicaApi,
-  { name, requestType, responseType }: MemberMethod<Request, Response>,
+  { name, requestType, responseType }: ApiMethod<Request, Response>,
   answer: (request: Decoded<Request>) => NoInfer<Writable<Response>>,
 ): (request: Writable<Request>) => Promise<MemberAnswers<Response>> {
   const serve = (bytes: Uint8Array): Uint8Array => {

@@ -24,7 +24,12 @@ import type { Command, Reply } from '../../state/commands/commands.js';
 import type { Principal } from '../auth/authorizer.js';
 import { principalOf } from '../auth/guarded-calls.js';
 import { type Backend, replyOf } from '../common/api.js';
-import { checkedEncoding, notAdmitted, withoutRejection } from '../common/server-session.js';
+import {
+  checkedEncoding,
+  notAdmitted,
+  type WriteAnswer,
+  withoutRejection,
+} from '../common/server-session.js';
 import type { ClientPath } from '../grpc/methods.js';
 import { type BatchMethod, causeOf } from './batched-call.js';
 import { badRequest, failure, type Methods, orFail, type Write } from './calls.js';
@@ -40,10 +45,7 @@ const opened = new WeakMap<Principal, number>();
 
 /** The methods by their names. */
 export function sessionMethods(backend: Backend) {
-  const execute = (
-    command: Command,
-    answer: (outcome: ReturnType<typeof withoutRejection>) => void,
-  ) =>
+  const execute = (command: Command, answer: WriteAnswer) =>
     backend.replica.execute(encodeCommand(command), (outcome) => answer(withoutRejection(outcome)));
   return {
     openSession: {

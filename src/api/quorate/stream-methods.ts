@@ -8,7 +8,7 @@ import { batchRecordsMax, recordKeyBytesMax, streamsListedMax } from '../../base
 import { Semaphore } from '../../base/semaphore.js';
 import type { ReadRange } from '../../proto/client/client-messages.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
+import { catchFailure } from '../../proto/grpc/grpc-status.js';
 import type { Decoded } from '../../proto/protobuf.js';
 import type { RecordsRead, StreamsListed } from '../../replica/api.js';
 import { type Need, named, toRead } from '../../state/commands/auth-commands.js';
@@ -237,7 +237,7 @@ class Pipeline implements MessageReceiver<AppendRequest> {
       open.send = send;
       this.#continue();
     };
-    try {
+    const execute = (): void => {
       const command = this.#commandOf(request);
       const denial = denialOf(call, needOf(command));
       if (denial !== null) throw failure(denial);
@@ -245,10 +245,8 @@ class Pipeline implements MessageReceiver<AppendRequest> {
         const send = orFail(call, (reply: Reply) => call.send(replyOf(reply, 'appended')));
         finish(!outcome.ok, () => send(outcome));
       });
-    } catch (error) {
-      if (!(error instanceof GrpcFailure)) throw error;
-      finish(true, () => call.fail(error.error));
-    }
+    };
+    catchFailure(execute, (error) => finish(true, () => call.fail(error)));
     this.#continue();
   }
 

@@ -8,9 +8,9 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import type { PlanReport, WhyReport } from '../../proto/client/client-messages.js';
 import { membersMeantBy } from '../../proto/client/member-reference.js';
 import type { OperatorResponse } from '../../proto/client/operator-methods.js';
-import type { PlanReport, WhyReport } from '../../proto/client/planner-reports.js';
 import type { CoreStatus } from '../../raft/core.js';
 import {
   type Configuration,

@@ -13,12 +13,6 @@ import type { CertificateExpiry } from './certificate-expiry.js';
 import type { DiskFitness, Problem } from './problems.js';
 
 export type { ReplacedCluster } from '../../raft/types.js';
-export type {
-  HistoryRow,
-  PlanReport,
-  QuorumReport,
-  WhyReport,
-} from './planner-reports.js';
 
 /** What a client must know about a server before it sends a request. */
 export interface ServerHello {
@@ -188,6 +182,34 @@ export interface SecurityStatus {
   /** @default it has no certificate */
   readonly certificates?: readonly CertificateExpiry[];
 }
+
+/** A set of voters and its state. */
+export interface QuorumReport extends v1.PlanResponse_Quorum {}
+
+/** What the planner would do now, and why. A field that is not set is null. */
+export interface PlanReport extends v1.PlanResponse {
+  readonly outcome: 'change' | 'rest';
+  readonly now: QuorumReport;
+  readonly during: { readonly old: QuorumReport; readonly next: QuorumReport } | null;
+  readonly after: QuorumReport | null;
+  readonly lags: readonly { readonly memberId: number; readonly entries: number }[];
+}
+
+/** The state of one server and what it waits for. A field that is not set is null. */
+export interface WhyReport extends Decoded<v1.WhyResponse> {
+  readonly state:
+    | 'voter'
+    | 'standby'
+    | 'learner'
+    | 'replica'
+    | 'leaving'
+    | 'joining'
+    | 'removed'
+    | 'unknown';
+}
+
+/** A committed configuration. Lists begin with the oldest. */
+export interface HistoryRow extends v1.HistoryResponse_Configuration {}
 
 /** One setting of the policy. */
 export interface PolicyRow extends v1.PolicyResponse_Setting {

@@ -3,7 +3,7 @@
  * leader carries out. It decides nothing.
  */
 
-import type { PlanReport, QuorumReport } from '../../../proto/client/planner-reports.js';
+import type { PlanReport, QuorumReport } from '../../../proto/client/client-messages.js';
 import type { MemberChange, MemberId } from '../../../raft/types.js';
 import { isUp, sharedNames, symptomsOf } from './member-health.js';
 import { nameOf, type Plan, type PlannerInput } from './plan.js';

@@ -4,7 +4,7 @@
  */
 
 import { formatDuration } from '../../../base/text/units.js';
-import type { WhyReport } from '../../../proto/client/planner-reports.js';
+import type { WhyReport } from '../../../proto/client/client-messages.js';
 import type { MemberId } from '../../../raft/types.js';
 import { obstacleText } from './leadership.js';
 import {
