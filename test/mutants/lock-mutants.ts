@@ -133,7 +133,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'first-because-one-has-gone',
     file: 'src/api/common/lock-turn.ts',
-    from: 'revision + 1, look);',
+    from: 'revision + 1, readQueue);',
     to: 'revision + 1, () => this.#end()?.(null));',
     killer: { file: 'unit/client/locks.test.ts', test: 'a waiter that gives up leaves its place' },
     why: 'a waiter gets a held lock, because the waiter before it gave up',

@@ -361,8 +361,8 @@ export const permissionMutants: readonly Mutant[] = [
   {
     name: 'auth-any-digest-is-a-user',
     file: 'src/api/auth/authorizer.ts',
-    from: 'if (outcome.value) this.#proved',
-    to: 'this.#proved',
+    from: 'if (outcome.value) this.#authenticated',
+    to: 'this.#authenticated',
     killer: { file: 'integration/access/logins.test.ts', test: 'only with its password' },
     why: 'a client of ZooKeeper is root with any password',
   },

@@ -43,7 +43,7 @@ export const permissionsUnknown: ErrorInfo = {
 };
 
 /** The errors that the audit log shows, also for reads. */
-const forbidding = new Set(['UNAUTHENTICATED', 'LOGIN_EXPIRED', 'PERMISSION_DENIED']);
+const auditedDenials = new Set(['UNAUTHENTICATED', 'LOGIN_EXPIRED', 'PERMISSION_DENIED']);
 
 /** The error of a login. */
 export const wrongPassword: ErrorInfo = {
@@ -164,7 +164,7 @@ export class Authorizer {
 
   /** Logs that a request is denied. @returns the denial */
   reject(principal: Principal, operation: string, denial: ErrorInfo): ErrorInfo {
-    if (forbidding.has(denial.code))
+    if (auditedDenials.has(denial.code))
       this.audit?.rejected(principal, operation, principal.need, denial.code);
     const { protocol, caller, host = '' } = principal;
     this.#log.debug({ protocol, operation, user: caller.name, host }, 'a request was rejected');
@@ -189,7 +189,7 @@ export class Principal {
   readonly #client: Credentials['client'];
   readonly #token: string | undefined;
   /** By the token or a password. */
-  #proved: Caller | null = null;
+  #authenticated: Caller | null = null;
   /** The key with which the token was last checked. */
   #tokenKey: Uint8Array | null = null;
 
@@ -210,7 +210,7 @@ export class Principal {
   get caller(): Caller {
     if (this.isRoot) return secretHolder;
     const name = this.#client.certifiedName;
-    return this.#proved ?? (name === undefined ? anonymous : { name, passwordIndex: 0 });
+    return this.#authenticated ?? (name === undefined ? anonymous : { name, passwordIndex: 0 });
   }
 
   /** Whether the client has proved a name, or needs none. */
@@ -227,7 +227,7 @@ export class Principal {
     const { hash, passwordIndex = 0 } = replica.auth?.state.users.get(name) ?? {};
     logins.options.verify({ name, password, host: this.host }, hash ?? '', (outcome) => {
       if (!outcome.ok) return answer(outcome.error);
-      if (outcome.value) this.#proved = { name, passwordIndex };
+      if (outcome.value) this.#authenticated = { name, passwordIndex };
       answer(outcome.value ? null : wrongPassword);
     });
   }
@@ -237,7 +237,7 @@ export class Principal {
   claim(name: string, isRight: boolean): boolean {
     const { logins, hasUsers } = this.#authorizer;
     const counts = hasUsers ? logins.options.count({ name, host: this.host }, isRight) : isRight;
-    if (counts) this.#proved = { name, passwordIndex: 0 };
+    if (counts) this.#authenticated = { name, passwordIndex: 0 };
     return counts;
   }
 
@@ -249,10 +249,10 @@ export class Principal {
     const key = auth?.state.tokenKey ?? null;
     if (auth === null || key === null) return this.#client.needsLogin ? noUsers : null;
     if (this.#token !== undefined) {
-      if (!isSameKey(this.#tokenKey, key)) this.#proved = null;
+      if (!isSameKey(this.#tokenKey, key)) this.#authenticated = null;
       this.#tokenKey = key;
-      this.#proved ??= this.#authorizer.logins.callerOf(this.#token, key);
-      if (this.#proved === null) return invalidToken;
+      this.#authenticated ??= this.#authorizer.logins.callerOf(this.#token, key);
+      if (this.#authenticated === null) return invalidToken;
     }
     const { caller } = this;
     this.need = need(caller);
@@ -277,7 +277,7 @@ export class Principal {
     if (this.isRoot) return true;
     if (!authorizer.local.hasCaughtUp || this.denial(need) !== null) return false;
     // Authentication is off here, but the client may know better.
-    const token = this.#proved === null ? this.#token : undefined;
+    const token = this.#authenticated === null ? this.#token : undefined;
     return token === undefined || !authorizer.logins.isAhead(token);
   }
 }

@@ -164,13 +164,13 @@ function countedWithoutLogin({ protocol }: Guard, operation: string, method: Una
 
 /** Only those who have logged in may send large messages, whatever the rule of the method is. */
 function loginCheckOf({ authorizer, protocol, errorOf }: Guard, name: string): LoginCheck {
-  const passFor = (sender: Sender, receiver?: MessageReceiver<never>): Principal =>
+  const principalFor = (sender: Sender, receiver?: MessageReceiver<never>): Principal =>
     (receiver?.principal as Principal | undefined) ?? new Principal(authorizer, protocol, sender);
   return {
-    isValid: (sender, receiver) => passFor(sender, receiver).isLoggedIn,
+    isValid: (sender, receiver) => principalFor(sender, receiver).isLoggedIn,
     check: (sender, receiver, answer) => {
       authorizer.local.catchUp((error) => {
-        const principal = passFor(sender, receiver);
+        const principal = principalFor(sender, receiver);
         const denial = error ?? principal.denial(() => []);
         answer(denial && errorOf(authorizer.reject(principal, name, denial)));
       });
@@ -243,7 +243,7 @@ class GuardedCall implements Call<never> {
   /** Users and roles at the last check. */
   #checked: AuthState | undefined;
   /** Tells the method that the call has ended early. */
-  #left: () => void = nothing;
+  #cancelHandler: () => void = nothing;
   #stopChecks: () => void = nothing;
   /** When a call that counts at its end began, monotonic milliseconds; null: it has been counted,
    * or its requests count as they begin. */
@@ -347,7 +347,7 @@ class GuardedCall implements Call<never> {
   open(open: (call: Call<never>) => MessageReceiver<never>): MessageReceiver<never> {
     this.#checkAtChanges();
     const receiver = open(this);
-    this.#left = () => receiver.cancelled();
+    this.#cancelHandler = () => receiver.cancelled();
     const serve = (request: never): void => {
       receiver.message(request);
       this.#count(false, request);
@@ -470,11 +470,11 @@ class GuardedCall implements Call<never> {
   }
 
   #cancelled(): void {
-    const left = this.#left;
-    this.#left = nothing;
+    const handler = this.#cancelHandler;
+    this.#cancelHandler = nothing;
     this.#stopChecks();
     this.#countEnd(true);
-    left();
+    handler();
   }
 
   get client(): ClientPath {
@@ -511,7 +511,7 @@ class GuardedCall implements Call<never> {
   }
 
   onCancelled(then: () => void): void {
-    this.#left = then;
+    this.#cancelHandler = then;
   }
 
   setPaused(isPaused: boolean): void {

@@ -64,7 +64,7 @@ export interface LoginsDeps {
   readonly clock: Clock;
 }
 
-interface Known {
+interface KnownToken {
   readonly caller: Caller;
   readonly key: Uint8Array;
   /** Monotonic milliseconds. */
@@ -78,7 +78,7 @@ export class Logins {
   readonly #local: LocalState;
   readonly #clock: Clock;
   /** By token, the least recently used first. */
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, KnownToken>();
 
   constructor({ replica, local, clock }: LoginsDeps, options: LoginOptions) {
     this.#local = local;

@@ -97,7 +97,7 @@ export class UserLimits {
       if (each.size === 0 && each !== own) all.delete(each);
       open += each.size;
     }
-    if (!this.#watches.has(sender.caller.name)) this.#tidy();
+    if (!this.#watches.has(sender.caller.name)) this.#forgetUsersWithoutLimits();
     this.#watches.set(sender.caller.name, all);
     if (open < most) return null;
     const message = `this user has ${most} open watches here, which is the limit: end one`;
@@ -105,7 +105,7 @@ export class UserLimits {
   }
 
   /** Forgets the users who have no limits any more. */
-  #tidy(): void {
+  #forgetUsersWithoutLimits(): void {
     for (const name of this.#watches.keys()) {
       if (this.#replica.auth?.state.limits.get(name) === undefined) this.#watches.delete(name);
     }

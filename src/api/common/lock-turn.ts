@@ -54,7 +54,7 @@ export interface QueueEntry extends Claim {
   readonly modRevision: number | null;
 }
 
-const lost: ErrorInfo = {
+const entryLost: ErrorInfo = {
   code: 'LEASE_NOT_FOUND',
   message: 'the place in the queue of the lock is lost: its lease has ended, or it was deleted',
 };
@@ -104,7 +104,7 @@ export class LockTurn {
     const before = { ...older, descending: true, limit: holders, keysOnly: true };
     const success = [{ ...wholeRange({ key, end: null }), keysOnly: true }, before];
     const isWaiting = (): boolean => this.#done !== null;
-    const look = (): void =>
+    const readQueue = (): void =>
       this.#backend.replica.readKeys({ ...noKeys, success }, 'linearizable', decide, isWaiting);
     const decide = (outcome: Outcome<KeysRead>): void => {
       if (!isWaiting()) return;
@@ -113,27 +113,27 @@ export class LockTurn {
       const { results } = replyOf(result, 'txn');
       const [own, found] = results.map((one) => replyOf(one, 'range'));
       // The lease may have expired during the wait.
-      if (own?.keys[0]?.createRevision !== createRevision) return this.fail(lost);
+      if (own?.keys[0]?.createRevision !== createRevision) return this.fail(entryLost);
       const farthest = found?.keys[holders - 1];
       if (farthest === undefined && found?.more) return this.fail(tooLong);
       if (farthest === undefined) return this.#end()?.(null);
       // Of the others, only the places right before are watched, so that a deletion does not wake
       // the whole queue.
       const from = shortened(this.#queue, farthest.key);
-      const alike = from.length < farthest.key.length ? prefixEnd(from) : null;
-      const ahead = { key: from, end: holders === 1 ? alike : key };
+      const sameStartEnd = from.length < farthest.key.length ? prefixEnd(from) : null;
+      const ahead = { key: from, end: holders === 1 ? sameStartEnd : key };
       this.#wasBlocked = true;
-      this.#onDeletion([ahead, { key, end: null }], revision + 1, look);
+      this.#onDeletion([ahead, { key, end: null }], revision + 1, readQueue);
       blocked();
     };
-    look();
+    readQueue();
   }
 
   /** Ends the wait with an error, and gives up the place. No effect if the wait has ended. */
   fail(error: ErrorInfo): void {
     const done = this.#end();
     if (done === null) return;
-    if (this.#entry.modRevision === null || error === lost) return done(error);
+    if (this.#entry.modRevision === null || error === entryLost) return done(error);
     const deletion = this.#deletion(this.#entry.modRevision);
     if (deletion === null) return done(mayBeQueued);
     this.#backend.session.execute(deletion, (outcome) => {
@@ -165,11 +165,11 @@ export class LockTurn {
 
   /** Calls `then` once, when one of the keys is deleted from a revision on, or may have been. */
   #onDeletion(keys: readonly KeyRange[], revision: number, then: () => void): void {
-    const seen = (): void => {
+    const wake = (): void => {
       watches.stop();
       then();
     };
-    const listener = { mayReport: () => true, reported: seen, ended: seen };
+    const listener = { mayReport: () => true, reported: wake, ended: wake };
     const watches = this.#backend.replica.watches(listener);
     this.#watches = watches;
     const request = { revision, only: 'delete', previous: false } as const;

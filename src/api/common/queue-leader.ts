@@ -69,18 +69,18 @@ export function observeLeader<R>(
       const matters = rows.some(
         ({ pair }) => !first || compareBytes(shortened(queue, pair.key), first) === 0,
       );
-      if (matters) look(revision);
+      if (matters) readAt(revision);
     },
-    ended: () => look(0),
+    ended: () => readAt(0),
   });
-  const look = (revision: number): void => {
+  const readAt = (revision: number): void => {
     watches.stop();
     postponed = null;
     const answer: Answer = (outcome) => {
       if (!outcome.ok && outcome.error === readNotWanted) postponed = revision;
       if (call.isClosed || postponed !== null) return;
       const isGone = !outcome.ok && /^(?:COMPACTED|FUTURE_REVISION)$/.test(outcome.error.code);
-      if (isGone && revision > 0) return look(0);
+      if (isGone && revision > 0) return readAt(0);
       report(outcome);
       if (!outcome.ok || call.isClosed) return;
       first = outcome.value.first && shortened(queue, outcome.value.first.key);
@@ -90,7 +90,7 @@ export function observeLeader<R>(
     };
     readLeader(replica, { ...queue, revision }, answer, mayReport);
   };
-  call.onDrained(() => (postponed === null ? watches.drained() : look(postponed)));
-  look(queue.revision ?? 0);
+  call.onDrained(() => (postponed === null ? watches.drained() : readAt(postponed)));
+  readAt(queue.revision ?? 0);
   return () => watches.stop();
 }

@@ -20,14 +20,14 @@ import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.j
 import type { ReplicaApi } from '../../replica/api.js';
 
 /** How often the status is checked, milliseconds. */
-const lookMillis = 1000;
+const statusCheckMillis = 1000;
 
 /** The most clients that are asked to move at each of these checks. Each costs this server a
  * status, and another server a handshake. */
 const askedMax = 500;
 
 /** A client is sent away for a full disk at most once in this time, milliseconds. */
-const againMillis = 60_000;
+const redirectPauseMillis = 60_000;
 
 /** A server that led keeps its clients this long, milliseconds: it may learn the new leader. */
 const exLeaderMillisMax = 250;
@@ -68,7 +68,7 @@ export interface RedirectsDeps {
 
 export class Redirects {
   readonly #deps: RedirectsDeps;
-  #lookedAt = Number.NEGATIVE_INFINITY;
+  #statusCheckedAt = Number.NEGATIVE_INFINITY;
   /** When each client was sent away for a full disk, the oldest first. */
   readonly #sentAt = new Map<string, number>();
   #leaderlessSinceMillis: number | null = null;
@@ -76,7 +76,7 @@ export class Redirects {
   /** `choiceBasisOf` the last status; null: there was none yet. */
   #basis: string | null = null;
   /** The clients that were sent away since there is no leader. */
-  #sentOn = new WeakSet<RedirectedClient>();
+  #redirected = new WeakSet<RedirectedClient>();
   /** The clients that were asked to move since there is a reason. */
   #asked = new WeakSet<RedirectedClient>();
 
@@ -88,8 +88,8 @@ export class Redirects {
   check(clients: ReadonlyMap<RedirectedClient, number>): void {
     const now = this.#deps.clock.monotonicMillis();
     this.#checkLeader(clients, now);
-    if (now - this.#lookedAt < lookMillis) return;
-    this.#lookedAt = now;
+    if (now - this.#statusCheckedAt < statusCheckMillis) return;
+    this.#statusCheckedAt = now;
     const status = this.#deps.replica.status();
     const basis = choiceBasisOf(status);
     if (basis !== this.#basis) for (const client of clients.keys()) client.statusChanged();
@@ -113,7 +113,7 @@ export class Redirects {
     if (leaderless === null) {
       this.#leaderlessSinceMillis = null;
       this.#isOutageLogged = false;
-      this.#sentOn = new WeakSet();
+      this.#redirected = new WeakSet();
       return;
     }
     this.#leaderlessSinceMillis ??= now;
@@ -127,9 +127,9 @@ export class Redirects {
     if (addresses.length === 0) return;
     const error = replica.noLeader();
     let sent = 0;
-    for (const [client, cameAtMillis] of clients) {
-      if (this.#sentOn.has(client) || now - cameAtMillis < newClientMillisMax) continue;
-      this.#sentOn.add(client);
+    for (const [client, connectedAtMillis] of clients) {
+      if (this.#redirected.has(client) || now - connectedAtMillis < newClientMillisMax) continue;
+      this.#redirected.add(client);
       client.goAway(error, addresses, false);
       sent += 1;
     }
@@ -143,7 +143,7 @@ export class Redirects {
   #checkDisk(clients: Iterable<RedirectedClient>, status: ClusterStatus, now: number): void {
     const { log } = this.#deps;
     for (const [clientId, at] of this.#sentAt) {
-      if (now - at < againMillis) break;
+      if (now - at < redirectPauseMillis) break;
       this.#sentAt.delete(clientId);
     }
     const addresses = serversWithSpace(status);

@@ -41,7 +41,7 @@ const putBytesMax = 2048;
 const callBytes = 1024;
 
 /** Errors of the replica that soon pass. */
-const passing: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const transientCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LEADER_CHANGED',
   'DISCONNECTED',
   'TIMEOUT',
@@ -224,13 +224,13 @@ export class ServerSession {
 
   #pump(): void {
     if (this.#isStopped || this.#isRegistering || this.#sender.isPaused) return;
-    this.#dropLate();
+    this.#failExpired();
     if (this.#sender.session !== 0) this.#sender.pump();
     else if (this.#waiting.length > 0) this.#register();
   }
 
   /** Fails the writes whose time has run out before they were sent. */
-  #dropLate(): void {
+  #failExpired(): void {
     const waiting = this.#waiting;
     const nowMillis = this.#clock.monotonicMillis();
     while ((waiting.at(0)?.deadline ?? nowMillis) < nowMillis) {
@@ -245,7 +245,9 @@ export class ServerSession {
     this.executeRepeatable(command, (outcome) => {
       this.#isRegistering = false;
       if (!outcome.ok) {
-        const error = passing.has(outcome.error.code) ? noLeader(outcome.error) : outcome.error;
+        const error = transientCodes.has(outcome.error.code)
+          ? noLeader(outcome.error)
+          : outcome.error;
         for (const write of this.#waiting.drain()) this.#fail(write, error);
       } else if (outcome.value.kind === 'session') {
         this.#sender.session = outcome.value.session;
@@ -298,7 +300,7 @@ export class ServerSession {
   }
 
   #mayRepeat({ code }: ErrorInfo, deadline: number): boolean {
-    return passing.has(code) && this.#clock.monotonicMillis() < deadline;
+    return transientCodes.has(code) && this.#clock.monotonicMillis() < deadline;
   }
 
   #fail(write: Write, error: ErrorInfo): void {

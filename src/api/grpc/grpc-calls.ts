@@ -265,7 +265,7 @@ class GrpcCall implements Call<never>, StreamListener {
     this.queuedBytes -= bytes;
     this.account.release(bytes);
     if (this.isClosed) return;
-    if (wasFull) this.#regulate();
+    if (wasFull) this.#updatePause();
     this.#drained();
   }
 
@@ -327,10 +327,10 @@ class GrpcCall implements Call<never>, StreamListener {
 
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused;
-    this.#regulate();
+    this.#updatePause();
   }
 
-  #regulate(): void {
+  #updatePause(): void {
     this.#reader?.setPaused(this.#isPaused || this.queuedBytes > unreadBytesMax);
   }
 
@@ -350,7 +350,7 @@ class GrpcCall implements Call<never>, StreamListener {
     this.movedBytes += bytes.length;
     this.account.reserve(bytes.length);
     this.#stream.send(bytes);
-    if (this.queuedBytes > unreadBytesMax) this.#regulate();
+    if (this.queuedBytes > unreadBytesMax) this.#updatePause();
   }
 
   end(): void {

@@ -65,7 +65,7 @@ export class MessageReader {
   #isDelivering = false;
   #hasLogin = false;
   /** The receiver has got a message. */
-  #hasPassed = false;
+  #hasDelivered = false;
   /** The memory of the large message that was admitted, and of all else. */
   readonly #admitted: Reservation;
   readonly #kept: Reservation;
@@ -109,7 +109,7 @@ export class MessageReader {
   /** Call it before `close` if the method may still work on a request.
    * @param callBytes what else the method may keep */
   abandon(callBytes: number): void {
-    const [transit, kept] = this.#hasPassed ? [this.#admitted.bytes, this.#kept.bytes] : [0, 0];
+    const [transit, kept] = this.#hasDelivered ? [this.#admitted.bytes, this.#kept.bytes] : [0, 0];
     this.#deps.account.reserveAbandoned({ transit, kept: kept + callBytes });
   }
 
@@ -142,14 +142,14 @@ export class MessageReader {
     const { account, call, receiver } = this.#deps;
     this.#isDelivering = true;
     try {
-      this.#lookForLogin();
+      this.#detectLogin();
       while (this.#length >= prefixBytes && this.#mayRead && this.#readMessage());
       if (this.#isComplete && this.#mayRead) {
         this.#isComplete = false;
         if (this.#length > 0) throw failure(statusCode.internal, 'the last message is cut off');
         receiver.ended();
       }
-      if (!call.isClosed) this.#account();
+      if (!call.isClosed) this.#applyBackpressure();
     } catch (error) {
       if (!(error instanceof GrpcFailure)) throw error;
       this.#fail(error.error);
@@ -164,7 +164,7 @@ export class MessageReader {
     });
   }
 
-  #lookForLogin(): void {
+  #detectLogin(): void {
     const { stream, account, method, call, receiver } = this.#deps;
     if (this.#hasLogin) return account.authenticate();
     if (!account.isAuthenticated && method.login?.isValid(call, receiver) !== true) return;
@@ -175,7 +175,7 @@ export class MessageReader {
   }
 
   /** Stops a client whose bytes would only pile up, and counts them. */
-  #account(): void {
+  #applyBackpressure(): void {
     const waiting = Math.max(0, this.#length - this.#admitted.bytes);
     const isPaused = !this.#mayRead && !this.#isComplete && waiting > smallMessageBytes;
     if (isPaused !== this.#isStreamPaused) this.#deps.stream.setPaused(isPaused);
@@ -195,10 +195,10 @@ export class MessageReader {
       throw failure(statusCode.resourceExhausted, message);
     }
     const end = prefixBytes + length;
-    const isPacked = start[0] === 1;
+    const isCompressed = start[0] === 1;
     const isWhole = this.#length >= end;
-    const plainBytes = isPacked && isWhole ? unpackedLength(this.#joined(), end) : length;
-    if (plainBytes > bytesMax) throw badlyPacked();
+    const plainBytes = isCompressed && isWhole ? uncompressedLength(this.#joined(), end) : length;
+    if (plainBytes > bytesMax) throw badlyCompressed();
     const needed = Math.max(length, plainBytes);
     if ((needed > smallMessageBytes && !this.#admit(needed)) || !isWhole) return false;
     if ('handle' in method) {
@@ -214,19 +214,19 @@ export class MessageReader {
     if (!hasPriority && !this.#takeTurn()) return false;
     const all = this.#joined();
     const bytes = all.subarray(prefixBytes, end);
-    const plain = isPacked ? gunzip(bytes, Math.max(plainBytes, smallMessageBytes)) : bytes;
-    if (plain === null || plain.length > bytesMax) throw badlyPacked();
+    const plain = isCompressed ? gunzip(bytes, Math.max(plainBytes, smallMessageBytes)) : bytes;
+    if (plain === null || plain.length > bytesMax) throw badlyCompressed();
     this.#length -= end;
     this.#parts = this.#length === 0 ? [] : [trimBuffer(all.subarray(end))];
-    this.#pass(trimBuffer(plain));
+    this.#decodeAndDeliver(trimBuffer(plain));
     return true;
   }
 
-  #pass(bytes: Uint8Array): void {
+  #decodeAndDeliver(bytes: Uint8Array): void {
     const { method, receiver } = this.#deps;
     if (!this.#hasLogin) {
       this.#decodedBytes = bytes.length * decodedFactor;
-      this.#account();
+      this.#applyBackpressure();
     }
     // The only request of a call stays in memory until it is answered. A stream pauses itself.
     this.#admitted.resize('handle' in method ? Math.min(bytes.length, this.#admitted.bytes) : 0);
@@ -244,9 +244,9 @@ export class MessageReader {
       // With its full estimate, the largest transaction would never fit into a small budget.
       const estimate = Math.min(decodedBytes(value), commandBytesMax) - smallMessageBytes;
       this.#decodedBytes = Math.max(this.#decodedBytes, estimate);
-      this.#account();
+      this.#applyBackpressure();
     }
-    this.#hasPassed = true;
+    this.#hasDelivered = true;
     receiver.message(value, bytes.length);
   }
 
@@ -305,12 +305,12 @@ function failure(code: number, message: string): GrpcFailure {
   return new GrpcFailure({ code, message });
 }
 
-function badlyPacked(): GrpcFailure {
+function badlyCompressed(): GrpcFailure {
   const message = 'grpc: a compressed message is malformed or too large';
   return failure(statusCode.resourceExhausted, message);
 }
 
 /** What the last four bytes of gzip announce (RFC 1952). No more than that is unpacked. */
-function unpackedLength(bytes: Uint8Array, end: number): number {
+function uncompressedLength(bytes: Uint8Array, end: number): number {
   return new DataView(bytes.buffer, bytes.byteOffset).getUint32(end - 4, true);
 }

@@ -39,9 +39,9 @@ export class ReplyRoom {
   admits(bytes: number): boolean {
     const account = this.#account;
     // Small replies, such as those of writes, are limited by the number of calls.
-    const isPaid = bytes <= this.#reserved.bytes + smallMessageBytes;
+    const isCovered = bytes <= this.#reserved.bytes + smallMessageBytes;
     this.close();
-    if (isPaid || account.hasRoom(bytes)) return true;
+    if (isCovered || account.hasRoom(bytes)) return true;
     if (this.repeat === null) {
       if (account.hasUrgentRoom(bytes)) return true;
       this.#fail(replyDropped);

@@ -158,7 +158,8 @@ export class Http2Session {
     session.close = () => void setImmediate(() => this.#close());
     session.destroy = (error?: NodeJS.ErrnoException) => {
       const code = error?.code;
-      if (code === 'ERR_HTTP2_ERROR' || code === 'ERR_HTTP2_TOO_MANY_INVALID_FRAMES') this.#cut();
+      if (code === 'ERR_HTTP2_ERROR' || code === 'ERR_HTTP2_TOO_MANY_INVALID_FRAMES')
+        this.#destroyAsFlood();
       else if (error) this.destroy();
       else destroySession();
     };
@@ -174,7 +175,7 @@ export class Http2Session {
     const nowMillis = this.#deps.clock.monotonicMillis();
     this.#timer = this.#deps.clock.after(checkMillis, this.#check);
     const { bytesRead } = this.#socket;
-    if (bytesRead > this.#allowedBytes) this.#cut();
+    if (bytesRead > this.#allowedBytes) this.#destroyAsFlood();
     this.#allowedBytes = Math.max(this.#allowedBytes, bytesRead + overheadBytes.perCheck);
     if (bytesRead > this.#readBytes) {
       [this.#readBytes, this.#readAt, this.#probesLeft] = [bytesRead, nowMillis, 2];
@@ -301,7 +302,8 @@ export class Http2Session {
       if (stream.readableEnded && stream.headersSent) return;
       // The rest of its window may be under way.
       if (stream.readableDidRead || stream.headersSent) this.allow(this.windowBytes);
-      if (!stream.headersSent && clock.monotonicMillis() - openedAt < briefMillis) this.#reset();
+      if (!stream.headersSent && clock.monotonicMillis() - openedAt < briefMillis)
+        this.#countReset();
     });
     if (isGrpc(headers as Headers)) {
       new NodeStream(this, stream, headers as Headers, rawHeaders).listen(call);
@@ -321,15 +323,15 @@ export class Http2Session {
   readonly #count = ({ length }: Uint8Array): void => {
     this.allow(length);
     if (length >= tinyBytes) this.#tinyPieces = Math.max(0, this.#tinyPieces - 1);
-    else if (++this.#tinyPieces === tinyPiecesMax) this.#cut();
+    else if (++this.#tinyPieces === tinyPiecesMax) this.#destroyAsFlood();
   };
 
-  #reset(): void {
-    if (!this.#session.destroyed && this.#resets.take('', resetRate) > 0) this.#cut();
+  #countReset(): void {
+    if (!this.#session.destroyed && this.#resets.take('', resetRate) > 0) this.#destroyAsFlood();
   }
 
   /** Ends it as a flood. Its client may not read a reason, and would go on sending. */
-  #cut(): void {
+  #destroyAsFlood(): void {
     this.#socket.emit('flood');
     this.destroy();
   }

@@ -90,7 +90,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   readonly #begun: Begun | null;
   #credit: number;
   #isWatch = false;
-  #left: () => void = nothing;
+  #cancelHandler: () => void = nothing;
   #resume: (error: ErrorInfo | null) => void = nothing;
 
   constructor(owner: BatchedCallOwner, { id, kind, credit, bytes, method }: BatchedCallInit) {
@@ -142,7 +142,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
 
   /** The client, or its stream, has ended the call. */
   cancel(): void {
-    if (this.#finish('DISCONNECTED')) this.#left();
+    if (this.#finish('DISCONNECTED')) this.#cancelHandler();
   }
 
   onDrained(then: () => void): void {
@@ -150,7 +150,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
   }
 
   onCancelled(then: () => void): void {
-    this.#left = then;
+    this.#cancelHandler = then;
   }
 
   wrote(): void {

@@ -29,7 +29,7 @@ export const queuedBytesMax = 256 * 1024;
 /** A server without a leader ends its long calls after this time, milliseconds: several
  * elections. */
 const leaderlessMillisMax = 3000;
-const lookMillis = 1000;
+const leaderCheckMillis = 1000;
 
 /** More than any name of a stream, a group or a record has. */
 const textBytesMax = 1024;
@@ -221,16 +221,16 @@ export function whileServing<R>(
   error?: ErrorInfo,
 ): void {
   if (call.client.isRedirected) return call.onCancelled(stop);
-  const look = (): void => {
+  const checkLeader = (): void => {
     if (call.isClosed) return;
     if ((replica.leaderless()?.millis ?? 0) < leaderlessMillisMax) {
-      timer = clock.after(lookMillis, look);
+      timer = clock.after(leaderCheckMillis, checkLeader);
       return;
     }
     call.fail(grpcError(error ?? replica.noLeader()));
     stop();
   };
-  let timer = clock.after(lookMillis, look);
+  let timer = clock.after(leaderCheckMillis, checkLeader);
   call.onCancelled(() => {
     timer.cancel();
     stop();

@@ -43,7 +43,7 @@ const tooManyStreams: ErrorInfo = {
 /** What a follow works with. */
 interface FollowDeps<Response> {
   readonly replica: ReplicaApi;
-  readonly turns: Semaphore;
+  readonly readPermits: Semaphore;
   readonly call: Call<Response>;
 }
 
@@ -54,8 +54,8 @@ abstract class Follow<Read, Response> {
   /** There may be more records than the last read has found. */
   #hasMore = true;
 
-  constructor({ turns, call }: FollowDeps<Response>) {
-    this.#permit = turns.permit(this.pump);
+  constructor({ readPermits, call }: FollowDeps<Response>) {
+    this.#permit = readPermits.permit(this.pump);
     this.call = call;
     call.onDrained(this.pump);
   }
@@ -234,7 +234,7 @@ export class StreamFollow extends Follow<RecordsRead, v1.ReadResponse> {
     this.#replica.readRecords(this.#request.stream, range, 'linearizable', (outcome) => {
       const [last] = outcome.ok ? outcome.value.records : [];
       const isSame = last?.index === index && last.term === term && last.timeMillis === timeMillis;
-      if (isSame) this.#go();
+      if (isSame) this.#beginReading();
       else this.#findSplit(sharedIndex);
     });
   }
@@ -246,13 +246,13 @@ export class StreamFollow extends Follow<RecordsRead, v1.ReadResponse> {
       if (outcome.ok) {
         const { firstSeq, nextSeq } = outcome.value;
         // If no older record is kept, it is unknown which ones there were.
-        if (firstSeq < nextSeq && this.#nextSeq <= nextSeq) return this.#go();
+        if (firstSeq < nextSeq && this.#nextSeq <= nextSeq) return this.#beginReading();
       }
       this.fail(outcome.ok ? this.#lost(outcome.value.nextSeq) : outcome.error);
     });
   }
 
-  #go(): void {
+  #beginReading(): void {
     this.isReading = false;
     this.pump();
   }

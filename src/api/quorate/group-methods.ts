@@ -49,7 +49,7 @@ export function groupMethods(backend: Backend) {
     receive: {
       rule: (request) => [...toConsume(request), toUseLease(leaseIdOf64(request.lease))],
       waits: true,
-      handle: (request, call) => new Reception(backend, request, call, collecting).begin(),
+      handle: (request, call) => new ReceiveCall(backend, request, call, collecting).begin(),
     },
 
     acknowledge: writing({
@@ -124,7 +124,7 @@ function firstRunLength(seqs: readonly number[]): number {
 
 /** One call of `Receive`. Invariant: a delivered record is in the answer, or is given back
  * before it. Otherwise the client's next call could skip that record. */
-class Reception {
+class ReceiveCall {
   readonly #backend: Backend;
   readonly #request: v1.ReceiveRequest;
   readonly #call: Call<v1.ReceiveResponse>;

@@ -25,8 +25,8 @@ const candidatesMax = 50;
 const streamsAtOnce = 200;
 
 /** After a search, its result is used this many times as long as it took, up to a limit. */
-const restFactor = 50;
-const restMillisMax = 60_000;
+const cacheFactor = 50;
+const cacheMillisMax = 60_000;
 
 /** A caller waits this long for a search, milliseconds. */
 const waitMillisMax = 1500;
@@ -39,7 +39,7 @@ interface Size {
 const nothing: Size = { count: 0, bytes: 0 };
 
 /** Keys or znodes. Each call looks at the newest state, because a snapshot may replace it. */
-interface Stored {
+interface NameSpace {
   /** The name at this share of all bytes, from 0 to below 1. */
   nameAt(share: number): ByteText | undefined;
   measure(prefix: ByteText): Size;
@@ -52,7 +52,7 @@ export class LargestPrefixes {
   #found: readonly LargePrefix[] | null = null;
   #search: Promise<void> | null = null;
   /** Monotonic milliseconds. */
-  #restsUntil = 0;
+  #cachedUntil = 0;
 
   constructor(replica: ReplicaApi, clock: Clock) {
     this.#replica = replica;
@@ -61,7 +61,7 @@ export class LargestPrefixes {
 
   /** The newest result; null: the first search has not ended yet. */
   async get(): Promise<readonly LargePrefix[] | null> {
-    if (this.#clock.monotonicMillis() < this.#restsUntil) return this.#found;
+    if (this.#clock.monotonicMillis() < this.#cachedUntil) return this.#found;
     this.#search ??= this.#find().finally(() => {
       this.#search = null;
     });
@@ -80,8 +80,8 @@ export class LargestPrefixes {
       ...rowsOf('znodes', await probed(znodesOf(replica), slices)),
       ...rowsOf('streams', await streamSizes(replica, slices)),
     ];
-    const restMillis = Math.min(slices.elapsedMillis * restFactor, restMillisMax);
-    this.#restsUntil = this.#clock.monotonicMillis() + restMillis;
+    const cacheMillis = Math.min(slices.elapsedMillis * cacheFactor, cacheMillisMax);
+    this.#cachedUntil = this.#clock.monotonicMillis() + cacheMillis;
   }
 }
 
@@ -91,7 +91,7 @@ function rowsOf(space: string, sizes: ReadonlyMap<ByteText, Size>): readonly Lar
     .map(([prefix, { count, bytes }]) => ({ space, prefix: textBytes(prefix), count, bytes }));
 }
 
-async function probed(stored: Stored, slices: Slices): Promise<ReadonlyMap<ByteText, Size>> {
+async function probed(stored: NameSpace, slices: Slices): Promise<ReadonlyMap<ByteText, Size>> {
   const hits = new Map<ByteText, number>();
   for (let probe = 0; probe < probes; probe++) {
     if (slices.did(Number.POSITIVE_INFINITY)) await slices.pause();
@@ -109,7 +109,7 @@ async function probed(stored: Stored, slices: Slices): Promise<ReadonlyMap<ByteT
   return sizes;
 }
 
-function keysOf(replica: ReplicaApi): Stored {
+function keysOf(replica: ReplicaApi): NameSpace {
   // Unlike `state`, `znodes` shows that the store is closed.
   const keys = () => (replica.znodes === null ? undefined : replica.state?.keyChanges);
   return {
@@ -122,7 +122,7 @@ function keysOf(replica: ReplicaApi): Stored {
   };
 }
 
-function znodesOf(replica: ReplicaApi): Stored {
+function znodesOf(replica: ReplicaApi): NameSpace {
   return {
     nameAt: (share) => {
       // Until a client of ZooKeeper has come, there are only the nodes of an empty tree.

@@ -334,25 +334,25 @@ function awaitRelease(backend: Backend, claim: Claim, call: Call<v1.Empty>): voi
     const error = watches.watch(0, { ...own, ...from });
     if (error !== null) call.fail(grpcError(error));
   };
-  const seen = orFail(call, ({ result, revision }: { result: KeyResult; revision: number }) => {
+  const onRead = orFail(call, ({ result, revision }: { result: KeyResult; revision: number }) => {
     if (call.isClosed) return;
     if (replyOf(result, 'range').keys[0]?.createRevision === token) watchAfter(revision);
     else call.reply({});
   });
-  const look = (): void => {
+  const readKey = (): void => {
     watches.stop();
     // A server that is behind does not have the key yet.
     const consistency = replica.revision < token ? 'linearizable' : 'stale';
-    replica.readKeys({ ...wholeRange(own), keysOnly: true }, consistency, seen);
+    replica.readKeys({ ...wholeRange(own), keysOnly: true }, consistency, onRead);
   };
-  const watches = replica.watches({ mayReport: () => true, reported: look, ended: look });
-  const firstRead = backend.clock.after(firstReadMillis, () => call.isClosed || look());
+  const watches = replica.watches({ mayReport: () => true, reported: readKey, ended: readKey });
+  const firstRead = backend.clock.after(firstReadMillis, () => call.isClosed || readKey());
   whileServing(backend, call, () => {
     firstRead.cancel();
     watches.stop();
   });
   if (Math.abs(replica.revision - token) <= recentRevisionsMax) watchAfter(token);
-  else look();
+  else readKey();
 }
 
 /** All keys of a name, whatever its number of holders is. @throws GrpcFailure */

@@ -239,7 +239,7 @@ export class Multiplexer
     const isIdle = this.open.requests === 0 && ageMillis > operatorMillisMax;
     // Beyond the limit of clients, only operators may stay. A wrong login keeps its own error.
     if (!isIdle && (!this.usesData || this.#login?.error)) return;
-    this.goAway(this.#fullness(), this.#deps.replica.otherAddresses(), true);
+    this.goAway(this.#serverFullError(), this.#deps.replica.otherAddresses(), true);
   }
 
   /** For BatchedCall. @returns the length of the response; null: there is no memory for it yet */
@@ -429,7 +429,7 @@ export class Multiplexer
   /** Why a call cannot begin now; null: it can. */
   #overload(item: WaitingCall, kind: CallKind, nowMillis: number): ErrorInfo | null {
     const { method: name, session, sequence } = item;
-    if (this.#clientsMax !== null && !forOperators.has(name)) return this.#fullness();
+    if (this.#clientsMax !== null && !forOperators.has(name)) return this.#serverFullError();
     // Answered even when overloaded, so that people can find out why.
     if (name === 'Status' || name === 'Members') {
       return ++this.#statuses > statusesPerTurnMax ? overloaded : null;
@@ -514,7 +514,7 @@ export class Multiplexer
     else this.#deps.authorizer.local.catchUp(this.#wait(execute));
   }
 
-  #fullness(): ErrorInfo {
+  #serverFullError(): ErrorInfo {
     const message =
       `this server is full: it has ${this.#clientsMax} clients, which is its limit; use ` +
       `another server, or end some clients`;

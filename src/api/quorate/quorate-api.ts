@@ -118,13 +118,13 @@ function healthMethods({ replica, local, clock }: Backend): Handlers<HealthDefin
     watch: {
       rule: 'anyone',
       handle: ({ service }, call) => {
-        const look = (before: health | null): void => {
+        const report = (before: health | null): void => {
           const status = statusOf(service);
           if (status !== before) call.send({ status });
-          const timer = clock.after(healthMillis, () => look(status));
+          const timer = clock.after(healthMillis, () => report(status));
           call.onCancelled(() => timer.cancel());
         };
-        look(null);
+        report(null);
       },
     },
   };

@@ -7,7 +7,7 @@ import type { Clock } from '../../base/clock.js';
 const sliceMillis = 1;
 
 /** The work between two looks at the clock, in bytes. Each item counts as `itemBytes` too. */
-const bytesBetweenLooks = 32 * 1024;
+const bytesBetweenClockReads = 32 * 1024;
 const itemBytes = 256;
 
 /** The last pause of each server. Only one ends in each turn of its event loop. */
@@ -33,7 +33,7 @@ export class Slices {
   /** Counts an item. @returns whether it is time for a pause */
   did(bytes = 0): boolean {
     this.#bytes += itemBytes + bytes;
-    if (this.#bytes < bytesBetweenLooks) return false;
+    if (this.#bytes < bytesBetweenClockReads) return false;
     this.#bytes = 0;
     return this.#clock.monotonicMillis() >= this.#endsAt;
   }

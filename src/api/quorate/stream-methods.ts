@@ -93,7 +93,7 @@ export function streamMethods(backend: Backend, operations: Operations) {
 
 function readMethods(backend: Backend) {
   const { replica } = backend;
-  const turnsOf = perConnection(() => new Semaphore(readingMax));
+  const readPermitsOf = perConnection(() => new Semaphore(readingMax));
   const start = <R>(call: Call<R>, follow: StreamFollow | PrefixFollow): void => {
     whileServing(backend, call, () => follow.stop());
     follow.start();
@@ -126,7 +126,10 @@ function readMethods(backend: Backend) {
           stream: streamOf(request),
           key: shortText('key', request.key, recordKeyBytesMax),
         };
-        start(call, new StreamFollow(complete, { replica, call, turns: turnsOf(call) }));
+        start(
+          call,
+          new StreamFollow(complete, { replica, call, readPermits: readPermitsOf(call) }),
+        );
       },
     },
 
@@ -135,7 +138,7 @@ function readMethods(backend: Backend) {
       handle: (request, call) => {
         shortText('prefix', request.prefix);
         shortText('stream', request.after?.stream ?? '');
-        start(call, new PrefixFollow(request, { replica, call, turns: turnsOf(call) }));
+        start(call, new PrefixFollow(request, { replica, call, readPermits: readPermitsOf(call) }));
       },
     },
 
