@@ -1,6 +1,6 @@
 /**
- * The schemas of src/proto/schemas as data, for JSON and reflection. They are decoded at their first use,
- * because most servers need neither.
+ * The schemas of src/proto/schemas as data, for JSON and reflection. They are decoded at their
+ * first use, because most servers need neither.
  */
 
 import { createFileRegistry, type FileRegistry, fromBinary } from '@bufbuild/protobuf';
@@ -10,7 +10,7 @@ import { descriptorSet } from './generated/descriptors.js';
 
 let registry: FileRegistry | null = null;
 
-/** All files, services and messages. */
+/** Returns the registry with the descriptors of all `.proto` files, services and messages. */
 export function descriptors(): FileRegistry {
   registry ??= createFileRegistry(fromBinary(FileDescriptorSetSchema, base64Decode(descriptorSet)));
   return registry;

@@ -1,6 +1,7 @@
 /**
- * Encodes and decodes the messages of src/proto/schemas with their generated codecs. It adds what a server
- * needs for untrusted input: strict UTF-8, a limit on the objects of a request, and one error type.
+ * Encodes and decodes the messages of src/proto/schemas with their generated codecs. Adds what a
+ * server needs for untrusted input: strict UTF-8, a limit on the objects of a request, and one
+ * error type.
  */
 
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
@@ -38,15 +39,16 @@ export class EncodeError extends Error {
   override readonly name = 'EncodeError';
 }
 
-/** Most tags and lengths in a request. Two bytes can become an object of several hundred. The
- * largest transaction (`txnOpsMax`) needs about 230,000. */
+/** The most tags and lengths in a request. The limit is needed because two bytes can become an
+ * object of several hundred bytes. The largest transaction (`txnOpsMax`) needs about 230,000. */
 const requestFieldsMax = 300_000;
 
-/** A writer keeps the buffer of its largest message. So it is held weakly, and replaced after a
- * message of this size. */
+/** After a message above this size, the shared writer is replaced, bytes. A writer keeps the buffer
+ * of its largest message, which is also why it is only held weakly. */
 const sharedBytesMax = 4 * 1024 * 1024;
 
-/** Most numbers are small, and need no detour through a bigint. */
+/** A protobuf writer with a fast path for 64-bit fields: most numbers are small, and need no
+ * conversion to a bigint. */
 class Writer extends BinaryWriter {
   override int64(value: string | number | bigint): this {
     return isUint32(value) ? this.uint32(value) : super.int64(value);
@@ -65,7 +67,7 @@ let sharedWriter: WeakRef<Writer> | null = null;
 
 /**
  * Encodes a message.
- * @param head bytes that come before it
+ * @param head bytes to put before the message
  * @throws EncodeError
  */
 export function encode<T>(
@@ -75,7 +77,8 @@ export function encode<T>(
 ): Uint8Array {
   const shared = sharedWriter?.deref() ? sharedWriter : new WeakRef(new Writer());
   const writer = shared.deref() as Writer;
-  // After an error, it would still have a part of the message.
+  // The writer is shared again only after a success. After an error, it would still hold a part of
+  // this message.
   sharedWriter = null;
   if (head !== undefined) writer.raw(head);
   try {
@@ -92,19 +95,19 @@ export function decode<T>(type: MessageType<T>, bytes: Uint8Array): T {
   return read(type, new BinaryReader(bytes, strictUtf8));
 }
 
-/** The same for a program, which may keep a value for long. A view would keep the whole message in
- * memory, so fields that fill less than half of their buffer are copied. */
+/** Like `decode`, for values that a program may keep for long. A view would keep the whole message
+ * in memory, so `bytes` fields that fill less than half of their buffer are copied. */
 export function decodeCopying<T>(type: MessageType<T>, bytes: Uint8Array): T {
   return read(type, new CopyingReader(bytes));
 }
 
-/** The same as `decode` for a message from a client. @throws ProtobufError also if it has too many
- * fields */
+/** Like `decode`, for an untrusted message from a client.
+ * @throws ProtobufError also if the message has too many fields */
 export function decodeRequest<T>(type: MessageType<T>, bytes: Uint8Array): T {
   const reader = new BinaryReader(bytes, strictUtf8);
   if (bytes.length > requestFieldsMax) {
     reader.uint32 = limited(reader.uint32.bind(reader));
-    // The items of packed lists have no tags.
+    // The items of packed lists have no tags, so the reads of 64-bit numbers are limited too.
     reader.int64 = limited(reader.int64.bind(reader));
     reader.uint64 = limited(reader.uint64.bind(reader));
   }
@@ -119,10 +122,11 @@ function limited<T>(next: () => T): () => T {
   };
 }
 
-/** The memory of a field or an item of a list, bytes. A view of bytes takes the most. */
+/** The estimated memory of one decoded field or list item, bytes. It is that of the largest kind, a
+ * view of bytes. */
 const valueBytes = 100;
 
-/** Estimates the memory of a decoded request. Two bytes on the network can become several
+/** Estimates the memory of a decoded request, bytes. Two bytes on the network can become several
  * hundred. */
 export function decodedBytes(request: object): number {
   const open = [request];
@@ -158,17 +162,19 @@ function strictUtf8(bytes: Uint8Array): string {
  * field took more than half of the time of a client that reads a stream. */
 const pieceBytes = 4096;
 
-/** The first so many small fields of a message get a copy of their own. */
+/** This many small `bytes` fields of a message each get a copy of their own. Later small fields
+ * share copies. */
 const ownCopiesMax = 16;
 
-/** A copy of the same class. Not `slice`, which does not copy a Buffer. */
+/** Copies bytes into a new array of the same class. A Buffer's own `slice` would return a view. */
 export function copyOf(bytes: Uint8Array): Uint8Array {
   return Uint8Array.prototype.slice.call(bytes);
 }
 
 class CopyingReader extends BinaryReader {
   readonly #message: Uint8Array;
-  /** The last shared copy, and where in the message it begins. */
+  /** The last copy that small fields share, and its offset in the message; null: there is none
+   * yet. */
   #piece: Uint8Array | null = null;
   #pieceAt = 0;
   #smallFields = 0;

@@ -16,10 +16,10 @@ import {
 } from '../protobuf.js';
 import type { ClusterStatus } from './client-messages.js';
 
-/** The methods by their names. */
+/** The generated definitions of the methods of `quorate.v1`, by method name. */
 export const methods = v1.QuorateDefinition.methods;
 
-/** A method with these messages. */
+/** The name of a gRPC method, and the codecs of its request and response. */
 export interface ApiMethod<Request = never, Response = unknown> {
   readonly name: string;
   readonly requestType: MessageType<Request>;
@@ -33,7 +33,7 @@ export interface EncodedCall {
   readonly responseType: MessageType;
 }
 
-/** Encodes a call. */
+/** Encodes the request of a call, and pairs it with its method's name and response type. */
 export function callOf<Request>(
   { name, requestType, responseType }: ApiMethod<Request>,
   request: NoInfer<Writable<Request>>,
@@ -51,7 +51,7 @@ export function batchResponseOf(bytes: Uint8Array): Decoded<v1.BatchResponse> {
   return decode(v1.BatchResponse, bytes) as Decoded<v1.BatchResponse>;
 }
 
-/** An error of a batch. */
+/** Converts the error message in a result of Batch to our own type, which omits unset fields. */
 export function errorOf(error: Decoded<v1.Error>): ErrorInfo {
   const { code, message, expected, retryAfterMillis, leader } = error;
   return {
@@ -63,7 +63,9 @@ export function errorOf(error: Decoded<v1.Error>): ErrorInfo {
   };
 }
 
-/** A status. What a server does not report is missing, not null. @throws ProtobufError */
+/** Converts a response of Status to `ClusterStatus`. The optional fields that the server does not
+ * report are missing, not null.
+ * @throws ProtobufError if the response does not describe its server */
 export function statusOf({ backup, differingSettings, self, ...rest }: Decoded<v1.StatusResponse>) {
   if (self === null) throw new ProtobufError('the status does not describe its server');
   const { run, open, certificates, ...always } = self;

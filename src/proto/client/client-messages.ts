@@ -18,11 +18,12 @@ export type { ReplacedCluster } from '../../raft/types.js';
 export interface ServerHello {
   /** Name of the server. */
   readonly server: string;
-  /** Name of its cluster. */
+  /** Name of the server's cluster. */
   readonly cluster: string;
-  /** Null: it is in none yet. A stream never changes its cluster: the server ends it instead. */
+  /** The id of the server's cluster; null: the server is in no cluster yet. The id never changes
+   * during a stream, because the server ends the stream instead. */
   readonly clusterId: string | null;
-  /** The clusters that this one replaced: their clients belong here. */
+  /** The lost clusters that this cluster has replaced. Their clients may continue here. */
   readonly replaces: readonly ReplacedCluster[];
 }
 
@@ -33,15 +34,15 @@ export interface ServerHello {
  */
 export type Consistency = 'linearizable' | 'stale' | { readonly maxStalenessMillis: number };
 
-/** A record as readers see it. */
+/** A record of a stream, as readers see it. */
 export interface StreamRecord {
   readonly seq: number;
   readonly index: number;
   readonly term: number;
-  /** The leader's stamp, milliseconds since 1970. */
+  /** The leader's wall-clock time when the record was appended, milliseconds since 1970. */
   readonly timeMillis: number;
   readonly data: Uint8Array;
-  /** Missing if it was appended without one. */
+  /** The key by which readers can select the record. Missing if it was appended without a key. */
   readonly key?: string;
 }
 
@@ -56,82 +57,93 @@ export interface PrefixPosition {
   readonly index: number;
   readonly stream: string;
   readonly seq: number;
-  /** Records that were trimmed by this entry or earlier are not missed. Null: by now. */
+  /** The log index at which the reader began. Records that were trimmed by that entry or earlier do
+   * not count as missed. Null: the reader begins now. */
   readonly beganAt: number | null;
 }
 
-/** A stream and its name. */
+/** The name of a stream and its state. */
 export interface NamedStream {
   readonly name: string;
   readonly state: StreamState;
 }
 
-/** A lease as readers see it. */
+/** The state of a lease, as clients read it. */
 export interface LeaseStatus {
   readonly lease: LeaseId;
-  /** The time that a keepalive gives it, milliseconds. */
+  /** The lease's time to live, which each renewal restores, milliseconds. */
   readonly ttlMillis: number;
-  /** The time left, milliseconds. It may be too high: the asked server's lease time can lag. */
+  /** The time until the lease expires, milliseconds. It may be too high, because the asked server's
+   * clock for leases can lag behind the leader's. */
   readonly remainingMillis: number;
-  /** Its keys, rising; empty if not asked for. */
+  /** The keys that are attached to the lease, in ascending order; empty if they were not asked
+   * for. */
   readonly keys: readonly Uint8Array[];
-  /** Whether it has more keys than fit an answer. */
+  /** Whether the lease has more keys than fit into an answer. */
   readonly more: boolean;
 }
 
 /** Which keys to watch, and how. */
 export interface WatchRequest extends KeyRange {
-  /** The first revision wanted, from 1 on. It may be a future one. */
+  /** The first revision whose changes are wanted, at least 1. It may be a future revision. */
   readonly revision: number;
-  /** Null: both. */
+  /** The only kind of change to report; null: both puts and deletions. */
   readonly only: 'put' | 'delete' | null;
-  /** Also send what was there before. */
+  /** Whether each change also has the key as it was before. */
   readonly previous: boolean;
 }
 
-/** A change of a key, or what was there before the change in the row above. */
+/** One item of a watch event: a change of a key, or (`previous`) the key as it was before the
+ * change in the preceding item. */
 export interface WatchRow {
   readonly kind: 'put' | 'delete' | 'previous';
-  /** A deletion has only the key and `modRevision`. */
+  /** The key and its value. For a deletion, only the key and `modRevision` are set. */
   readonly pair: KeyValue;
 }
 
-/** Roughly what a row takes in a message, bytes. */
+/** The approximate size of a watched change in a message, bytes. */
 export function watchedBytes({ pair }: WatchRow): number {
   return 41 + pair.key.length + pair.value.length;
 }
 
-/** The origin of a reader's position in a stream: a cluster that this one replaced. */
+/** Describes a reader's position in a stream, if that position comes from a lost cluster that this
+ * cluster has replaced. */
 export interface FollowOrigin {
-  /** Up to this entry, both clusters certainly have the same log. */
+  /** Up to the entry with this index, the lost cluster and this cluster certainly have the same
+   * log. */
   readonly sharedIndex: number;
-  /** The entry with the last record before that position; all 0: the reader had none. */
+  /** The index, term and time of the last record that the reader has got; all 0: it has got
+   * none. */
   readonly index: number;
   readonly term: number;
   readonly timeMillis: number;
 }
 
-/** Which records to read. */
+/** Which records of a stream to read. */
 export interface ReadRange extends SameStream {
   /**
-   * Where to begin: at a sequence (0: the first record kept, or with `backwards` the last; one that
-   * is trimmed away is TRIMMED), or at the first record appended at or after a time, milliseconds
-   * since 1970 (with `backwards`: at the last one appended before it).
+   * Where to begin. `seq` is a sequence number, which fails with TRIMMED if that record was
+   * trimmed; 0 means the first kept record, or with `backwards` the last. `timeMillis` means the
+   * first record appended at or after that time since 1970, or with `backwards` the last record
+   * appended before it.
    */
   readonly from: { readonly seq: number } | { readonly timeMillis: number };
-  /** Reads towards the first record: falling sequences. */
+  /** Whether to read towards the first record, in descending order. */
   readonly backwards: boolean;
-  /** Only records with this key. @default all */
+  /** Only records with this key are read. @default all records */
   readonly key?: string;
   readonly limit: number;
-  /** Bytes of records at most, but at least one record; 0: as many as fit an answer. */
+  /** The most bytes of records, but at least one record is read; 0: as many as fit into an
+   * answer. */
   readonly bytesMax: number;
 }
 
-/** Health of a member, for the asked server. `left`: it was stopped in order, and reported so. */
+/** The health of a member, as the asked server sees it. `left`: the member has shut down
+ * gracefully, and announced that. */
 export type Health = 'alive' | 'suspect' | 'dead' | 'left' | 'unknown';
 
-/** A row of `members` and `status`. A field that is not set is null. */
+/** A member of the cluster, as `quorate members` and `quorate status` show it. A field that is not
+ * set is null. */
 export interface MemberStatus extends Decoded<v1.Member> {
   readonly role: 'voter' | 'learner' | 'standby' | 'replica';
   readonly health: Health;
@@ -143,10 +155,11 @@ export interface MemberStatus extends Decoded<v1.Member> {
 /** A snapshot that a server receives from its leader, because the log lacks entries it needs. */
 export interface SnapshotOnItsWay extends v1.Member_Snapshot {}
 
-/** Another cluster of the same name, as the asked server met it. */
+/** Another cluster with the same name, which the asked server has met. */
 export interface OtherCluster extends v1.StatusResponse_OtherCluster {}
 
-/** The answer to `status`. A field that is not set is null. Stable: `--json` prints exactly this. */
+/** The status of the cluster, as the asked server sees it. A field that is not set is null. This
+ * type must stay stable, because `--json` prints it as it is. */
 export interface ClusterStatus
   extends Omit<Decoded<v1.StatusResponse>, 'backup' | 'self' | 'differingSettings'> {
   readonly members: readonly MemberStatus[];
@@ -154,7 +167,7 @@ export interface ClusterStatus
   /** Names the running members whose settings for backups or security differ, in one line.
    * @default none differ */
   readonly differingSettings?: string;
-  /** The continuous backups. @default no server has `backup-to` */
+  /** The state of the continuous backups. @default no server has `backup-to` */
   readonly backup?: BackupStatus;
   readonly self: ServerStatus;
 }
@@ -167,26 +180,28 @@ export interface ServerStatus
   extends Omit<Decoded<v1.Server>, 'run' | keyof SecurityStatus>,
     SecurityStatus {
   readonly role: 'leader' | 'follower' | 'candidate' | 'joining';
-  /** The run of the process: a random id. `hasServed`: it has answered a write, or was linked with
-   * another server. */
+  /** Identifies this start of the server's process by a random id. `hasServed`: since that start,
+   * the server has answered a write, or was connected to another server. */
   readonly run?: { readonly id: string; readonly hasServed: boolean };
   readonly gossipSent: { readonly frames: number; readonly bytes: number };
   readonly clients: number;
 }
 
-/** How the asked server is protected. */
+/** The fields of a status that show how the asked server is protected. */
 export interface SecurityStatus {
-  /** What unauthenticated clients can do there because of `--open` or `--zookeeper-open`. @default
-   * nothing */
+  /** What unauthenticated clients can do at this server because of `--open` or `--zookeeper-open`.
+   * @default nothing */
   readonly open?: string;
-  /** @default it has no certificate */
+  /** When the certificates that the server depends on expire.
+   * @default the server has no certificate */
   readonly certificates?: readonly CertificateExpiry[];
 }
 
-/** A set of voters and its state. */
+/** A set of voters, and how many failures it survives. */
 export interface QuorumReport extends v1.PlanResponse_Quorum {}
 
-/** What the planner would do now, and why. A field that is not set is null. */
+/** Which change of membership the leader would make now, and why. A field that is not set is
+ * null. */
 export interface PlanReport extends v1.PlanResponse {
   readonly outcome: 'change' | 'rest';
   readonly now: QuorumReport;
@@ -195,7 +210,8 @@ export interface PlanReport extends v1.PlanResponse {
   readonly lags: readonly { readonly memberId: number; readonly entries: number }[];
 }
 
-/** The state of one server and what it waits for. A field that is not set is null. */
+/** The answer to `quorate members why`: the state of one server, and what it waits for. A field
+ * that is not set is null. */
 export interface WhyReport extends Decoded<v1.WhyResponse> {
   readonly state:
     | 'voter'
@@ -208,22 +224,23 @@ export interface WhyReport extends Decoded<v1.WhyResponse> {
     | 'unknown';
 }
 
-/** A committed configuration. Lists begin with the oldest. */
+/** A committed configuration of the cluster, as a row of its history. Lists of such rows begin with
+ * the oldest. */
 export interface HistoryRow extends v1.HistoryResponse_Configuration {}
 
-/** One setting of the policy. */
+/** One setting of the cluster's membership policy, and where its value comes from. */
 export interface PolicyRow extends v1.PolicyResponse_Setting {
   readonly from: 'default' | 'log' | 'ignored';
 }
 
-/** The policy of the asked server. */
+/** The cluster's membership policy, as the asked server applies it. */
 export interface PolicyReport {
-  /** Index of the entry that set it last; 0: none did. */
+  /** The index of the log entry that last set the policy; 0: no entry did. */
   readonly index: number;
   readonly words: readonly PolicyRow[];
 }
 
-/** What a client proves its user with. */
+/** The credentials with which a client logs in: a name and a password, or a token. */
 export type Login =
   | { readonly user: string; readonly password: string }
   | { readonly token: string };

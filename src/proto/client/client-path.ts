@@ -1,44 +1,52 @@
 /**
- * What the port finds out about a client, for the front ends of all protocols.
+ * What a server's port finds out about a client, for the front ends of all protocols.
  */
 
 import type { ClientMeter } from '../../base/metrics/activity.js';
 
-/** How a client is connected. */
+/** How a client is connected, and what its connection proves about it. */
 export interface ClientPath {
-  /** It runs on the machine of the server, so it may be told loopback addresses. */
+  /** True if the client runs on the server's machine, so that it may be told loopback addresses. */
   readonly isOnThisHost: boolean;
   readonly usesTls: boolean;
-  /** Its IP address. */
+  /** The client's IP address. */
   readonly host?: string | undefined;
-  /** It has a certificate of a trusted authority. */
+  /** True if the client has a certificate from a trusted authority. */
   readonly isCertified?: boolean;
-  /** The common name in its certificate, if a trusted authority has signed that. */
+  /** The common name in the client's certificate, if a trusted authority has signed the
+   * certificate. */
   readonly certifiedName?: string | undefined;
-  /** Nothing but a login can give it access, so it has none while authentication is off. */
+  /** True if only a login can give the client access. Such a client has no access while
+   * authentication is off. */
   readonly needsLogin?: boolean;
-  /** Why it is not served, and what to do. It gets only this message. @default it is served */
+  /** Why the client is not served, and what to do about it. All its requests get only this message.
+   * @default the client is served */
   readonly rejection?: string | undefined;
-  /** It has proved that it has the secret of the cluster, or it runs in the server's process. */
+  /** True if the client has proved that it has the secret of the cluster, or runs in the server's
+   * process. */
   readonly isRoot?: boolean;
-  /** It may see the status without a login: it came as the servers of an open cluster do. */
+  /** True if the client may see the status without a login, because it has connected with the
+   * pre-shared key that the servers use among themselves. */
   readonly seesStatus?: boolean;
-  /** It calls through the console, as the audit log then says. */
+  /** True if the client calls through the web console. The audit log shows that as its protocol. */
   readonly isConsole?: true;
-  /** It is sent to other servers when this one cannot serve it, so its long calls need not end. */
+  /** True if the client is sent to other servers when this server cannot serve it. Its long calls
+   * then need not fail when there is no leader. */
   readonly isRedirected?: true;
-  /** Counts what it does. @default nothing does */
+  /** Counts the client's requests for `quorate top`. @default they are not counted */
   readonly meter?: ClientMeter | undefined;
 }
 
 /** How a client of ZooKeeper's protocol is connected. */
 export interface ZooKeeperPath extends ClientPath {
-  /** `host:port` */
+  /** The client's address, as `host:port`. */
   readonly remoteAddress: string;
-  /** What the connection proves: `ip`, and `x509` if the client has a certificate. */
+  /** The identities for ZooKeeper's ACLs that the connection proves: `ip`, and `x509` if the client
+   * has a certificate. */
   readonly identities: readonly { readonly scheme: string; readonly id: string }[];
 }
 
-/** For ALPN, with a pre-shared key or certificates: inside TLS is one call of `Batch`, without
- * HTTP/2. A proxy does not know this name, and chooses HTTP/2. */
+/** The ALPN name of our library's protocol, in which a TLS connection (with a pre-shared key or
+ * certificates) carries one call of `Batch` without HTTP/2. A proxy does not know this name, and
+ * chooses HTTP/2. */
 export const batchProtocol = 'quorate-batch/1';

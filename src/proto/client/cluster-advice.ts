@@ -7,7 +7,8 @@
 export interface ClusterContact {
   readonly clusterId: string;
   readonly server: string;
-  /** `host:port`; undefined if the server has none that the reader could use. */
+  /** The server's `host:port`; undefined if the server has no address that the operator could
+   * use. */
   readonly address: string | undefined;
 }
 
@@ -16,14 +17,16 @@ export function describeCluster({ clusterId, server, address }: ClusterContact):
   return `${clusterId.slice(0, 12)} (${server}${address === undefined ? '' : ` at ${address}`})`;
 }
 
-/** What to add to its command to make a server with an empty data directory join a cluster.
+/** Tells an operator what to add to the command of a server with an empty data directory, so that
+ * it joins a cluster.
  * @param needsNewName whether a member of that cluster may have the name of the server */
 export function joinOptions({ address = 'ADDRESS' }: ClusterContact, needsNewName = false): string {
   const [flag, variable] = needsNewName ? ['--id NEW_NAME ', 'SERVER_ID=NEW_NAME '] : ['', ''];
   return `add ${flag}--peers ${address} to the command (make: ${variable}PEERS=${address})`;
 }
 
-/** Says that another cluster has the name of this one, and how to end up with one. */
+/** The warning that another cluster has the same name as this cluster, with the steps to keep only
+ * one of them. */
 export function secondClusterWarning({
   clusterId,
   server,
@@ -38,13 +41,13 @@ export function secondClusterWarning({
   );
 }
 
-/** Asks the operator to choose among clusters. */
+/** The sentence that asks an operator to choose which of several clusters a server should join. */
 export function chooseCluster(clusters: readonly ClusterContact[]): string {
   const choices = clusters.map((one) => `to join ${describeCluster(one)}, ${joinOptions(one)}`);
   return `Start this server again; ${choices.join('; ')}`;
 }
 
-/** The alarm of the continuous backups; null: there is none. */
+/** The alarm text if continuous backups fail; null: they do not fail. */
 export function backupAlarm(
   backup?: {
     readonly shippers: readonly string[];

@@ -8,25 +8,26 @@
 import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 
-/** What a line contains. */
+/** The contents of one line of an export of keys. */
 export interface KeyLine {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** 0: none. */
+  /** The lease of the key; 0: none. */
   readonly lease: LeaseId;
 }
 
-/** Base64, for which Node and browsers have different fast functions. */
+/** A base64 codec. It is a parameter because Node and browsers have different fast functions. */
 export interface Base64 {
   encode(bytes: Uint8Array): string;
-  /** If the text is not base64, it may throw, or return other bytes. */
+  /** Decodes base64. For an invalid text it may throw, or return arbitrary bytes. */
   decode(text: string): Uint8Array;
 }
 
-/** Other fields are rejected: etcdctl's keys would be taken as text, although they are base64. */
+/** The fields that a line may have. Lines with other fields are rejected: in the JSON of etcdctl,
+ * keys are base64, and would be imported as text. */
 const knownField = /^(?:(?:key|value)(?:Base64)?|lease|version|(?:create|mod)Revision)$/;
 
-/** The line for a key, with its newline. */
+/** Formats a key as a line of an export, including the newline. */
 export function formatKeyLine({ key, value, lease }: KeyLine, base64: Base64): string {
   const field = (name: string, bytes: Uint8Array): string => {
     const text = decodeUtf8(bytes);
@@ -37,7 +38,7 @@ export function formatKeyLine({ key, value, lease }: KeyLine, base64: Base64): s
   return `{${field('key', key)},${field('value', value)}${more}}\n`;
 }
 
-/** Reads a line; null: it is blank. @throws Error that says what is wrong */
+/** Parses a line of an export; null: the line is blank. @throws Error that says what is wrong */
 export function parseKeyLine(line: string, base64: Base64): KeyLine | null {
   if (line.trim() === '') return null;
   const fields = objectIn(line);

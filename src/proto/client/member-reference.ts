@@ -12,9 +12,9 @@ export function memberReference(id: number): string {
 }
 
 /**
- * The members that `text` means, in the given order. Several have the same name while a server
- * replaces its former self.
- * @returns BAD_REQUEST if the name of a member could be another member's id, also a former one's
+ * The members that `text` means, in the given order. Several members have the same name while a
+ * server with a new disk replaces its former member.
+ * @returns BAD_REQUEST if the name of a member could be another member's id, also a former member's
  */
 export function membersMeantBy<Member extends { readonly id: number; readonly name: string }>(
   text: string,

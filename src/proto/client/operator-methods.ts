@@ -33,21 +33,22 @@ type MessageOf<
   Side extends 'requestType' | 'responseType',
 > = Decoded<ReturnType<QuorateDefinition['methods'][Method][Side]['decode']>>;
 
-/** The request of a method, with the method's name as its `type`. */
+/** The request of an operator's method, with the method's name as its `type`. */
 export type OperatorRequest<Method extends OperatorMethod = OperatorMethod> = {
   [Each in Method]: { readonly type: Each } & MessageOf<Each, 'requestType'>;
 }[Method];
 
-/** The response of a method. */
+/** The response of an operator's method. */
 export type OperatorResponse<Method extends OperatorMethod = OperatorMethod> = {
   [Each in Method]: MessageOf<Each, 'responseType'>;
 }[Method];
 
-/** The most names in one question whether members can stop. */
+/** The most members that one CanStop request may name. */
 const stoppedMax = 256;
 
-/** Checks the names in a request. They appear in lines for people, and the request must fit a
- * message to the leader. @returns null: they are valid */
+/** Checks the names of members and zones in an operator's request. They appear in one-line
+ * messages, and the request must fit a message to the leader.
+ * @returns the error; null: all names are valid */
 export function validateNames(request: OperatorRequest): ErrorInfo | null {
   const names = namesIn(request);
   if (request.type === 'canStop' && (names.length === 0 || names.length > stoppedMax)) {

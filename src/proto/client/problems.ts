@@ -3,13 +3,15 @@
  * metrics all use them.
  */
 
-/** Its disk has been `full` for some time, it stays `behind` the others, or it keeps `crashing`. */
+/** What is wrong with a member that is alive: its disk has been `full` for some time, it stays
+ * `behind` the other members, or it keeps `crashing`. */
 export type Problem = 'full' | 'behind' | 'crashing';
 
 /** All values of `Problem`. */
 export const problems: readonly Problem[] = ['full', 'behind', 'crashing'];
 
-/** The state of a server's disk, as it reports it. `failed`: written data does not read back. */
+/** The state of a server's disk, as the server reports it. `failed`: written data does not read
+ * back. */
 export type DiskFitness = 'well' | 'slow' | 'full' | 'failed';
 
 /** All values of `DiskFitness`. */

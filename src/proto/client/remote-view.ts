@@ -1,7 +1,7 @@
 /**
  * Removes addresses that must not be sent to another machine. A loopback address leads its reader
- * to the reader's own machine, where another cluster may answer. So it is sent only over
- * connections within the machine.
+ * to the reader's own machine, where another cluster may answer. So such an address is sent only
+ * over connections within the machine.
  */
 
 import type { Addressed } from '../../base/encoding/address-list.js';
@@ -9,18 +9,18 @@ import { hostOf, isLoopbackHost } from '../../base/encoding/addresses.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { ClusterStatus } from './client-messages.js';
 
-/** Addresses that mean the same on another machine. */
+/** The addresses without loopback addresses, which would mislead a reader on another machine. */
 export function addressesForRemote(addresses: readonly string[]): readonly string[] {
   return addresses.filter((address) => !isLoopbackHost(hostOf(address)));
 }
 
-/** An error for another machine. */
+/** An error for a client on another machine: the leader that it names has no loopback addresses. */
 export function errorForRemote(error: ErrorInfo): ErrorInfo {
   const { leader } = error;
   return leader === undefined ? error : { ...error, leader: forRemote(leader) };
 }
 
-/** A status for a client on another machine. */
+/** A status for a client on another machine, without loopback addresses. */
 export function statusForRemote(status: ClusterStatus): ClusterStatus {
   const members = status.members.map(forRemote);
   return { ...status, members, otherClusters: status.otherClusters.map(forRemote) };

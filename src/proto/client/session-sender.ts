@@ -1,10 +1,11 @@
 /**
- * Sends the writes of a session, so that each is applied once and in order. The library uses it,
- * and so does a server for clients without sessions. Source: Raft thesis 6.3; docs/adr/0017. The
- * receiver is state/sessions/sessions.ts.
+ * Sends the writes of a session, so that each is applied once and in order. The client library uses
+ * this class, and so does a server for clients without sessions. Source: Raft thesis 6.3;
+ * docs/adr/0017. The receiver is state/sessions/sessions.ts.
  *
- * It sends in rounds. Writes get consecutive numbers, and do not wait for each other. After the
- * first error, nothing more is sent until all have come back. The next round repeats the open ones.
+ * Writes are sent in rounds. Writes get consecutive numbers, and do not wait for each other. After
+ * the first error, nothing more is sent until all sent writes are answered. The next round repeats
+ * the open writes.
  *
  * Invariants: at most one copy of a write is awaited. A number that may be in the log is never
  * given to another write. A write that may be in the log never moves to another session.
@@ -14,66 +15,75 @@ import { Queue } from '../../base/collections/queue.js';
 import { type ErrorInfo, errorTable } from '../../base/errors.js';
 import type { SessionTag } from '../../base/session-tag.js';
 
-/** What a sender knows of a write. Only the sender changes it. */
+/** What a `SessionSender` knows of a write. Only the sender changes these fields. */
 export class NumberedWrite {
-  /** 0: it is not in a session. */
+  /** The write's sequence number in the session; 0: it has no number now. */
   sequence = 0;
-  /** A copy of it is sent, and has not come back. */
+  /** True while a copy of the write has been sent, and has not been answered. */
   isInFlight = false;
-  /** A copy has come back without a known outcome, or was applied. */
+  /** True if a copy of the write was applied, or has failed with an unknown outcome. */
   mayBeApplied = false;
-  /** The machine has used up its number. */
+  /** True once the state machine has used up the write's sequence number. */
   isApplied = false;
-  /** It was given up. Its further copies only use up its number, which later writes wait for. */
+  /** True if the write was given up. Its further copies change nothing, and only use up its
+   * sequence number, which later writes wait for. */
   isSkipped = false;
 }
 
-/** Where writes come from, and how they reach the log. */
+/** The user of a `SessionSender`: it supplies the writes, sends them, and decides about their
+ * errors. */
 export interface SenderOwner<Write> {
-  /** Whether another copy may be sent now. If not, the owner calls `pump` later. @default true */
+  /** Whether another copy of a write may be sent now. If not, the owner calls `pump` later.
+   * @default true */
   hasRoom?(): boolean;
-  /** Takes the next write that waits; undefined: none may be sent now. */
+  /** Removes and returns the next waiting write; undefined: no write may be sent now. */
   next(): Write | undefined;
-  /** Sends a copy. The owner must then call `applied` or `failed` once, perhaps within the call. */
+  /** Sends a copy of a write. The owner must then call `applied` or `failed` once, perhaps before
+   * `send` returns. */
   send(write: Write, tag: SessionTag): void;
-  /** A copy has failed. Decides whether the write is repeated or given up. */
+  /** Decides, after a copy of a write has failed, whether the write is repeated or given up. */
   decide(write: Write, error: ErrorInfo): 'repeat' | 'skip';
-  /** A write has left the session, after all earlier ones. Unless it `isApplied`, its outcome stays
-   * unknown. @param why the reason for that, one line */
+  /** Called when a write leaves the session, after all earlier writes. Unless `write.isApplied`,
+   * its outcome stays unknown.
+   * @param why the reason for an unknown outcome, in one line */
   finished(write: Write, why: string): void;
-  /** These writes have left the session, and will never be applied. Those that are still wanted
-   * must come first from `next`, in this order. */
+  /** Returns writes to the owner that have lost their sequence numbers, and were certainly not
+   * applied. `next` must return those that are still wanted first, in this order. */
   takeBack(writes: readonly Write[]): void;
-  /** All copies of a round with an error have come back. The owner calls `resume` later. */
+  /** Called when an error has paused the sender, and all sent writes are answered. The owner calls
+   * `resume` later. */
   roundEnded(): void;
 }
 
-/** The limits of a sender. */
+/** The limits of a `SessionSender`. */
 export interface SenderLimits {
   /** The most writes in the session at once. */
   readonly writesMax: number;
-  /** After this many rounds without progress, only the first write is sent, until it has an
-   * outcome. Each copy takes an entry of the log, so more copies would keep a slow cluster slow. */
+  /** After this many rounds of repeats without progress, only the first write is sent, until it has
+   * an outcome. Each copy takes an entry of the log, so more copies would keep a slow cluster
+   * slow. */
   readonly fullRoundsMax: number;
 }
 
 const expired = 'the session expired during this write';
 
-/** The sender of one session at a time. */
+/** Numbers, sends and repeats the writes of a session. After the session ends, it goes on with the
+ * next session. */
 export class SessionSender<Write extends NumberedWrite> {
-  /** The number of the session; 0: the owner must open one, and set this. */
+  /** The id of the session; 0: the owner must open a session, and set this field. */
   session = 0;
-  /** By consecutive sequence numbers, from the first one that is not known to be applied. */
+  /** The open writes by consecutive sequence numbers, from the first write that is not known to be
+   * applied. */
   readonly writes = new Queue<Write>();
   readonly #owner: SenderOwner<Write>;
   readonly #limits: SenderLimits;
   #lastSequence = 0;
-  /** The position in `writes` of the next one to send in this round. */
+  /** The position in `writes` of the next write to send in this round. */
   #next = 0;
   #inFlight = 0;
   #isPaused = false;
   #failedRounds = 0;
-  /** Why the session must end after this round; null: it need not. */
+  /** Why the session must end once all sent writes are answered; null: the session goes on. */
   #endsFor: string | null = null;
 
   constructor(owner: SenderOwner<Write>, limits: SenderLimits) {
@@ -81,17 +91,17 @@ export class SessionSender<Write extends NumberedWrite> {
     this.#limits = limits;
   }
 
-  /** Whether an error has ended the round, and `resume` has not been called since. */
+  /** Whether an error has stopped the sending, and `resume` has not been called since. */
   get isPaused(): boolean {
     return this.#isPaused;
   }
 
-  /** Lets the next round begin, unless copies of the last one are still in flight. */
+  /** Lets `pump` send again after an error, unless copies of writes are still in flight. */
   resume(): void {
     if (this.#inFlight === 0) this.#isPaused = false;
   }
 
-  /** Sends what may be sent: first the repeats, then new writes. */
+  /** Sends as many writes as the limits allow: first the repeats, then new writes. */
   pump(): void {
     const { writesMax, fullRoundsMax } = this.#limits;
     const most = this.#failedRounds < fullRoundsMax ? writesMax : 1;
@@ -109,7 +119,7 @@ export class SessionSender<Write extends NumberedWrite> {
     }
   }
 
-  /** The machine has used up the number of a write in flight. */
+  /** Reports that the state machine has used up the sequence number of a write in flight. */
   applied(write: Write): void {
     write.isApplied = true;
     write.mayBeApplied = true;
@@ -121,24 +131,29 @@ export class SessionSender<Write extends NumberedWrite> {
     this.#cameBack(write);
   }
 
-  /** The copy in flight was not applied, or its outcome is unknown: the code says which. */
+  /** Reports that the copy in flight of a write has failed. The error's code says whether the copy
+   * was not applied, or has an unknown outcome. */
   failed(write: Write, error: ErrorInfo): void {
     const { code, expected = Number.POSITIVE_INFINITY } = error;
     this.#isPaused = true;
     if (code === 'OUT_OF_ORDER') {
-      // The machine awaits a write whose reply we have: the session is not ours any more.
+      // If the state machine expects a number that we have a reply for, its session is not ours any
+      // more, and must not be used.
       if (expected < (this.writes.at(0) as Write).sequence) this.#endsFor = expired;
     } else if (code === 'SESSION_EXPIRED') this.#endsFor = expired;
     else if (errorTable[code].retry === 'session') write.mayBeApplied = true;
     if (this.#owner.decide(write, error) === 'skip') {
-      // If not even a skip is accepted, no later write can be applied.
+      // If not even the skip of a write is accepted, no later write can be applied, so the session
+      // must end.
       if (write.isSkipped) this.#endsFor ??= error.message;
       write.isSkipped = true;
     }
     this.#cameBack(write);
   }
 
-  /** Gives the session up. No copy may be in flight. @param why one line */
+  /** Gives the session up, and returns the writes that were certainly not applied to the owner. No
+   * copy of a write may be in flight.
+   * @param why the reason, in one line */
   end(why: string): void {
     this.session = 0;
     this.#lastSequence = 0;
@@ -168,8 +183,9 @@ export class SessionSender<Write extends NumberedWrite> {
     this.#owner.roundEnded();
   }
 
-  /** Behind the last write that may be in the log, numbers can be used again. So a write that was
-   * given up there needs no skip, which would be an entry of the log. */
+  /** Takes back the sequence numbers after the last write that may be in the log, from the first
+   * given-up write on. These numbers can be used again, so such a write needs no skip, which would
+   * take an entry of the log. */
   #closeGaps(): void {
     const writes = this.writes.drain();
     const unusedFrom = writes.findLastIndex(({ mayBeApplied }) => mayBeApplied) + 1;

@@ -1,6 +1,6 @@
 /**
- * The headers of the library's one call, `Batch`. Without HTTP/2, those of the request are implied.
- * Of the response, only a rejection is sent, as a frame like the trailers of gRPC-Web.
+ * The headers of the library's one call, `Batch`. Without HTTP/2, the headers of the request are
+ * implied. Of the response, only a rejection is sent, as a frame like the trailers of gRPC-Web.
  * Source: gRPC's PROTOCOL-WEB.md; docs/adr/0023.
  */
 
@@ -9,7 +9,7 @@ import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 import type { Headers } from './http2-stream.js';
 import { prefixBytes, prefixOf } from './message-splitter.js';
 
-/** The headers of the request. */
+/** The HTTP/2 headers of a request for the method Batch. */
 export const batchHeaders: Headers = {
   ':method': 'POST',
   ':path': '/quorate.v1.Quorate/Batch',
@@ -20,14 +20,15 @@ export const batchHeaders: Headers = {
 /** The first byte of a frame that has headers instead of a message. */
 const headersFlag = 0x80;
 
-/** The status in these headers as such a frame. */
+/** Encodes the gRPC status in these headers as a frame like the trailers of gRPC-Web. */
 export function statusFrameOf(headers: Headers): Uint8Array {
   const lines = ['grpc-status', 'grpc-message'].map((name) => `${name}: ${headers[name]}\r\n`);
   const text = utf8Bytes(lines.join(''));
   return joinBytes([prefixOf(text.length).fill(headersFlag, 0, 1), text]);
 }
 
-/** The headers in such a frame; none if the bytes begin with a message. */
+/** Parses a frame that `statusFrameOf` has made. Returns no headers if the bytes begin with an
+ * ordinary message. */
 export function statusIn(bytes: Uint8Array): Headers {
   const text = bytes[0] === headersFlag ? decodeUtf8(bytes.subarray(prefixBytes)) : null;
   const lines = [...(text ?? '').matchAll(/^(grpc-[a-z]+): (.*)$/gm)];

@@ -6,7 +6,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { oneLine } from '../../base/text/one-line.js';
 import { utf8Length } from '../../base/text/utf8.js';
 
-/** The codes that we use. */
+/** The gRPC status codes that we use. */
 export const statusCode = {
   ok: 0,
   cancelled: 1,
@@ -26,7 +26,8 @@ export const statusCode = {
   unauthenticated: 16,
 } as const;
 
-/** The names of the codes in metrics, by number. Go spells one of them differently. */
+/** The names of gRPC's status codes in metrics, by number. They follow Go's gRPC, which spells
+ * `Canceled` with one l. */
 const statusNames: ReadonlyMap<number, string> = new Map(
   Object.entries(statusCode).map(([name, code]) => [
     code,
@@ -39,17 +40,19 @@ export function errorName(code: number): string | null {
   return code === statusCode.ok ? null : (statusNames.get(code) ?? 'Unknown');
 }
 
-/** Why a call failed. Clients compare the message. */
+/** The status of a failed gRPC call. Some clients, such as etcd's, compare the text of
+ * `message`. */
 export interface GrpcError {
   readonly code: number;
   readonly message: string;
   /** Details for programs, as ASCII text. They are trailers in gRPC, and fields in JSON. */
   readonly details?: Readonly<Record<string, string>>;
-  /** The error that it was made from. */
+  /** The Quorate error from which this gRPC error was made. */
   readonly cause?: ErrorInfo;
 }
 
-/** An error that a handler throws before it has answered. */
+/** The exception that a handler throws to end its call with a gRPC error, before it has
+ * answered. */
 export class GrpcFailure extends Error {
   override readonly name = 'GrpcFailure';
   readonly error: GrpcError;
@@ -70,10 +73,12 @@ export function catchFailure(work: () => void, fail: (error: GrpcError) => void)
   }
 }
 
-/** A longer message is cut: clients drop headers of more than 8 KiB, and then get no status. */
+/** The longest text of a gRPC error, bytes. A longer text is cut, because clients drop headers of
+ * more than 8 KiB, and then get no status. */
 const messageBytesMax = 2048;
 
-/** Encodes a message as a header value: UTF-8, with `%XX` for all but printable ASCII. */
+/** Encodes the text of an error for the header `grpc-message`: UTF-8, with `%XX` for all but
+ * printable ASCII. */
 export function percentEncoded(message: string): string {
   const isShort = utf8Length(message) <= messageBytesMax;
   const text = isShort ? message : oneLine(message, messageBytesMax);

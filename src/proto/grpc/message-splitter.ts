@@ -1,6 +1,7 @@
 /**
- * The messages in the body of a gRPC response, for our clients. Each has a prefix: a byte that
- * marks compression, which they do not ask for, and its length. Source: grpc.io, "gRPC over HTTP2".
+ * Splits the body of a gRPC response into messages, for our clients. Each message has a prefix: a
+ * byte that marks compression, which our clients do not ask for, and the length. Source: grpc.io,
+ * "gRPC over HTTP2".
  */
 
 import { joinBytes } from '../../base/encoding/join-bytes.js';
@@ -8,26 +9,29 @@ import { joinBytes } from '../../base/encoding/join-bytes.js';
 /** Size of the compression flag and the length before each message, bytes. */
 export const prefixBytes = 5;
 
-/** The prefix of a message of this length. */
+/** The gRPC prefix of an uncompressed message of this length. */
 export function prefixOf(length: number): Uint8Array {
   return Uint8Array.of(0, length >>> 24, length >>> 16, length >>> 8, length);
 }
 
-/** The length that a prefix announces. */
+/** The length of the message that a gRPC prefix announces, bytes. */
 export function messageLength(prefix: Uint8Array): number {
   let length = 0;
   for (let i = 1; i < prefixBytes; i++) length = length * 256 + (prefix[i] as number);
   return length;
 }
 
-/** Collects chunks, and returns whole messages. A large one is joined once, when it is complete. */
+/** Collects chunks, and returns whole messages. A large message is joined once, when it is
+ * complete. */
 export class MessageSplitter {
   #chunks: Uint8Array[] = [];
   #length = 0;
-  /** The bytes that the next message needs with its prefix, as far as is known. */
+  /** The length of the next message with its prefix, bytes. Until the prefix has arrived, only the
+   * length of the prefix. */
   wanted = prefixBytes;
 
-  /** @returns the messages that this chunk has completed, as plain Uint8Arrays */
+  /** Adds received bytes.
+   * @returns the messages that this chunk has completed, as plain Uint8Arrays */
   add(chunk: Uint8Array): readonly Uint8Array[] {
     this.#chunks.push(chunk);
     this.#length += chunk.length;

@@ -1,40 +1,45 @@
 /**
  * The record that the first servers sign to create a cluster, and their signatures. These types are
- * here because membership, wire and storage use them.
+ * here because cluster, transport and storage all use them.
  *
  * Invariant: equal records have equal bytes (cluster/bootstrap/rules/bootstrap-record.ts), and the
  * hash of these bytes is the cluster's id.
  */
 
-/** A server that creates a cluster. */
+/** One of the servers that create a cluster together. */
 export interface BootstrapMember {
   readonly peerId: string;
-  /** Hex. An incarnation signs at most one record. */
+  /** The random id of the server's data directory, in hexadecimal. An incarnation signs at most one
+   * bootstrap record. */
   readonly incarnation: string;
-  /** SERVER_ID. */
+  /** The server's name, from the setting SERVER_ID. */
   readonly name: string;
 }
 
-/** The record that the bootstrap members sign. Their number is the n of EXPECT. */
+/** The record that the first servers of a cluster sign to create it. The setting EXPECT says how
+ * many they are. */
 export interface BootstrapRecord {
   readonly format: number;
   readonly clusterName: string;
-  /** Sorted by peer id. The position of a bootstrap member, from 1, is its member id. */
+  /** The servers that create the cluster, sorted by peer id. A server's position in this list, from
+   * 1, is its member id. */
   readonly bootstrapMembers: readonly BootstrapMember[];
-  /** Random, hex, so that each attempt has a different record. */
+  /** A random number in hexadecimal, so that each attempt to create a cluster has a different
+   * record. */
   readonly nonce: string;
 }
 
 /** One bootstrap member's signature over the record's bytes. */
 export interface BootstrapSignature {
   readonly peerId: string;
-  /** Hex. */
+  /** The signature in hexadecimal. */
   readonly signature: string;
 }
 
-/** A record with the signatures collected so far. With all of them it is the certificate. */
+/** A bootstrap record with the signatures collected so far. With the signatures of all its members,
+ * it is the bootstrap certificate, which proves that the cluster exists. */
 export interface SignedBootstrap {
   readonly record: BootstrapRecord;
-  /** In the order of the bootstrap members, at most one of each. */
+  /** The signatures in the order of the bootstrap members, at most one for each member. */
   readonly signatures: readonly BootstrapSignature[];
 }

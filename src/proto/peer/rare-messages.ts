@@ -1,5 +1,6 @@
 /**
- * Encodes the messages of peer.proto. Their limits are checked by a schema, after each decoding.
+ * Encodes and decodes the infrequent messages between servers, which peer.proto defines. Their
+ * limits are checked by a schema, after each decoding.
  */
 
 import * as v from 'valibot';
@@ -9,20 +10,21 @@ import { hexIdDigits, nameBytesMax, peerIdBytesMax } from '../../base/encoding/t
 import { WireError } from '../../base/encoding/wire-error.js';
 import { decode, encode, type MessageType, type Writable } from '../protobuf.js';
 
-/** A message of peer.proto, with its name for errors. */
+/** A message type of peer.proto, with its name for errors and its largest size. */
 export interface RareMessage<T> {
   readonly type: MessageType<T>;
   readonly name: string;
   readonly bytesMax: number;
 }
 
-/** @throws WireError if it is too large */
+/** Encodes a message of peer.proto. @throws WireError if the message is too large */
 export function encodeRare<T>(message: RareMessage<T>, value: NoInfer<Writable<T>>): Uint8Array {
   return withinSize(encode(message.type, value), message.bytesMax, message.name);
 }
 
 /**
- * Decodes a message, which a schema must check next. Fields that are not set are left out.
+ * Decodes a message of peer.proto, which a schema must check next. Fields that are not set are left
+ * out.
  * @throws WireError if it is too large or malformed
  */
 export function decodeRare<T>({ type, name, bytesMax }: RareMessage<T>, bytes: Uint8Array): T {
@@ -34,7 +36,8 @@ export function decodeRare<T>({ type, name, bytesMax }: RareMessage<T>, bytes: U
   }
 }
 
-/** No message of peer.proto contains itself, so the depth is limited. */
+/** Copies a decoded message without its unset fields. No message of peer.proto contains itself, so
+ * the depth of the recursion is limited. */
 function withoutNulls<T>(value: T): T {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
   if (Array.isArray(value)) return value.map(withoutNulls) as T;
@@ -42,30 +45,31 @@ function withoutNulls<T>(value: T): T {
   return Object.fromEntries(fields.map(([key, each]) => [key, withoutNulls(each)])) as T;
 }
 
-/** The id of a cluster, an incarnation or a bootstrap record. */
+/** The schema for the hexadecimal id of a cluster, an incarnation or a bootstrap record. */
 export const hexId = hex(hexIdDigits.min, hexIdDigits.max);
 
-/** The name of a server or a cluster. */
+/** The schema for the name of a server or a cluster. */
 export const name = label(nameBytesMax);
 
-/** A peer id. */
+/** The schema for a libp2p peer id. */
 export const peerId = label(peerIdBytesMax);
 
-/** The version of a program. */
+/** The schema for the version of a server's program. */
 export const version = label(64);
 
-/** The addresses of one server. */
+/** The schema for the addresses of one server. */
 export const addresses = list(line(addressBytesMax), addressesMax);
 
-/** A server that creates or joins a cluster. */
+/** The schema for a server that creates or joins a cluster. */
 export const server = v.object({ peerId, incarnation: hexId, name });
 
-/** Most bootstrap members of one cluster: EXPECT goes to 99. */
+/** The most servers in a bootstrap record. The setting EXPECT allows up to 99. */
 const bootstrapMembersMax = 128;
 
 /**
- * A bootstrap record with its signatures, in a message or a file. Membership checks whether it may
- * be signed, and whether a signature is valid.
+ * The schema for a bootstrap record with its signatures, in a message or a file. It checks only the
+ * shape: cluster/bootstrap checks whether the record may be signed, and whether a signature is
+ * valid.
  */
 export const signedBootstrap = v.object({
   record: v.object({
@@ -74,6 +78,6 @@ export const signedBootstrap = v.object({
     bootstrapMembers: list(server, bootstrapMembersMax),
     nonce: hexId,
   }),
-  // Ed25519 takes 128 digits, RSA up to 1024.
+  // An Ed25519 signature has 128 hexadecimal digits, and an RSA signature up to 1024.
   signatures: list(v.object({ peerId, signature: hex(2, 2048) }), bootstrapMembersMax),
 });
