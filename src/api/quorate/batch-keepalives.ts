@@ -1,28 +1,32 @@
 /**
- * Shows the client of a batch that its server is slow, not dead, with as few messages as possible.
- * The other end is client/connection/progress.ts. Source: docs/adr/0039.
+ * Shows the client of a Batch stream that its server is slow, not dead, with as few messages as
+ * possible. The other end is client/connection/progress.ts. Source: docs/adr/0039.
  *
- * An overloaded server announces in each message how long it may now be silent. Otherwise it would
- * spend its time on keepalives for the thousands of clients in its queue.
+ * An overloaded server announces in each message how long it may now be silent. Otherwise the
+ * server would spend its time on keepalives for the thousands of clients in its queue.
  */
 
 import { progressBytes } from '../../base/limits.js';
 import type { BatchResponse } from '../../proto/generated/quorate/v1/quorate.js';
 
-/** What the client waits for: a result, only what it follows or watches, or nothing. */
+/** What the client of a Batch stream waits for: the result of a request, only the events of its
+ * follows and watches, or nothing. */
 export type Expectation = 'result' | 'event' | 'nothing';
 
-/** The longest silence, unless a longer one was announced; milliseconds. */
+/** The longest time without a message to the client, by what the client waits for, milliseconds. It
+ * applies unless the server has announced a longer silence. */
 const silenceMillisMax = { result: 200, event: 1000, nothing: Number.POSITIVE_INFINITY };
 
-/** The longest silence that is announced, milliseconds. It delays the notice of a failure. */
+/** The longest silence that an overloaded server announces, milliseconds. A client notices a
+ * failure of the server that much later. */
 const quietMillisMax = 10_000;
 
-/** The keepalives of one stream. All times are monotonic milliseconds. */
+/** Decides when one Batch stream needs a keepalive. All times are monotonic milliseconds. */
 export class BatchKeepalives {
-  /** The last message, or the end of the silence that it has announced. */
+  /** When the last message was sent, plus the silence that it has announced. */
   #sentAtMillis = 0;
-  /** When no result was last seen to be awaited. The client counts silence from its request. */
+  /** The last time at which the client awaited no result. The client measures silence from its
+   * request, so the time before that does not count. */
   #idleAtMillis: number;
   #acknowledgedBytes = 0;
 
@@ -30,7 +34,8 @@ export class BatchKeepalives {
     this.#idleAtMillis = nowMillis;
   }
 
-  /** Call it regularly. @param receivedBytes all that has arrived on the stream */
+  /** Whether a keepalive must be sent now. Call this regularly.
+   * @param receivedBytes all bytes that have arrived on the stream */
   isDue(expectation: Expectation, receivedBytes: number, nowMillis: number): boolean {
     const expected = this.#hasGrown(receivedBytes) ? 'result' : expectation;
     const sinceMillis = Math.max(
@@ -41,8 +46,9 @@ export class BatchKeepalives {
     return nowMillis - sinceMillis >= silenceMillisMax[expected];
   }
 
-  /** A message is about to be sent. @param overloadMillis see `Account`
-   * @returns the fields to add to it; null: none */
+  /** Records that a message is about to be sent.
+   * @param overloadMillis how long calls wait to begin at this server; 0: it is not overloaded
+   * @returns the fields to add to the message; null: none */
   sending(
     overloadMillis: number,
     receivedBytes: number,

@@ -1,8 +1,8 @@
 /**
- * Counts the calls of a batch in the account of its connection, and holds those that have not
- * begun. Source: docs/adr/0030.
+ * Counts the calls of a Batch stream in the memory account of its connection, and queues the calls
+ * that have not begun. Source: docs/adr/0030.
  *
- * Invariant: follows and watches leave room for the requests of their client.
+ * Invariant: follows and watches leave room for the other requests of their client.
  */
 
 import { Queue } from '../../base/collections/queue.js';
@@ -12,35 +12,39 @@ import type { BatchCall } from '../../proto/generated/quorate/v1/quorate.js';
 import { type Account, Reservation } from '../admission/client-memory.js';
 import type { CallKind } from './batched-call.js';
 
-/** The estimated memory of a call without its request, bytes: before it begins, and afterwards. */
+/** The estimated memory of a call without its request, bytes: while the call waits to begin, and
+ * while it is open. */
 const callBytes = { waiting: 200, open: 2000 };
 
-/** What follows and watches leave free, so that their client can still renew its leases, bytes. */
+/** The memory that a client's follows and watches must leave free, bytes, so that the client can
+ * still renew its leases. */
 export const spareBytes = 1024 * 1024;
 
 /**
- * Reserves the kept memory of a call that begins.
+ * Reserves the memory that a call keeps while it is open.
  * @param bytes the estimated memory of its request
  * @param isAlone no other request of its stream is open
  * @returns the bytes that were reserved; null: there is no room
  */
 export function reserveCall(account: Account, kind: CallKind, bytes: number, isAlone: boolean) {
-  // With its full estimate, the largest transaction would never fit into a small budget.
+  // The estimate of a stream's only request is capped. Otherwise the largest transaction would
+  // never fit into a small budget.
   const mayBeShort = isAlone && kind === 'requests';
   const counted = callBytes.open + (mayBeShort ? Math.min(bytes, commandBytesMax) : bytes);
   if (kind !== 'requests' && !account.hasKeptRoom(counted + spareBytes)) return null;
   return account.tryReserveKept(counted) ? counted : null;
 }
 
-/** A call that has not begun. */
+/** A call of a Batch stream that has arrived, and has not begun yet. */
 export interface WaitingCall extends BatchCall {
-  /** Later, its caller would give up before the answer arrives; monotonic milliseconds. */
+  /** The latest time at which the call may begin, monotonic milliseconds. After that, its client
+   * would give up before the answer arrives. */
   readonly beginByMillis: number;
 }
 
-/** The calls of one stream that have not begun, the oldest first. */
+/** The calls of one Batch stream that have not begun, the oldest first. */
 export class WaitingCalls {
-  /** Their estimated memory. */
+  /** The estimated memory of all waiting calls, bytes. */
   bytes = 0;
   readonly #memory: Reservation;
   readonly #calls = new Queue<WaitingCall>();
@@ -53,28 +57,31 @@ export class WaitingCalls {
     return this.#calls.length;
   }
 
-  /** Adds a call, without counting it yet: usually it begins at once. */
+  /** Adds a call without reserving its memory yet, because most calls begin at once. See
+   * `tryReserve`. */
   push(call: BatchCall, nowMillis: number): void {
     const queueMillis = queueShareMax * (call.timeoutMillis || Number.POSITIVE_INFINITY);
-    // A small call that waits must not keep a large message, which no limit would count.
+    // The request is a view of a whole Batch message. Untrimmed, a small waiting call would keep
+    // that message in memory, where no limit counts it.
     const request = trimBuffer(call.request);
     this.#calls.push({ ...call, request, beginByMillis: nowMillis + queueMillis });
     this.bytes += waitingCostOf(call);
   }
 
-  /** Reserves the memory of all calls. @returns false: there is no room */
+  /** Reserves the memory of all waiting calls. @returns false: there is no room */
   tryReserve(): boolean {
     return this.#memory.resize(this.bytes);
   }
 
-  /** Removes and returns the first call; there must be one. */
+  /** Removes and returns the oldest call. The queue must not be empty. */
   shift(): WaitingCall {
     const call = this.#calls.shift() as WaitingCall;
     this.#release(call);
     return call;
   }
 
-  /** Removes and returns these calls. @param isWanted @default all are */
+  /** Removes and returns the calls that `isWanted` selects.
+   * @param isWanted @default selects all calls */
   take(isWanted = (_call: WaitingCall): boolean => true): readonly WaitingCall[] {
     const taken: WaitingCall[] = [];
     this.#calls.filter((call) => !(isWanted(call) && taken.push(call)));

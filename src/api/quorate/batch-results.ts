@@ -1,26 +1,28 @@
 /**
- * The results that a batch sends in its next message. Calls that get the same response, as many
- * watches of one key do, share one result.
+ * The results that a Batch stream sends in its next message. Calls that get the same response, as
+ * many watches of one key do, share one result.
  */
 
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Writable } from '../../proto/protobuf.js';
 
-/** What a result takes besides its response, bytes. */
+/** The estimated size of a result without its response, bytes. */
 const resultBytes = 64;
 
-/** A result of a call. */
+/** The result of one call in a Batch stream, before it is encoded. */
 export type Result = Writable<v1.BatchResult>;
 
-/** The results that are not sent yet. */
+/** The results of a Batch stream that are not sent yet. */
 export class BatchResults {
-  /** About the size of their message. */
+  /** The approximate size of the message that would carry all these results, bytes. */
   bytes = 0;
   #results: Result[] = [];
-  /** The response in the last result, and the further calls that get it. */
+  /** The unencoded response of the last result, and the ids of further calls that get the same
+   * response. Null: the last result cannot be shared. */
   #last: { readonly message: object; readonly otherIds: number[] } | null = null;
 
-  /** @param message the response before it was encoded, if later calls may share it */
+  /** Adds a result to the next message.
+   * @param message the response before it was encoded, if later calls may share it */
   add(result: Result, message?: object): void {
     const otherIds: number[] = [];
     this.#last = message === undefined ? null : { message, otherIds };
@@ -28,15 +30,15 @@ export class BatchResults {
     this.bytes += resultBytes + (result.response?.length ?? 0);
   }
 
-  /** Adds a call to the last result, if that has this response.
-   * @returns the length of the response; null: it has another one */
+  /** Lets call `id` share the last result, if that result has the same response object.
+   * @returns the length of the encoded response; null: the last result has another response */
   share(id: number, message: object): number | null {
     if (this.#last?.message !== message) return null;
     this.#last.otherIds.push(id);
     return this.#results.at(-1)?.response?.length ?? 0;
   }
 
-  /** Removes and returns all. */
+  /** Removes and returns all results. */
   take(): Result[] {
     const results = this.#results;
     this.#results = [];

@@ -1,7 +1,9 @@
 /**
- * A call within a batch. Its method sees no difference from a call of its own.
+ * A call within a stream of the method Batch. Its handler sees no difference from a separate gRPC
+ * call.
  *
- * Invariant: its multiplexer is told once that it has ended, and gets no result afterwards.
+ * Invariant: the call tells its `Multiplexer` once that it has ended, and sends no result
+ * afterwards.
  */
 
 import { assert } from '../../base/assert.js';
@@ -17,24 +19,25 @@ import type { Call, ClientPath, UnaryMethod } from '../grpc/methods.js';
 import { ReplyRoom } from '../grpc/reply-room.js';
 import { type BatchTraits, malformed } from './calls.js';
 
-/** What a call counts as, for the limits of a client. */
+/** Which of a client's limits a call counts against. `follows` also has the calls that wait for
+ * long, such as for a lock. */
 export type CallKind = 'requests' | 'follows' | 'watches';
 
-/** A method that a batch can carry. */
+/** A method that can be called within a stream of the method Batch. */
 export type BatchMethod = UnaryMethod & BatchTraits & { readonly meter: RequestMeter };
 
-/** The kind of the calls of a method. */
+/** Which of a client's limits the calls of a method count against. */
 export function kindOf(name: string, { sendsMany, waits }: BatchMethod): CallKind {
   if (['Watch', 'AwaitTurn', 'AwaitRelease', 'Observe'].includes(name)) return 'watches';
   return sendsMany || waits ? 'follows' : 'requests';
 }
 
-/** What a call needs of its multiplexer. */
+/** What a call needs of the `Multiplexer` that serves its Batch stream. */
 export interface BatchedCallOwner {
   readonly client: ClientPath;
   readonly principal: Principal;
   readonly queuedBytes: number;
-  /** Its calls that count for the limit of watches of its user. */
+  /** The number of the stream's calls that count against its user's limit of watches. */
   readonly userWatches: { size: number };
   readonly account: Account;
   respond(call: BatchedCall, type: MessageType, message: object): number | null;
@@ -45,28 +48,30 @@ export interface BatchedCallOwner {
 interface BatchedCallInit {
   readonly id: number;
   readonly kind: CallKind;
-  /** See `BatchCall.credit` in quorate.proto. */
+  /** The bytes of responses that the call may send before the client grants more. See
+   * `BatchCall.credit` in quorate.proto. */
   readonly credit: number;
-  /** The memory of its request. */
+  /** The memory that is reserved for the call and its request, bytes. */
   readonly bytes: number;
   readonly method: BatchMethod;
 }
 
 const nothing = (): void => undefined;
 
-/** An error of the service as it was before gRPC's status was chosen for it. */
+/** The Quorate error from which a gRPC error was made; BAD_REQUEST if there is none. */
 export function causeOf({ cause, message }: GrpcError): ErrorInfo {
   return cause ?? { code: 'BAD_REQUEST', message };
 }
 
-/** The error for a request that could not be read or is wrong. Throws all other exceptions. */
+/** Converts the exception for an undecodable or invalid request to the error for its client. Throws
+ * all other exceptions. */
 export function errorOfRequest(error: unknown): ErrorInfo {
   if (error instanceof GrpcFailure) return causeOf(error.error);
   if (!(error instanceof ProtobufError)) throw error;
   return causeOf(malformed(error.message));
 }
 
-/** One call. */
+/** One call within a stream of the method Batch. */
 export class BatchedCall implements Call<object>, CallInBatch {
   readonly id: number;
   readonly kind: CallKind;
@@ -75,18 +80,22 @@ export class BatchedCall implements Call<object>, CallInBatch {
   isClosed = false;
   hasWritten = false;
   movedBytes = 0;
-  /** Its share of the reads that may run at once. */
+  /** How much the call counts against its stream's limit of concurrent reads; 0: it is no running
+   * read. */
   weight = 0;
-  /** Until then it may be in a wait that cannot be cancelled, monotonic milliseconds. */
+  /** Until this time the handler may be in a wait that cannot be cancelled, monotonic milliseconds.
+   * A call that is cancelled earlier stays counted in the memory budget for a while. */
   waitsUntil = Number.POSITIVE_INFINITY;
-  /** Tells the method that it may send again. */
+  /** The callback that tells the handler that it may send again. */
   drained: () => void = nothing;
-  /** Of a read: see `ReplyRoom`. */
+  /** Runs the handler of a read again, after its reply was dropped for lack of memory. Null: the
+   * call cannot be repeated. */
   repeat: (() => void) | null = null;
   #room: ReplyRoom | null = null;
   readonly #owner: BatchedCallOwner;
   readonly #method: BatchMethod;
-  /** Null: it is not counted, because its duration says nothing. */
+  /** The start of the call, for the metrics. Null for follows and watches, whose duration says
+   * nothing. */
   readonly #begun: Begun | null;
   #credit: number;
   #isWatch = false;
@@ -111,7 +120,7 @@ export class BatchedCall implements Call<object>, CallInBatch {
     return this.#owner.account;
   }
 
-  /** All calls of a batch have its login. */
+  /** The login of the Batch stream, which all its calls share. */
   get principal(): Principal {
     return this.#owner.principal;
   }
@@ -127,20 +136,22 @@ export class BatchedCall implements Call<object>, CallInBatch {
     return error;
   }
 
-  /** Returns a function that calls `resume`, for a wait that cannot be cancelled. When the call has
-   * ended, no account counts its request, so that function must not keep it. */
+  /** Wraps `resume` for a wait that cannot be cancelled. The wrapper drops `resume` when the call
+   * ends. Otherwise the wait would keep the request in memory, although no account counts it any
+   * more. */
   whileOpen(resume: (error: ErrorInfo | null) => void): (error: ErrorInfo | null) => void {
     this.#resume = resume;
     return (error) => this.#resume(error);
   }
 
-  /** The client accepts this many more bytes. */
+  /** Adds flow-control credit: the client accepts this many more bytes of responses. */
   grant(bytes: number): void {
     this.#credit += bytes;
     this.drained();
   }
 
-  /** The client, or its stream, has ended the call. */
+  /** Ends the call because the client has cancelled it or its Batch stream has ended, and tells the
+   * handler. */
   cancel(): void {
     if (this.#finish('DISCONNECTED')) this.#cancelHandler();
   }
@@ -158,7 +169,8 @@ export class BatchedCall implements Call<object>, CallInBatch {
     this.repeat = null;
   }
 
-  /** Whether a response of this length may be sent now. If not, the read is repeated later. */
+  /** Whether a response of this length may be sent now. If not, the read is repeated when there is
+   * memory. */
   admits(bytes: number): boolean {
     const { account } = this.#owner;
     if (this.repeat === null || bytes <= smallMessageBytes) return true;
@@ -187,12 +199,13 @@ export class BatchedCall implements Call<object>, CallInBatch {
     this.#finish(cause.code);
   }
 
-  /** No method of the service ends without a response or an error, or replies in parts. */
+  /** These members of `Call` are never used: no method of Quorate's service ends without a response
+   * or an error, or replies in parts. */
   readonly end = unused;
   readonly beginReply = unused;
   readonly sendPart = unused;
 
-  /** It has only one request. */
+  /** No effect: a call in a batch has only one request, so there is nothing to pause. */
   setPaused(): void {}
 
   #finish(code: string | null): boolean {
@@ -208,7 +221,8 @@ export class BatchedCall implements Call<object>, CallInBatch {
   }
 }
 
-/** Stands for a member of `Call` that no method of the service uses with such a call. */
+/** A placeholder for a member of `Call` that no handler uses with this kind of call. Calling it
+ * fails an assertion. */
 export function unused(): never {
   assert(false, 'the method does not use this member of its call');
 }

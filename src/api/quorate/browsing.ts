@@ -17,24 +17,25 @@ import { type Handler, principalOf, type Rule } from '../auth/guarded-calls.js';
 import { type Call, whileOpen } from '../grpc/methods.js';
 import { type BatchTraits, badRequest, failure, manyRows, orFail } from './calls.js';
 
-/** Most rows in one part of a list. */
+/** The most rows in one page of a listing or search. */
 export const rowsMax = 200;
 
 /** Most bytes of keys and values in a response. The largest value fits, together with its key. */
 const responseBytesMax = frameBytesMax;
 
-/** What such methods work with. */
+/** The dependencies of the methods that `browsing` makes. */
 export interface BrowsingDeps {
   readonly authorizer: Authorizer;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** The state of this server, as one call sees it. */
+/** Gives one call access to this server's applied state, and limits the size of its response. */
 export class View {
   readonly replica: ReplicaApi;
   readonly clock: Clock;
-  /** The caller has the secret or has logged in. Otherwise the rule `root` lets anyone in. */
+  /** True if the client has the cluster's secret or has logged in. While authentication is off, the
+   * rule `root` also lets other clients in. */
   readonly isAuthenticated: boolean;
   #copiedBytes = 0;
 
@@ -44,12 +45,14 @@ export class View {
     this.isAuthenticated = principalOf(call).isRoot || authorizer.hasUsers;
   }
 
-  /** Do not keep it over a pause. @throws GrpcFailure */
+  /** The applied state. Do not keep it across an `await`, because a snapshot may replace it.
+   * @throws GrpcFailure if the state is not available */
   get state(): StateView {
     return this.#served().state;
   }
 
-  /** Do not keep it over a pause. @throws GrpcFailure */
+  /** The applied znodes. Do not keep them across an `await`, because a snapshot may replace them.
+   * @throws GrpcFailure if the state is not available */
   get znodes(): NonNullable<ReplicaApi['znodes']> {
     return this.#served().znodes;
   }
@@ -63,7 +66,8 @@ export class View {
     throw failure({ code: 'STOPPING', message });
   }
 
-  /** Copies a key or a value for the response. @throws GrpcFailure if that becomes too large */
+  /** Copies a key or a value for the response.
+   * @throws GrpcFailure if the response becomes too large */
   copy(bytes: ByteText | Uint8Array): Uint8Array {
     this.#copiedBytes += bytes.length;
     if (this.#copiedBytes > responseBytesMax) {
@@ -74,8 +78,10 @@ export class View {
   }
 }
 
-/** Makes such a method. If its request has the field `stale` and does not set it, the server
- * catches up first. A server that is joining does so anyway. @param read may throw GrpcFailure */
+/** Makes the handler of a method that reads the applied state in place. If the request has the
+ * field `stale` and does not set it, the server first catches up with the cluster. A server that is
+ * still joining catches up even for a stale read.
+ * @param read builds the response, and may throw GrpcFailure */
 export function browsing<Request extends object, Response>(
   deps: BrowsingDeps,
   rule: Rule<NoInfer<Request>>,
@@ -87,7 +93,8 @@ export function browsing<Request extends object, Response>(
 ): Handler<Request, Response> & BatchTraits<Request> {
   const answer = async (request: Request, call: Call<Response>): Promise<void> => {
     const response = read(request, new View(deps, call), call);
-    // With an `await` in between, thousands of responses could be built before the first counts.
+    // A response that is ready is sent without an `await`. Otherwise thousands of responses could
+    // be built before the first is counted in the memory budget.
     call.reply((response instanceof Promise ? await response : response) as Writable<Response>);
   };
   return {
@@ -104,16 +111,19 @@ export function browsing<Request extends object, Response>(
   };
 }
 
-/** The error for a client. An exception that is no GrpcFailure is logged. */
+/** Converts an exception to the error for a client. An exception that is no GrpcFailure is logged,
+ * and becomes INTERNAL. */
 export function errorOf(error: unknown, log: Log): GrpcError {
   if (error instanceof GrpcFailure) return error.error;
   log.error({ error: (error as Error).stack }, 'a request could not be answered');
   return { code: statusCode.internal, message: 'internal error: see the log of the server' };
 }
 
-/** A key, a prefix or a position of a request. @throws GrpcFailure */
+/** Converts a key, a prefix or a page position of a request to text.
+ * @throws GrpcFailure if it is too long */
 export function nameOf(bytes: Uint8Array): ByteText {
-  // A position may be one byte longer than a key.
+  // The position after a key is that key with a zero byte added, so it may be one byte longer than
+  // a key.
   if (bytes.length <= keyBytesMax + 1) return byteText(bytes);
   throw badRequest(`a key has at most ${keyBytesMax} bytes`);
 }

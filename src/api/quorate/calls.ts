@@ -1,6 +1,6 @@
 /**
- * What all methods of Quorate's own service share: their types, errors, the two usual kinds of
- * methods, and the end of long calls at a server that is cut off.
+ * What all methods of Quorate's own service share: their types, errors, helpers for reads and
+ * writes, and the end of long calls at a server without a leader.
  */
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
@@ -23,7 +23,8 @@ import { type Handler, type HandlerOf, type RequestOf, sessionOf } from '../auth
 import { type Backend, orFailWith } from '../common/api.js';
 import type { Call } from '../grpc/methods.js';
 
-/** While this many bytes wait for a client that follows or watches, nothing more is read for it. */
+/** While this many bytes wait to be sent to a client that follows or watches, nothing more is read
+ * for that client. */
 export const queuedBytesMax = 256 * 1024;
 
 /** A server without a leader ends its long calls after this time, milliseconds: several
@@ -31,42 +32,45 @@ export const queuedBytesMax = 256 * 1024;
 const leaderlessMillisMax = 3000;
 const leaderCheckMillis = 1000;
 
-/** More than any name of a stream, a group or a record has. */
+/** The default limit for a text in a request, bytes. It is more than any name of a stream or group,
+ * or any key of a record, can have. */
 const textBytesMax = 1024;
 
-/** A write: its command, and what the reply of that means. Both may throw GrpcFailure. */
+/** Describes a method that writes: how a request becomes a command of the state machine, and how
+ * the reply becomes the response. Both functions may throw GrpcFailure. */
 export interface Write<Request, Response> {
   readonly command: (request: Request) => UntaggedCommand;
   readonly response: (reply: Reply, request: Request) => NoInfer<Writable<Response>>;
 }
 
-/** What a batch must know about a method. */
+/** What a stream of the method Batch must know about a method in order to carry its calls. */
 export interface BatchTraits<Request = never> {
-  /** It is a write, and can be made in a client's session. */
+  /** Set if the method is a write, which a client can then make in its own session. */
   readonly write?: Write<Request, unknown>;
-  /** It reads the applied state. The function says whether it reads only a single row. */
+  /** Set if the method reads the applied state. The function returns true if a request reads only a
+   * single row, which counts less against the limit of concurrent reads. */
   readonly reads?: (request: Request) => boolean;
-  /** It has one response, but may wait for it as long as its client wants. */
+  /** Set if the method has one response, but may wait for it as long as its client wants. */
   readonly waits?: true;
 }
 
 type Definitions = QuorateDefinition['methods'];
 type Request<Name extends keyof Definitions> = Decoded<RequestOf<Definitions[Name]>>;
 
-/** All methods of the service. */
+/** The handlers of all methods of Quorate's own gRPC service. */
 export type Methods = {
   readonly [Name in keyof Definitions]: HandlerOf<Definitions[Name], Request<Name>> &
     BatchTraits<Request<Name>>;
 };
 
-/** For `BatchTraits.reads`. */
+/** The value of `BatchTraits.reads` for a method that always reads a single row. */
 export const oneRow = (): boolean => true;
 
-/** For `BatchTraits.reads`. */
+/** The value of `BatchTraits.reads` for a method that may read many rows. */
 export const manyRows = (): boolean => false;
 
 /** The gRPC status of each error. Clients and proxies repeat calls after UNAVAILABLE, so a write
- * that may have been applied never gets it. */
+ * that may have been applied never gets that status. */
 const statuses: Partial<Record<ErrorCode, keyof typeof statusCode>> = {
   NO_LEADER: 'unavailable',
   NOT_LEADER: 'unavailable',
@@ -94,19 +98,19 @@ const statuses: Partial<Record<ErrorCode, keyof typeof statusCode>> = {
   DAMAGED: 'dataLoss',
 };
 
-/** An error as clients of this service get it. */
+/** Converts an error to the gRPC status and trailers that clients of Quorate's service get. */
 export function grpcError(cause: ErrorInfo): GrpcError {
   const { code, message, expected } = cause;
   const details = { error: code, ...(expected !== undefined && { expected: String(expected) }) };
   return { code: statusCode[statuses[code] ?? 'failedPrecondition'], message, details, cause };
 }
 
-/** The exception that ends a call with an error. */
+/** Makes the exception that a handler throws to end its call with this error. */
 export function failure(error: ErrorInfo): GrpcFailure {
   return new GrpcFailure(grpcError(error));
 }
 
-/** The exception for a wrong request. */
+/** Makes the exception that ends a call with BAD_REQUEST. */
 export function badRequest(message: string): GrpcFailure {
   return failure({ code: 'BAD_REQUEST', message });
 }
@@ -116,7 +120,8 @@ export function malformed(reason: string): GrpcError {
   return badRequest(`the request cannot be read: ${reason}`).error;
 }
 
-/** Handles an outcome. If it failed, the call ends with the error. */
+/** Makes a callback for an outcome, which passes a value to its second argument, and ends the call
+ * with the error of a failure. */
 export const orFail = orFailWith(grpcError);
 
 /** Replies with what `make` returns, or fails with the GrpcFailure that it throws. */
@@ -127,7 +132,8 @@ export function replyWith<R>(call: Call<R>, make: () => Writable<R>): void {
   );
 }
 
-/** Makes the method of a write. It needs what the machine will check again. */
+/** Makes the handler of a method that writes. Its rule asks for the permissions that the state
+ * machine checks again when it applies the command. */
 export function writing<Request, Response>(
   write: Write<Request, Response>,
 ): Handler<Request, Response> & BatchTraits<Request> {
@@ -142,12 +148,14 @@ export function writing<Request, Response>(
   };
 }
 
-/** The exception for a stored reply that does not fit the request. */
+/** The exception for a reply that does not fit the request, because it was stored for another write
+ * with the same idempotency key or sequence number. */
 export function otherWrite(): GrpcFailure {
   return badRequest('another kind of write has used this idempotency key or sequence number');
 }
 
-/** Returns a reply with the type of its kind. @throws GrpcFailure if it is of another kind */
+/** Narrows a reply of the state machine to the type of `kind`.
+ * @throws GrpcFailure if the reply is of another kind */
 export function expect<K extends Reply['kind']>(
   reply: Reply,
   kind: K,
@@ -156,7 +164,8 @@ export function expect<K extends Reply['kind']>(
   return reply as Extract<Reply, { readonly kind: K }>;
 }
 
-/** Checks a field with a few possible words. @throws GrpcFailure */
+/** Returns the value of the request's field `name`, typed as one of `choices`.
+ * @throws GrpcFailure if it is none of them */
 export function oneOf<Choice extends string>(
   name: string,
   given: string,
@@ -166,14 +175,16 @@ export function oneOf<Choice extends string>(
   throw badRequest(`${name} must be one of ${choices.map((choice) => `"${choice}"`).join(', ')}`);
 }
 
-/** Checks the length of a text. The log has limits for those of writes. All others need this,
- * because they are kept, quoted in errors, or sent to other servers. @throws GrpcFailure */
+/** Checks the length of a text in a request. The texts of writes are limited by the log's codec.
+ * All other texts need this check, because they are kept, quoted in errors, or sent to other
+ * servers.
+ * @throws GrpcFailure if the text is too long */
 export function shortText(field: string, text: string, bytesMax = textBytesMax): string {
   if (text.length <= bytesMax && utf8Length(text) <= bytesMax) return text;
   throw badRequest(`${field} has at most ${bytesMax} bytes`);
 }
 
-/** How fresh a read must be. */
+/** The consistency that a read request asks for: linearizable, stale, or with bounded staleness. */
 export function consistencyOf(request: {
   readonly stale: boolean;
   readonly maxStalenessMillis: number | null;
@@ -183,7 +194,9 @@ export function consistencyOf(request: {
   return stale ? 'stale' : 'linearizable';
 }
 
-/** Applies the idempotency key of a request, if it has one. See `once`. @throws GrpcFailure */
+/** Wraps a write so that it is applied only once for the request's idempotency key, if there is
+ * one. See `once`.
+ * @throws GrpcFailure if the idempotency key is invalid */
 export function idempotent(
   write: WriteOp,
   request: { readonly idempotencyKey: string; readonly idempotencyMillis: number },
@@ -199,20 +212,23 @@ export function idempotent(
   return once(write, { idempotencyKey, idempotencyMillis }, call, target);
 }
 
-/** The lock that protects a write; undefined: none. @throws GrpcFailure */
+/** Converts the fence of a request to the lock that its write must still hold; undefined: no fence.
+ * @throws GrpcFailure if the fence is invalid */
 export function claimOf(fence: Fence | null, mayBeZnode = false): Claim | undefined {
   if (fence === null) return undefined;
   const { key, token, isZnode } = fence;
-  // A missing key has create revision 0, so this fence would hold exactly when the lock is lost.
+  // A missing key has create revision 0, so a fence with token 0 would hold exactly when the lock
+  // is lost.
   if (token === 0) throw badRequest('a fence needs the key and the token of a lock');
   if (isZnode && !mayBeZnode) throw badRequest('only an append can have a znode as its fence');
   return { key, createRevision: token, ...(isZnode && { isZnode }) };
 }
 
 /**
- * Calls `stop` when the client leaves a long call. Also ends the call if this server has no leader
+ * Calls `stop` when the client cancels a long call. Also ends the call if this server has no leader
  * for long, because its client would get nothing and not know why.
- * @param error of that end @default NO_LEADER, which says that nothing was written
+ * @param error the error for a missing leader
+ * @default NO_LEADER, which says that nothing was written
  */
 export function whileServing<R>(
   { replica, clock }: Backend,
@@ -237,7 +253,8 @@ export function whileServing<R>(
   });
 }
 
-/** Makes a function that returns one object for all calls of a connection. */
+/** Returns a function that finds the object of a call's connection. `make` creates that object at
+ * the connection's first call. */
 export function perConnection<T>(make: () => T): (call: Pick<Call<never>, 'client'>) => T {
   const all = new WeakMap<object, T>();
   return ({ client }) => {

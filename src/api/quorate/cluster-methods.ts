@@ -17,20 +17,22 @@ import { type Backend, statusFor } from '../common/api.js';
 import { type Call, whileOpen } from '../grpc/methods.js';
 import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from './calls.js';
 
-/** Returns a link to the console; null: it is off. @param hasToken it logs in as root */
+/** Returns a link to the web console; null: the console is off.
+ * @param hasToken the link contains a token that logs in as root */
 export type ConsoleLink = (hasToken: boolean) => string | null;
 
-/** Several times what all settings take together. */
+/** The longest text of SetPolicy, bytes: several times what all settings take together. */
 const policyBytesMax = 4096;
 
-/** The methods by their names. */
+/** The handlers of the methods for operators, by method name. */
 export function clusterMethods({ replica, authorizer }: Backend, consoleLink: ConsoleLink) {
-  /** Makes the handler of a method that the replica executes, here or through the leader. */
+  /** Makes the handler of a method that the replica executes, or forwards to the leader. */
   const operating = (type: OperatorMethod) => (fields: object, call: Call<OperatorResponse>) => {
     const answer = orFail(call, (response: OperatorResponse) => call.reply(response));
     authorizer.operate(principalOf(call), { ...fields, type } as OperatorRequest, answer);
   };
-  /** The machine does not check the permission for a change, so the server first catches up. */
+  /** Makes the handler of a method that changes the cluster. The state machine does not check the
+   * permission for such a change, so the server catches up before its own check. */
   const changing = (type: OperatorMethod) => ({
     rule: toChangeMembers,
     catchesUp: true,

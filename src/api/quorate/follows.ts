@@ -3,7 +3,8 @@
  * ahead by one response only.
  *
  * Invariants: records are sent in order, each once, none skipped. A follow that had to wait is
- * pumped later: after another one has read, or when its client has.
+ * resumed later: when another follow has finished a read, or when the client has taken its
+ * responses.
  */
 
 import { type ErrorInfo, readNotWanted } from '../../base/errors.js';
@@ -23,14 +24,16 @@ import { spareBytes } from './batch-memory.js';
 import { grpcError, queuedBytesMax } from './calls.js';
 
 /** Maximum number of follows of one connection that read at once. A client may come from a lost
- * server with a thousand follows, and the reads of others should not wait behind them all. */
+ * server with a thousand follows, and the reads of other clients should not wait behind them
+ * all. */
 export const readingMax = 16;
 
-/** Maximum number of records in one response. The client can process them while the next are
- * read. */
+/** Maximum number of records in one response. The client can process them while the next records
+ * are read. */
 const pageRecordsMax = 1024;
 
-/** A follow of a prefix may always have a few streams with unread records. */
+/** The memory of a prefix follow's cursor that needs no reservation, bytes. So the follow may
+ * always have a few streams with unread records. */
 const uncountedBytes = 2000;
 
 const tooManyStreams: ErrorInfo = {
@@ -40,7 +43,7 @@ const tooManyStreams: ErrorInfo = {
     'fewer or longer prefixes, or raise memory-bytes-max',
 };
 
-/** What a follow works with. */
+/** The replica, the call, and the connection's permits for reading that a follow uses. */
 interface FollowDeps<Response> {
   readonly replica: ReplicaApi;
   readonly readPermits: Semaphore;
@@ -51,7 +54,7 @@ abstract class Follow<Read, Response> {
   protected readonly call: Call<Response>;
   protected isReading = false;
   readonly #permit: Permit;
-  /** There may be more records than the last read has found. */
+  /** True if there may be more records than the last read has found. */
   #hasMore = true;
 
   constructor({ readPermits, call }: FollowDeps<Response>) {
@@ -66,15 +69,16 @@ abstract class Follow<Read, Response> {
 
   protected abstract read(limit: number, answer: (outcome: Outcome<Read>) => void): void;
 
-  /** Sends what was read. @returns whether there is more. */
+  /** Sends the records of a read to the client. @returns whether there are more records to read */
   protected abstract send(read: Read): boolean;
 
-  /** Whether a response could be sent now. If not, the follow has ended, or is pumped later. */
+  /** Whether a response could be sent now. If not, the follow has ended, or `pump` is called again
+   * later. */
   protected mayRead(): boolean {
     return !this.call.isClosed && !isFull(this.call, queuedBytesMax);
   }
 
-  /** Continues to read, if there is more and it may be sent. */
+  /** Starts the next read, if there may be more records and the client can take them. */
   protected readonly pump = (): void => {
     if (this.isReading) return;
     if (!this.#hasMore || !this.mayRead()) return this.#permit.release();
@@ -105,11 +109,11 @@ abstract class Follow<Read, Response> {
   }
 }
 
-/** The follow of all streams with a prefix. A reply may have no records: the client needs each new
- * `beganAt`. */
+/** Follows all streams with a prefix. A response may have no records, because the client needs each
+ * new `beganAt` to resume the follow. */
 export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
   readonly #cursor: PrefixCursor;
-  /** The last `beganAt` that was sent. */
+  /** The last `beganAt` that was sent to the client; null: nothing was sent yet. */
   #sentBeganAt: number | null = null;
   readonly #memory = this.call.account && new Reservation(this.call.account, 'kept');
 
@@ -134,13 +138,15 @@ export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
   protected override mayRead(): boolean {
     const bytes = Math.max(0, this.#cursor.heldBytes() - uncountedBytes);
     if (!this.call.isClosed && !this.#resize(bytes)) {
-      // With `expected`, the library does not try again. A large one may never fit.
+      // A large cursor may never fit, so its error has `expected`, which tells the library not to
+      // retry.
       this.fail(bytes < spareBytes ? tooManyStreams : { ...tooManyStreams, expected: 0 });
     }
     return super.mayRead();
   }
 
-  /** Resizes the memory of the cursor. @returns false: there is no room */
+  /** Reserves `bytes` for the cursor in the connection's account.
+   * @returns false: there is no room */
   #resize(bytes: number): boolean {
     const growth = bytes - (this.#memory?.bytes ?? 0);
     if (growth > 0 && this.call.account?.hasKeptRoom(growth + spareBytes) === false) return false;
@@ -162,19 +168,23 @@ export class PrefixFollow extends Follow<PrefixRead, v1.FollowPrefixResponse> {
   }
 }
 
-/** The follow of one stream. The next read starts after the last record sent. If that position was
- * trimmed meanwhile, the follow fails with TRIMMED. It also fails if the client has records that
- * were lost when this cluster replaced another one. A follow from the first record kept reports its
- * position at once, so that it has one before there is a record. It fails with NOT_FOUND when
- * the stream is deleted. The client gets the stream's id at once, to continue on another server. */
+/** Follows one stream. The next read starts after the last record sent. If that position was
+ * trimmed meanwhile, the follow fails with TRIMMED. The follow also fails if the client has records
+ * that were lost when this cluster replaced another cluster. A follow from the first record kept
+ * reports its position at once, so that the client has a position before there is a record. A
+ * follow fails with NOT_FOUND when the stream is deleted. The client gets the stream's id at once,
+ * to continue on another server. */
 export class StreamFollow extends Follow<RecordsRead, v1.ReadResponse> {
   readonly #request: v1.FollowRequest;
   readonly #replica: ReplicaApi;
-  /** 0: from the first record kept, which the first read finds. */
+  /** The sequence number of the next record to read; 0: the first kept record, which the first read
+   * finds. */
   #nextSeq: number;
-  /** The position that the client has. It is lower if only records of other keys came since. */
+  /** The position that was last sent to the client. It is below `#nextSeq` if the records since
+   * then were all filtered out by their key. */
   #reportedSeq: number;
-  /** See `SameStream`; undefined: it has not seen the stream yet. */
+  /** The id of the followed stream, so that a new stream with the same name is not taken for it.
+   * Undefined: the follow has not seen the stream yet. */
   #existedAt: number | undefined;
   #unsubscribe: () => void = () => {};
 
@@ -215,7 +225,8 @@ export class StreamFollow extends Follow<RecordsRead, v1.ReadResponse> {
     if (isNew) this.#existedAt = streamId;
     const last = records.at(-1);
     this.#nextSeq = last === undefined ? Math.max(this.#nextSeq, nextSeq) : last.seq + 1;
-    // Report a position without records before retention can overtake the one that the client has.
+    // A follow with a key may skip many records. It then reports its position without records, or
+    // retention could trim the position from which the client would resume.
     const isFarBehind = this.#nextSeq - this.#reportedSeq > (nextSeq - firstSeq) / 2;
     if (last !== undefined || this.#reportedSeq === 0 || isFarBehind || isNew) {
       this.#reportedSeq = this.#nextSeq;
@@ -224,9 +235,10 @@ export class StreamFollow extends Follow<RecordsRead, v1.ReadResponse> {
     return this.#nextSeq < nextSeq;
   }
 
-  /** Begins if the record before the client's position is the one that the client has. Then all
-   * earlier ones are the same, too: leaders of the lost cluster had different terms, and records
-   * written here since have a later time. */
+  /** For a position from a cluster that this cluster has replaced: begins the follow if the record
+   * before that position is the record that the client has. All earlier records are then equal too,
+   * because leaders of the lost cluster had different terms, and records written here since have a
+   * later time. */
   #compare({ sharedIndex, index, term, timeMillis }: v1.FollowRequest_Origin): void {
     this.isReading = true;
     const from = { seq: this.#nextSeq - 1 };
@@ -239,13 +251,15 @@ export class StreamFollow extends Follow<RecordsRead, v1.ReadResponse> {
     });
   }
 
-  /** Begins if the client's position is in the part of the log that both clusters share. */
+  /** Begins the follow if the client's position is in the part of the log that this cluster shares
+   * with the replaced cluster. Otherwise fails with TRIMMED. */
   #findSplit(sharedIndex: number): void {
     this.#replica.splitAt(this.#request.stream, sharedIndex, (outcome) => {
       if (this.call.isClosed) return;
       if (outcome.ok) {
         const { firstSeq, nextSeq } = outcome.value;
-        // If no older record is kept, it is unknown which ones there were.
+        // If no record from the shared log is kept, the client's position cannot be checked, so the
+        // follow fails.
         if (firstSeq < nextSeq && this.#nextSeq <= nextSeq) return this.#beginReading();
       }
       this.fail(outcome.ok ? this.#lost(outcome.value.nextSeq) : outcome.error);

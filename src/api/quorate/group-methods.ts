@@ -32,16 +32,18 @@ import {
 import { consumerOf } from './operations.js';
 import { streamOf, toReadStream } from './stream-methods.js';
 
-/** No more records are added to an answer of this size. gRPC's clients accept 4 MiB by default. */
+/** No more records are added to a response of Receive with this many bytes. gRPC's clients accept
+ * 4 MiB by default. */
 const answerBytesMax = 1024 * 1024;
 
-/** Most calls that collect their records with several reads at a time. No account counts those. */
+/** The most Receive calls at a time that need several reads to collect their records. The limit is
+ * needed because no memory account counts the records meanwhile. */
 const collectingMax = 16;
 
 /** The most bytes that a record takes in a response, besides its data. */
 const recordBytes = 64 + recordKeyBytesMax;
 
-/** The methods by their names. */
+/** The handlers of the methods about consumer groups, by method name. */
 export function groupMethods(backend: Backend) {
   const { replica } = backend;
   const collecting = new Semaphore(collectingMax);
@@ -117,13 +119,14 @@ function consume(
   return { op: 'consume', ...consumer, createAt: null, ...nothing, ...what };
 }
 
-/** How many of these numbers follow the first without a gap, with the first. */
+/** The length of the run of consecutive numbers with which the ascending `seqs` begin. */
 function firstRunLength(seqs: readonly number[]): number {
   return seqs.findLastIndex((seq, at) => seq - at === seqs[0]) + 1;
 }
 
-/** One call of `Receive`. Invariant: a delivered record is in the answer, or is given back
- * before it. Otherwise the client's next call could skip that record. */
+/** Serves one call of `Receive`. Invariant: each record that the group has delivered is in the
+ * response, or is given back to the group before the response. Otherwise the client's next call
+ * could skip that record. */
 class ReceiveCall {
   readonly #backend: Backend;
   readonly #request: v1.ReceiveRequest;
@@ -154,7 +157,9 @@ class ReceiveCall {
     this.#ask(this.#request.fromSeq);
   }
 
-  /** @param createAt null after a wait: a group that was deleted meanwhile must not come back */
+  /** Asks the consumer group for records, by a write.
+   * @param createAt where the group begins if it does not exist. Null after a wait, because a group
+   *   that was deleted meanwhile must not come back */
   #ask(createAt: number | null): void {
     const { replica } = this.#backend;
     const { limit } = this.#request;
@@ -184,7 +189,8 @@ class ReceiveCall {
     });
     this.#cancelWait = replica.onDeliverable(this.#request, () => {
       this.#timer?.cancel();
-      // This is called while entries are applied.
+      // This callback runs while log entries are applied, so the next write waits until the end of
+      // the turn of the event loop.
       clock.afterTurn(() => this.#call.isClosed || this.#ask(null));
     });
     checkWhileWaiting(this.#call);
@@ -195,7 +201,7 @@ class ReceiveCall {
     this.#cancelWait();
   };
 
-  /** Reads the delivered records, one run of consecutive ones at a time. */
+  /** Reads the delivered records, one run of consecutive sequence numbers at a time. */
   #read(seqs: readonly number[], deliveries: number, existedAt: number): void {
     const rest = seqs.slice(this.#records.length);
     if (this.#call.isClosed) return this.#answer(seqs, deliveries);
@@ -211,7 +217,8 @@ class ReceiveCall {
       }
       const isFull = outcome.value.records.length < limit || this.#bytes >= answerBytesMax;
       if (isFull || limit === rest.length) return this.#answer(seqs, deliveries);
-      // Reads from memory answer within the call, and there may be a thousand runs.
+      // Reads from memory answer synchronously, and there may be a thousand runs. Direct recursion
+      // would nest that deeply, and block the event loop.
       this.#backend.clock.afterTurn(() => this.#read(seqs, deliveries, existedAt));
     });
   }
@@ -219,7 +226,9 @@ class ReceiveCall {
   #answer(seqs: readonly number[], deliveries: number): void {
     const { account } = this.#call;
     this.#permit?.release();
-    // `reply` would drop it too, but then its records would stay with the lease.
+    // `reply` would also drop a response for which there is no memory, but the lease would then
+    // keep records that the client never got. So the call fails here, and the records are given
+    // back.
     const bytes = this.#bytes + this.#records.length * recordBytes;
     const isDropped = bytes > smallMessageBytes && account?.hasUrgentRoom(bytes) === false;
     if (isDropped) this.#call.fail(grpcError({ code: 'TIMEOUT', message: replyDropped.message }));
@@ -228,7 +237,8 @@ class ReceiveCall {
     if (length === seqs.length) return this.#call.reply({ records: this.#records, deliveries });
     const heldBytes = length > 0 ? bytes : 0;
     account?.reserve(heldBytes);
-    // If this fails, the records are free when the lease ends.
+    // The records that are not in the response go back to the group. If that write fails, they
+    // become free when the lease ends.
     this.#backend.session.execute(consume(this.#request, { returned: seqs.slice(length) }), () => {
       account?.release(heldBytes);
       this.#answer(seqs.slice(0, length), deliveries);

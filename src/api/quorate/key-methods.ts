@@ -38,10 +38,11 @@ import {
 } from './calls.js';
 import { keyValueOf, type Operations, rangeOf, txnResponse } from './operations.js';
 
-/** The default size of a response with several keys. gRPC's clients accept 4 MiB by default. */
+/** The default size of a response with several keys, bytes. gRPC's clients accept 4 MiB by
+ * default. */
 const pageBytesDefault = 1024 * 1024;
 
-/** The methods by their names. */
+/** The handlers of the methods that read and write keys, by method name. */
 export function keyMethods(backend: Backend, operations: Operations) {
   return {
     get: {
@@ -109,7 +110,8 @@ export function keyMethods(backend: Backend, operations: Operations) {
   } satisfies Partial<Methods>;
 }
 
-/** A transaction that changes nothing needs no log entry. */
+/** The handler of Txn. A transaction that changes nothing is served as a read, without a log
+ * entry. */
 function txnMethod({ replica }: Backend, operations: Operations): Methods['txn'] {
   const opOf = (request: Decoded<v1.TxnRequest>) =>
     fenced(operations.txn(request), claimOf(request.fence));
@@ -135,7 +137,9 @@ function txnMethod({ replica }: Backend, operations: Operations): Methods['txn']
   };
 }
 
-/** A fence is a transaction around that of the client. @throws GrpcFailure if it did not hold */
+/** The response to the transaction of a client. With a fence, that transaction is nested in an
+ * outer transaction that checks the fence.
+ * @throws GrpcFailure if the fence did not hold */
 function withoutFence(result: TxnResult, { fence }: v1.TxnRequest): Writable<v1.TxnResponse> {
   if (fence === null) return txnResponse(result);
   if (!result.succeeded) throw failure(fenceLost().info);
@@ -144,7 +148,8 @@ function withoutFence(result: TxnResult, { fence }: v1.TxnRequest): Writable<v1.
   return txnResponse(inner);
 }
 
-/** The result of a write. @throws GrpcFailure if a condition or a fence did not hold */
+/** Extracts the result of a put, add or delete from the state machine's reply.
+ * @throws GrpcFailure if a condition or a fence did not hold */
 function written<Result extends PutResult | AddResult | DeleteRangeResult>(
   reply: Reply,
   kind: Result['kind'],
@@ -155,7 +160,8 @@ function written<Result extends PutResult | AddResult | DeleteRangeResult>(
   return result;
 }
 
-/** The part of a range that a request asks for. @throws GrpcFailure */
+/** Limits a read of a range to the page that the request asks for.
+ * @throws GrpcFailure if `after` is invalid */
 function pageOf(op: RangeOp, { after, bytesMax, singlePage, noCount }: v1.GetRequest): RangeOp {
   if (op.end === null && after.length === 0) return op;
   const isNext = after.length > 0 && op.revision > 0;
@@ -168,7 +174,8 @@ function pageOf(op: RangeOp, { after, bytesMax, singlePage, noCount }: v1.GetReq
   };
 }
 
-/** The keys of a range that come after a key in its order. @throws GrpcFailure */
+/** Narrows a read of a range to the keys that follow `after` in the order of the read.
+ * @throws GrpcFailure if `after` is outside the range, or the keys are not sorted by key */
 function rangeAfter(op: RangeOp, after: Uint8Array): RangeOp {
   const { end } = op;
   const isBelowEnd = end !== null && (end.length === 0 || compareBytes(after, end) < 0);

@@ -1,7 +1,7 @@
 /**
- * Finds the prefixes with the most bytes. Keys and znodes are not scanned: the names at equal
- * distances in bytes show which prefixes are large, and the sections of the store then give their
- * exact sizes. Source: docs/adr/0033.
+ * Finds the prefixes with the most bytes. Keys and znodes are not scanned: a sample of names at
+ * equal distances in bytes shows which prefixes are large, and the sums that the store keeps for
+ * its sections then give their exact sizes. Source: docs/adr/0033.
  *
  * Invariant: the search pauses after each step, and takes at most 2 % of a server's time.
  */
@@ -15,20 +15,23 @@ import { totalsOf } from '../../state/zookeeper/znode.js';
 import { heaviest, isDirectory, prefixesOf } from './prefixes.js';
 import { Slices } from './slices.js';
 
-/** The number of those names. A prefix with less than 1 % of the bytes may be missed. */
+/** How many names are sampled, at equal distances in bytes. A prefix with less than 1 % of the
+ * bytes may be missed. */
 const probes = 100;
 
-/** Most prefixes of each space that are measured. */
+/** The most prefixes whose exact size is measured, each for keys, znodes and streams. */
 const candidatesMax = 50;
 
-/** Streams in one step. */
+/** How many streams are added up between two pauses of the search. */
 const streamsAtOnce = 200;
 
-/** After a search, its result is used this many times as long as it took, up to a limit. */
+/** The result of a search is cached this many times as long as the search took, up to
+ * `cacheMillisMax`. */
 const cacheFactor = 50;
 const cacheMillisMax = 60_000;
 
-/** A caller waits this long for a search, milliseconds. */
+/** How long a caller waits for a running search, milliseconds. After that it gets the previous
+ * result. */
 const waitMillisMax = 1500;
 
 interface Size {
@@ -38,20 +41,22 @@ interface Size {
 
 const nothing: Size = { count: 0, bytes: 0 };
 
-/** Keys or znodes. Each call looks at the newest state, because a snapshot may replace it. */
+/** All keys or all znodes. Each method reads the newest state, because a snapshot may replace the
+ * state between two calls. */
 interface NameSpace {
-  /** The name at this share of all bytes, from 0 to below 1. */
+  /** The name below which this share of all bytes lies; undefined: there are no names.
+   * @param share from 0 to below 1 */
   nameAt(share: number): ByteText | undefined;
   measure(prefix: ByteText): Size;
 }
 
-/** The largest prefixes at one server. */
+/** Finds and caches the prefixes that hold the most bytes at this server. */
 export class LargestPrefixes {
   readonly #replica: ReplicaApi;
   readonly #clock: Clock;
   #found: readonly LargePrefix[] | null = null;
   #search: Promise<void> | null = null;
-  /** Monotonic milliseconds. */
+  /** Until when the last result is used without a new search, monotonic milliseconds. */
   #cachedUntil = 0;
 
   constructor(replica: ReplicaApi, clock: Clock) {
@@ -59,7 +64,8 @@ export class LargestPrefixes {
     this.#clock = clock;
   }
 
-  /** The newest result; null: the first search has not ended yet. */
+  /** Returns the largest prefixes, after a new search if the cached result is too old. Null: the
+   * first search has not ended yet. */
   async get(): Promise<readonly LargePrefix[] | null> {
     if (this.#clock.monotonicMillis() < this.#cachedUntil) return this.#found;
     this.#search ??= this.#find().finally(() => {
@@ -100,7 +106,7 @@ async function probed(stored: NameSpace, slices: Slices): Promise<ReadonlyMap<By
     for (const prefix of prefixesOf(name)) hits.set(prefix, (hits.get(prefix) ?? 0) + 1);
   }
   const sizes = new Map<ByteText, Size>();
-  // With equal hits, a directory is at least as large as a name in it.
+  // With equal hits, a directory ranks first, because it is at least as large as any name in it.
   const rank = ([prefix, count]: [ByteText, number]) => count + (isDirectory(prefix) ? 0.5 : 0);
   for (const [prefix] of heaviest(hits, rank, candidatesMax)) {
     if (slices.did(Number.POSITIVE_INFINITY)) await slices.pause();
@@ -110,12 +116,13 @@ async function probed(stored: NameSpace, slices: Slices): Promise<ReadonlyMap<By
 }
 
 function keysOf(replica: ReplicaApi): NameSpace {
-  // Unlike `state`, `znodes` shows that the store is closed.
+  // `znodes` is null while the store is closed, which `state` does not show. Keys cannot be read
+  // then.
   const keys = () => (replica.znodes === null ? undefined : replica.state?.keyChanges);
   return {
     nameAt: (share) => keys()?.keyAt(share),
     measure: (from) => {
-      // The digit 0 is the character after the slash.
+      // The character after `/` is `0`, so all keys below `a/` come before `a0`.
       const end = isDirectory(from) ? `${from.slice(0, -1)}0` : `${from}\0`;
       return keys()?.measure({ from, end: from === '' ? null : end }) ?? nothing;
     },
@@ -125,7 +132,8 @@ function keysOf(replica: ReplicaApi): NameSpace {
 function znodesOf(replica: ReplicaApi): NameSpace {
   return {
     nameAt: (share) => {
-      // Until a client of ZooKeeper has come, there are only the nodes of an empty tree.
+      // Until a ZooKeeper client has come, the tree has only its built-in nodes, which are not
+      // reported.
       const node = replica.znodes?.zxid ? replica.znodes.tree.nodeAt(share) : undefined;
       return node && utf8Text(node.path);
     },
@@ -140,7 +148,7 @@ function znodesOf(replica: ReplicaApi): NameSpace {
   };
 }
 
-/** Streams are in memory, so all are added up. */
+/** Adds up the sizes of streams by prefix. Streams are in memory, so no sampling is needed. */
 async function streamSizes(replica: ReplicaApi, slices: Slices) {
   let sizes = new Map<ByteText, Size>();
   for (let after = ''; ; await slices.pause()) {
@@ -156,7 +164,8 @@ async function streamSizes(replica: ReplicaApi, slices: Slices) {
       }
     }
     if (!page.value.more) return sizes;
-    // The names are sorted, so only the prefixes of the last one can still grow.
+    // The names come sorted, so only the prefixes of the last name can still grow. Of all other
+    // prefixes only the largest are kept, which bounds the memory.
     const growing = [...sizes].filter(([prefix]) => utf8Text(after).startsWith(prefix));
     sizes = new Map([...heaviest(sizes, ([, { bytes }]) => bytes, candidatesMax), ...growing]);
   }

@@ -22,7 +22,7 @@ import {
   writing,
 } from './calls.js';
 
-/** The methods by their names. */
+/** The handlers of the methods about leases, by method name. */
 export function leaseMethods(backend: Backend) {
   const { replica } = backend;
   return {
@@ -85,7 +85,8 @@ export function leaseMethods(backend: Backend) {
   } satisfies Partial<Methods>;
 }
 
-/** A client loses only those leases that it may not renew. */
+/** The handler of RenewLeases. If the client may not renew some of the leases, the others are still
+ * renewed. */
 function renewLeasesMethod(backend: Backend): Methods['renewLeases'] {
   return {
     rule: () => [],
@@ -95,7 +96,8 @@ function renewLeasesMethod(backend: Backend): Methods['renewLeases'] {
       }
       const leases = request.leases.map(leaseIdOf64);
       const denials = () => {
-        // A check reads all that the lease holds, so none is repeated.
+        // The check of a lease's permission reads all that the lease holds, so each id is checked
+        // only once.
         const byId = new Map(
           [...new Set(leases)].map((id) => [id, denialOf(call, [toUseLease(id)])]),
         );
@@ -103,7 +105,7 @@ function renewLeasesMethod(backend: Backend): Methods['renewLeases'] {
       };
       const answer = (ttlMillis: readonly number[]): void => call.reply({ ttlMillis });
       if (denials().every((denial) => denial === null)) return renew(backend, leases, call, answer);
-      // Only the newest permissions deny something.
+      // The local permissions may be outdated, so the server catches up before it denies a renewal.
       backend.local.catchUp((error) => {
         const denied = denials();
         const denial = error ?? (denied.includes(null) ? null : (denied[0] ?? null));
@@ -111,7 +113,7 @@ function renewLeasesMethod(backend: Backend): Methods['renewLeases'] {
           backend.authorizer.reject(principalOf(call), 'RenewLeases', denial);
           return call.fail(grpcError(denial));
         }
-        // No lease has the id 0.
+        // A denied lease is replaced by the id 0, which no lease has. Its result is then 0.
         const allowed = leases.map((lease, at) => (denied[at] === null ? lease : 0));
         renew(backend, allowed, call, answer);
       });

@@ -1,10 +1,11 @@
 /**
  * The methods about locks, semaphores and elections. Each name has a queue of sequential keys, one
- * for each lease that has asked. With n holders, the first n keys hold the name. The number of a
- * key is its holder's fencing token. The keys of a semaphore have `of-n/` before their number.
+ * for each lease that has asked for the lock. With n holders, the first n keys hold the name. The
+ * number of a key is its holder's fencing token. The keys of a semaphore have `of-n/` before their
+ * number.
  *
  * Invariant: a key is only created while the name has no keys for another n, so all clients in a
- * queue agree on it. Source: the recipes of ZooKeeper; docs/adr/0021.
+ * queue agree on n. Source: the recipes of ZooKeeper; docs/adr/0021.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -67,13 +68,15 @@ const notHeld: ErrorInfo = {
 /** The most keys in a response of GetLock: all holders, and at least as many waiters. */
 const listedMax = 2 * lockHoldersMax;
 
-/** A watch of so many past revisions is cheap. It saves a brief holder the read of its key. */
+/** AwaitRelease begins with a watch instead of a read if the token is within this many revisions of
+ * the current revision. Such a watch is cheap, and saves a brief holder the read of its key. */
 const recentRevisionsMax = 1000;
 
-/** Then the key is read all the same, milliseconds: no watch reports a fence that never held. */
+/** After this time, AwaitRelease reads the key even if it began with a watch, milliseconds. No
+ * watch would report a fence that never held. */
 const firstReadMillis = 2000;
 
-/** The methods by their names. */
+/** The handlers of the methods about locks and elections, by method name. */
 export function lockMethods(backend: Backend) {
   const toReadLeader = (request: v1.LeaderRequest): Need => [toRead(observed(request).keys)];
   return {
@@ -134,13 +137,14 @@ export function lockMethods(backend: Backend) {
   } satisfies Partial<Methods>;
 }
 
-/** The keys of a name. */
+/** The queue of a lock or an election, for one number of holders. */
 interface Queue extends LockQueue {
-  /** Those for other numbers of holders. */
+  /** The ranges in which the same name would have keys for other numbers of holders. */
   readonly others: readonly KeyRange[];
 }
 
-/** @throws GrpcFailure */
+/** The queue of the lock or election with this name.
+ * @throws GrpcFailure if the name or the number of holders is invalid */
 function queueOf(kind: Kind, name: string, holders = 1): Queue {
   const isValid = isOneLine(name) && utf8Length(name) <= lockNameBytesMax;
   if (!isValid || /^$|\/\/|\/$/.test(name)) {
@@ -153,7 +157,8 @@ function queueOf(kind: Kind, name: string, holders = 1): Queue {
   const range = (from: string, to: string) => ({ key: utf8Bytes(from), end: utf8Bytes(to) });
   const all = `${kind}/${name}//`;
   const own = holders === 1 ? all : `${all}of-${holders}/`;
-  // A colon comes after all digits, and a tilde after all letters.
+  // A colon sorts after all digits, so `keys` has only this queue's numbered keys. A tilde sorts
+  // after all letters, so `later` reaches past all `of-n/`.
   const [keys, later] = [range(own, `${own}:`), range(`${own}:`, `${all}~`)];
   const others = own === all ? [later] : [range(all, own), later];
   return { keys, holders, isSequential: true, others };
@@ -167,14 +172,15 @@ function observed({ name, lockHolders }: v1.LeaderRequest): Queue {
   return queueOf(lockHolders > 0 ? 'lock' : 'election', name, lockHolders || 1);
 }
 
-/** @throws GrpcFailure */
+/** The lease of a lock request. @throws GrpcFailure if the request has none */
 function leaseIn(request: { readonly lease: string }): LeaseId {
   const lease = leaseIdOf64(request.lease);
   if (lease === 0) throw badRequest('a lock needs a lease: call GrantLease first');
   return lease;
 }
 
-/** Takes a place at the end of the queue, and reads it with those right before it. */
+/** The operations that add a key at the end of a lock's queue, and read that key with the keys
+ * directly ahead. */
 function joining({ keys, holders }: Queue, lease: LeaseId, value: Uint8Array): readonly KeyOp[] {
   return [
     { op: 'put', key: keys.key, sequential: true, value, lease, prevKv: false },
@@ -182,14 +188,16 @@ function joining({ keys, holders }: Queue, lease: LeaseId, value: Uint8Array): r
   ];
 }
 
-/** The place that `joining` has taken; null: these are the results of other operations. */
+/** The key that the operations of `joining` have added, and whether it holds the lock. Null: the
+ * results come from other operations. */
 function joined({ keys, holders }: Queue, [put, last]: readonly KeyResult[], revision: number) {
   if (put?.kind !== 'put' || last?.kind !== 'range') return null;
   const key = sequentialKey(keys.key, revision);
   return { key, createRevision: revision, isNew: true, hasTurn: last.keys.length <= holders };
 }
 
-/** Executes operations unless the name has keys for another number of holders. */
+/** A transaction that executes `success`, unless the lock has keys for another number of
+ * holders. */
 function ifAgreed({ others }: Queue, success: readonly KeyOp[]): TxnOp {
   const compares = others.map(
     (range): Compare => ({ ...range, relation: '=', target: { of: 'version', number: 0 } }),
@@ -225,7 +233,8 @@ function awaitMethod(backend: Backend): Methods['awaitTurn'] {
     handle: (request, call) => {
       const queue = queueIn(request);
       const createRevision = request.position?.token ?? 0;
-      // Not the key in the request, which could be one that the caller may not read.
+      // The key is derived from the token. The key in the request could be a key that the caller
+      // may not read.
       const key = sequentialKey(queue.keys.key, createRevision);
       const turn = new LockTurn(backend, queue, { key, createRevision, modRevision: null });
       whileServing(backend, call, turn.cancel);
@@ -234,7 +243,7 @@ function awaitMethod(backend: Backend): Methods['awaitTurn'] {
   };
 }
 
-/** One call of Lock or Campaign. */
+/** One call of Lock or Campaign, with its queue and its lease. */
 interface Waiter {
   readonly queue: Queue;
   readonly lease: LeaseId;
@@ -248,7 +257,8 @@ function waitingMethod(backend: Backend, kind: Kind): Methods['lock'] {
     rule: ({ name }) => [toRead, toWrite].map((access) => access(wholeQueue({ name, kind }).keys)),
     handle: (request, call) => {
       const queue = queueOf(kind, request.name, request.holders || 1);
-      // The value of a leader is for its observers, also if it is empty.
+      // A lock without a value shows its client's IP address. The value of a leader is for its
+      // observers, so it stays as it is, even if empty.
       const isNamed = kind === 'election' || request.value.length > 0;
       const value = isNamed ? request.value : utf8Bytes(call.client.host ?? '');
       enter(backend, { queue, lease: leaseIn(request), request: { ...request, value }, call });
@@ -256,19 +266,21 @@ function waitingMethod(backend: Backend, kind: Kind): Methods['lock'] {
   };
 }
 
-/** Takes a place, or takes over the one that the lease has, and waits for its turn. */
+/** Adds a key to the lock's queue, or takes over the key that the lease already has there, and
+ * waits for the lock. */
 function enter(backend: Backend, waiter: Waiter): void {
   const { queue, lease, request, call } = waiter;
   const entered = orFail(call, (reply: Reply) => {
     const entry = entryOf(waiter, reply);
     if (entry === null) return call.fail(grpcError(disagreement(queue)));
-    // A client that has left gives up its place below.
+    // A client that has left gets no reply. Its key is deleted by `awaitTurn` below.
     if (entry.hasTurn && !call.isClosed)
       return call.reply({ key: entry.key, token: entry.createRevision });
     const wait = (modRevision: number): void =>
       awaitTurn(backend, waiter, { ...entry, modRevision });
     if (entry.isNew) return wait(entry.createRevision);
-    // After this write, the earlier call no longer deletes the key when it ends.
+    // This call repeats an earlier call. Writing the key again changes its mod revision, so that
+    // the earlier call no longer deletes the key when it ends.
     const put = { op: 'put', key: entry.key, value: request.value, lease, prevKv: false } as const;
     const written = orFail(call, (again: Reply) => {
       const { succeeded, revision } = replyOf(again, 'txn');
@@ -280,8 +292,9 @@ function enter(backend: Backend, waiter: Waiter): void {
   sessionOf(call).execute(entering(waiter), entered);
 }
 
-/** Takes a place at the end of the queue. If the lease has one already, reads the queue instead. So
- * a client that repeats its call does not wait for itself. */
+/** The transaction that adds a key at the end of a lock's queue. If the lease has a key there
+ * already, it reads the queue instead. So a client that repeats its call does not wait for
+ * itself. */
 function entering({ queue, lease, request }: Waiter): TxnOp {
   const take: TxnOp = {
     op: 'txn',
@@ -292,7 +305,8 @@ function entering({ queue, lease, request }: Waiter): TxnOp {
   return ifAgreed(queue, [take]);
 }
 
-/** The place that `entering` has taken or found; null: the name has another number of holders. */
+/** The key that the transaction of `entering` has added or found; null: the lock is in use with
+ * another number of holders. */
 function entryOf({ queue, lease }: Waiter, reply: Reply): ReturnType<typeof joined> {
   const { results, revision } = replyOf(reply, 'txn');
   const inner = results[0]?.kind === 'txn' ? results[0].results : [];
@@ -318,12 +332,14 @@ function awaitTurn(backend: Backend, { queue, request, call }: Waiter, entry: Qu
   checkWhileWaiting(call);
 }
 
-/** Deletes the key of a holder, and nothing else of its lease. @throws GrpcFailure */
+/** The write that releases a lock: it deletes the holder's key, and nothing else of its lease.
+ * @throws GrpcFailure if the fence is invalid */
 function releasing(fence: v1.Fence) {
   return fenced({ op: 'deleteRange', key: fence.key, end: null, prevKv: false }, claimOf(fence));
 }
 
-/** Replies when the key of a holder is gone, or has another token. @throws GrpcFailure */
+/** Serves AwaitRelease: replies when the key of a lock's holder is gone, or has another token.
+ * @throws GrpcFailure if the key is too long */
 function awaitRelease(backend: Backend, claim: Claim, call: Call<v1.Empty>): void {
   const { replica } = backend;
   const { createRevision: token } = claim;
@@ -341,7 +357,8 @@ function awaitRelease(backend: Backend, claim: Claim, call: Call<v1.Empty>): voi
   });
   const readKey = (): void => {
     watches.stop();
-    // A server that is behind does not have the key yet.
+    // A server that is behind the token does not have the key yet, and a stale read would report a
+    // release.
     const consistency = replica.revision < token ? 'linearizable' : 'stale';
     replica.readKeys({ ...wholeRange(own), keysOnly: true }, consistency, onRead);
   };
@@ -355,7 +372,8 @@ function awaitRelease(backend: Backend, claim: Claim, call: Call<v1.Empty>): voi
   else readKey();
 }
 
-/** All keys of a name, whatever its number of holders is. @throws GrpcFailure */
+/** The range with all keys of a lock or election, whatever its number of holders is.
+ * @throws GrpcFailure if the name or the kind is invalid */
 function wholeQueue({ name, kind }: v1.GetLockRequest): LockQueue {
   const checked = oneOf('kind', kind || 'lock', ['lock', 'election', 'etcd']);
   if (checked === 'etcd') return etcdQueueOf(utf8Bytes(shortText('name', name)));
@@ -370,7 +388,8 @@ function statusMethod({ replica }: Backend): Methods['getLock'] {
     handle: (request, call) => {
       const { keys: range, isSequential } = wholeQueue(request);
       const sortBy = isSequential ? 'key' : 'create';
-      // Any prefix could be the name of a lock of etcd. Its other keys must not be released.
+      // Any prefix could be given as the name of an etcd lock. Keys that do not end in their
+      // lease's id are left out, so that nobody deletes ordinary keys by ReleaseLock.
       const isInQueue = ({ key, lease }: KeyValue): boolean =>
         isSequential || (lease !== 0 && byteText(key).endsWith(etcdSuffixOf(lease)));
       const answer = orFail(call, ({ result }: { result: KeyResult }) => {

@@ -2,7 +2,8 @@
  * Calls that each member answers for itself, such as what its clients do.
  *
  * Invariant: a member that does not answer is named in the result, and delays it by a fixed time at
- * most. Whoever asks must have checked the permission of its client: the members do not.
+ * most. The asking server must have checked the permission of its client, because the other members
+ * do not check it.
  */
 
 import { WireError } from '../../base/encoding/wire-error.js';
@@ -18,14 +19,15 @@ import {
 } from '../../proto/protobuf.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
 
-/** What the members have answered. */
+/** The responses of all members to one call, and the members that have not answered. */
 export interface MemberAnswers<Response> {
-  /** That of this server is first. */
+  /** The responses. The first is this server's own. */
   readonly answers: readonly Decoded<Response>[];
   readonly missing: readonly MissingServer[];
 }
 
-/** Lets this server answer such a call. @returns a function that asks all members */
+/** Registers `answer` as this server's handler of a call that each member answers for itself.
+ * @returns a function that makes the call at all members, including this server */
 export function memberCall<Request, Response>(
   replica: ReplicaApi,
   { name, requestType, responseType }: ApiMethod<Request, Response>,
@@ -56,7 +58,7 @@ export function memberCall<Request, Response>(
   };
 }
 
-/** @returns null: the bytes are no such message */
+/** Decodes a message of another member. @returns null: the bytes are not a valid message */
 function decoded<T>(type: MessageType<T>, bytes: Uint8Array): Decoded<T> | null {
   try {
     return decodeCopying(type, bytes) as Decoded<T>;

@@ -1,7 +1,8 @@
 /**
- * Serves one stream of the method Batch, which carries many calls. All results of a turn return in
- * one message. The calls begin in turn with those of all other clients (docs/adr/0039), and count
- * in the memory for clients. While results cannot be sent, no new call begins.
+ * Serves one stream of the method Batch, which carries many calls. All results of one turn of the
+ * event loop return in one message. The calls begin in turn with the calls of all other clients
+ * (docs/adr/0039), and count in the memory budget for clients. While results cannot be sent, no new
+ * call begins.
  *
  * Invariants: after the stream has ended, no result is kept for it. No read shows an older state
  * than the client has seen before, here or at another server.
@@ -51,42 +52,46 @@ const overloaded: ErrorInfo = {
   retryAfterMillis: 20,
 };
 
-/** By then the client has been sent away. */
+/** When a client should retry at a server that has reached its limit of clients, milliseconds. By
+ * then the client has been sent to another server. */
 const fullRetryMillis = 200;
 
-/** How long an operator's stream beyond the limit may be without a call, and how long a client
- * that must log in may keep a stream without that, milliseconds. */
+/** After `operatorMillisMax`, a stream beyond the limit of clients is closed once it has no open
+ * request. After `anonymousMillisMax`, a stream that needs a login and has none is closed. */
 const operatorMillisMax = 5000;
 const anonymousMillisMax = 10_000;
 
-/** Most calls of Status and Members in a turn: each costs far more than its request. */
+/** The most calls of Status and Members that a stream may make in one turn of the event loop. Each
+ * costs the server far more than its request costs the client. */
 const statusesPerTurnMax = 16;
 
-/** The weight of a read of many rows. A read of a single row has weight 1. */
+/** How much a read of many rows counts against a stream's limit of concurrent reads. A read of a
+ * single row counts 1. */
 const rowsWeight = 8;
 
-/** Most calls of a stream that overtake others in a turn. Otherwise a flood of them would keep all
- * other clients waiting. */
+/** The most priority calls of a stream that skip the server's queue in one turn of the event loop.
+ * Without a limit, a flood of them would keep all other clients waiting. */
 const overtakersPerTurnMax = 16;
 
-/** A stream is read on while its calls wait for their turn, because a renewal may come behind them.
- * That ends at this many bytes of such calls. */
+/** While its calls wait in the server's queue, a stream is still read, because the renewal of a
+ * lease may come behind them. Reading pauses at this many bytes of waiting calls. */
 const readAheadBytesMax = 512 * 1024;
 
-/** What a multiplexer works with. */
+/** The methods and limits that all Batch streams of a replica share. */
 export interface MultiplexerDeps extends Backend {
   readonly methods: ReadonlyMap<string, BatchMethod>;
   readonly limits: Readonly<Record<CallKind, ClientLimit>>;
-  /** See `BatchOptions`. */
+  /** The most reads of one stream that run at once, by weight. See `BatchOptions.readWeightMax`. */
   readonly readWeightMax: number;
   /** Called once, when the stream has ended. */
   readonly ended: (multiplexer: Multiplexer) => void;
 }
 
-/** `new`: no message has arrived. `halfClosed`: the client sends no more, but awaits results. */
+/** The state of a Batch stream. `new`: no message has arrived. `halfClosed`: the client sends no
+ * more, but awaits results. */
 type Phase = 'new' | 'open' | 'halfClosed' | 'closed';
 
-/** Serves one stream. */
+/** Serves one stream of the method Batch: begins its calls, and sends their results. */
 export class Multiplexer
   implements MessageReceiver<Decoded<v1.BatchRequest>>, RedirectedClient, BatchedCallOwner
 {
@@ -100,38 +105,47 @@ export class Multiplexer
   readonly userWatches = { size: 0 };
   readonly #call: Call<v1.BatchResponse>;
   readonly #deps: MultiplexerDeps;
-  /** The cluster in the first message. */
+  /** The id of this server's cluster when the stream began, as sent in its first message; null: no
+   * cluster. */
   readonly #clusterId: string | null;
-  /** The limit of clients, if this client is beyond the limit. */
+  /** The server's limit of clients if this stream is beyond it, and so serves only operators.
+   * Otherwise null. */
   readonly #clientsMax: number | null;
   readonly #calls = new Map<number, BatchedCall>();
-  /** Calls that have not begun, and reads that wait for others to end. */
+  /** `#arrived` has the calls that have not begun. `#reads` has the reads that wait for other reads
+   * to end. */
   readonly #arrived: WaitingCalls;
   readonly #reads = new Queue<(nowMillis: number) => void>();
   #readWeight = 0;
-  /** The last write that was rejected for an overload. Later writes would be out of order. */
+  /** The last write of a session that was rejected as OVERLOADED. Its later writes get the same
+   * error, because the state machine would reject them as out of order. Null: there is none. */
   #rejectedWrite: (Pick<v1.BatchCall, 'session' | 'sequence'> & { error: ErrorInfo }) | null = null;
   readonly #results = new BatchResults();
   #phase: Phase = 'new';
   #willFlush = false;
   readonly #keepalives: BatchKeepalives;
-  /** Calls were told to wait, because the client had not read. */
+  /** True if calls were told to wait because the client had not read its results. They must be
+   * resumed later. */
   #wasFull = false;
-  /** A login or a write waits for its check. Later calls wait too. */
+  /** True while a login or a write waits for its check of permissions. Later calls wait too. */
   #isChecking = false;
-  /** Whether this stream waits for its turn among all clients to begin calls, or has the turn. */
+  /** Whether this stream waits in the server's queue of all clients (`Account.pace`) to begin
+   * calls, or is beginning them now. */
   #turn: 'none' | 'awaited' | 'given' = 'none';
-  /** The key for tokens at the login, and why that has failed; null: there was no login. */
+  /** The outcome of the stream's login: the key for signing tokens at that time, and the error if
+   * the password was wrong. Null: there was no login. */
   #login: { readonly tokenKey: Uint8Array | null; readonly error: ErrorInfo | null } | null = null;
-  /** The last log entry whose effect the client may have seen, and the last one reported to it. */
+  /** The index of the last log entry whose effect the client may have seen, and the last such index
+   * that was reported to the client. */
   #seenIndex = 0;
   #reportedIndex = 0;
-  /** Of this turn of the event loop: calls for the status, and calls that have overtaken others. */
+  /** Counters for this turn of the event loop: the calls of Status and Members, and the priority
+   * calls that have skipped the server's queue. */
   #statuses = 0;
   #overtakers = 0;
   #isStatusNew = false;
 
-  /** @param clientsMax the limit of clients, if the server had reached it before this one */
+  /** @param clientsMax the limit of clients, if the server had reached it before this stream */
   constructor(call: Call<v1.BatchResponse>, deps: MultiplexerDeps, clientsMax: number | null) {
     this.client = { ...call.client, isRedirected: true };
     if (call.client.meter) call.client.meter.transport = 'library';
@@ -158,7 +172,8 @@ export class Multiplexer
 
   message({ calls, seenIndex, login, clientId }: Decoded<v1.BatchRequest>): void {
     this.#seenIndex = Math.max(this.#seenIndex, seenIndex);
-    // The copy lets go of a long text.
+    // The id is copied, because a slice of a string would keep the client's whole long text in
+    // memory.
     this.clientId ||= [...clientId.slice(0, 64)].join('');
     if (login !== null) this.#logIn(login);
     if (this.#phase === 'new') this.#phase = 'open';
@@ -174,7 +189,8 @@ export class Multiplexer
     this.#pump();
   }
 
-  /** The client sends nothing more. It still gets the results of its calls. */
+  /** Called when the client has ended its side of the stream. The client still gets the results of
+   * its open calls. */
   ended(): void {
     if (!this.#isClosed) this.#phase = 'halfClosed';
     this.#flushLater();
@@ -194,14 +210,15 @@ export class Multiplexer
   goAway(error: ErrorInfo, addresses: readonly string[], close: boolean): void {
     if (this.#isClosed) return;
     const reported = this.client.isOnThisHost ? addresses : addressesForRemote(addresses);
-    // Without another server, the client would only come back.
+    // Without the address of another server, the client would only come back, so it is not sent
+    // away.
     if (reported.length === 0 && !close) return;
     this.#flush();
     this.#send({ goAway: { error: this.#errorFor(error), addresses: reported } });
     if (close) this.#close();
   }
 
-  /** The next message reports that the status of the cluster has changed. */
+  /** Has the next message tell the client that the status of the cluster has changed. */
   statusChanged(): void {
     this.#isStatusNew = true;
   }
@@ -210,14 +227,15 @@ export class Multiplexer
     if (!this.#isClosed) this.#send({ goAway: {} });
   }
 
-  /** Ends the stream if its login is not valid any more. The client then tries it again. */
+  /** Called when users or roles have changed. Ends the stream if its login is not valid any more,
+   * so that the client logs in again. */
   authChanged(): void {
     if (this.#login === null) return;
     const isSame = isSameKey(this.#login.tokenKey, this.#tokenKey) && this.#login.error === null;
     if (!isSame || this.principal.denial(() => []) !== null) this.#close();
   }
 
-  /** Whether `keepAlive` would send a message. Call it regularly. */
+  /** Whether `keepAlive` would send a message. Call this regularly. */
   needsKeepalive(nowMillis: number): boolean {
     const { isReceiving, receivedBytes = 0 } = this.#call;
     const isHeld = this.#isChecking || this.#turn === 'awaited' || isReceiving === true;
@@ -230,19 +248,22 @@ export class Multiplexer
     if (!this.#isClosed && this.needsKeepalive(this.#deps.clock.monotonicMillis())) this.#send({});
   }
 
-  /** Called regularly: ends a stream that only takes up space.
-   * @param ageMillis how long it has been open */
+  /** Called regularly. Ends a stream that lacks a required login, or that is beyond the limit of
+   * clients and is not in use by an operator.
+   * @param ageMillis how long the stream has been open */
   check(ageMillis: number): void {
     const mustLogIn = this.client.needsLogin && !this.#isChecking && ageMillis > anonymousMillisMax;
     if (mustLogIn && this.principal.denial(() => []) !== null) return this.#close();
     if (this.#clientsMax === null) return;
     const isIdle = this.open.requests === 0 && ageMillis > operatorMillisMax;
-    // Beyond the limit of clients, only operators may stay. A wrong login keeps its own error.
+    // Beyond the limit of clients, only operators may stay. A client with a wrong login stays a
+    // while too, so that it gets the error of its login.
     if (!isIdle && (!this.usesData || this.#login?.error)) return;
     this.goAway(this.#serverFullError(), this.#deps.replica.otherAddresses(), true);
   }
 
-  /** For BatchedCall. @returns the length of the response; null: there is no memory for it yet */
+  /** Queues the response of a call.
+   * @returns the length of the encoded response; null: there is no memory for it yet */
   respond(call: BatchedCall, type: MessageType, message: object): number | null {
     const sharedBytes = this.#results.share(call.id, message);
     if (sharedBytes !== null) return sharedBytes;
@@ -252,12 +273,12 @@ export class Multiplexer
     return response.length;
   }
 
-  /** For BatchedCall. */
+  /** Queues an error as the result of call `id`. */
   fail(id: number, error: ErrorInfo): void {
     this.#add({ id, error: this.#errorFor(error) });
   }
 
-  /** For BatchedCall. */
+  /** Called once by each call when it ends. Frees the call's memory and its share of the limits. */
   callEnded({ id, kind, weight, bytes, hasWritten }: BatchedCall): void {
     if (hasWritten) this.#seenIndex = Math.max(this.#seenIndex, this.#deps.local.answeredIndex);
     this.#calls.delete(id);
@@ -271,7 +292,9 @@ export class Multiplexer
     call.cancel();
   }
 
-  /** @returns the bytes that were reserved @throws GrpcFailure if there is no room */
+  /** Reserves the memory of a call, and counts the call as open.
+   * @returns the bytes that were reserved
+   * @throws GrpcFailure if there is no room */
   #reserve(kind: CallKind, bytes: number): number {
     const counted = reserveCall(this.account, kind, bytes, this.open.requests === 0);
     if (counted === null) {
@@ -283,7 +306,8 @@ export class Multiplexer
     return counted;
   }
 
-  /** @param wasRead a read has ended, so the next one may begin */
+  /** Frees the memory of a call that has ended.
+   * @param wasRead the call was a read, so a waiting read may begin */
   #release(kind: CallKind, bytes: number, wasRead = false): void {
     this.open[kind] -= 1;
     this.account.releaseKept(bytes);
@@ -304,9 +328,11 @@ export class Multiplexer
     return mustWait;
   }
 
-  /** From now on the client has only the permissions of this login, also if it has the secret. */
+  /** Logs the stream in. From now on the client has only the permissions of this login, even if it
+   * has the cluster's secret. */
   #logIn(login: NonNullable<Decoded<v1.BatchRequest>['login']>): void {
-    // Otherwise what was opened before would belong to another user.
+    // A login must be in the first message. Otherwise calls that were opened before would belong to
+    // another user.
     if (this.#phase !== 'new')
       throw failure({ code: 'BAD_REQUEST', message: 'a login must come first' });
     const texts = login.$case === 'token' ? { token: login.value } : login.value;
@@ -326,7 +352,8 @@ export class Multiplexer
       const checked = (error: ErrorInfo | null): void => {
         const isWrong = error?.code === 'UNAUTHENTICATED';
         this.#login = { tokenKey, error: isWrong ? error : null };
-        // This reads a token while it is fresh.
+        // The token is verified now, while it is fresh. At the stream's first call it might have
+        // expired.
         principal.denial(() => []);
         resume(isWrong ? null : error);
       };
@@ -335,7 +362,8 @@ export class Multiplexer
     });
   }
 
-  /** Holds back all calls. @returns the function that ends this, after it has called `then` */
+  /** Holds back all calls during a check of permissions.
+   * @returns a function to call after the check, which calls `then` and resumes the calls */
   #wait(then: (error: ErrorInfo | null) => void): (error: ErrorInfo | null) => void {
     this.#isChecking = true;
     return (error) => {
@@ -347,14 +375,15 @@ export class Multiplexer
     };
   }
 
-  /** Has calls begin, in this stream's turn among all clients. That is now, unless the server is
-   * overloaded. */
+  /** Queues the stream to begin its waiting calls, in turn with all other clients. They begin at
+   * once unless the server is overloaded. Also pauses or resumes the reading of the stream. */
   #pump(): void {
     if (this.#turn === 'none' && this.#next() !== null) {
       this.#turn = 'awaited';
       this.account.pace(this.#takeTurn);
     }
-    // A call may end while it begins.
+    // A call may end while `#takeTurn` begins it, which leads here. `#takeTurn` calls this method
+    // again at its end.
     if (this.#isClosed || this.#turn === 'given') return;
     // A login has no result, so without this flush a half-closed stream might never end.
     if (this.#phase === 'halfClosed') this.#flushLater();
@@ -362,14 +391,15 @@ export class Multiplexer
     this.#call.setPaused(this.#isChecking || this.#arrived.bytes > bytesMax);
   }
 
-  /** What may begin next; null: nothing. */
+  /** What may begin next: a read that has waited for other reads, a new call, or nothing (null). */
   #next(): 'read' | 'call' | null {
     if (this.#isClosed || this.#isFull) return null;
     if (this.#reads.length > 0 && this.#readWeight < this.#deps.readWeightMax) return 'read';
     return this.#isChecking || this.#arrived.length === 0 ? null : 'call';
   }
 
-  /** Begins calls for a limited time, because one message may have many costly ones. */
+  /** Begins waiting calls, but only for a limited time. One message may have many costly calls,
+   * which would block the event loop. */
   readonly #takeTurn = (): void => {
     const { clock } = this.#deps;
     let nowMillis = clock.monotonicMillis();
@@ -384,7 +414,8 @@ export class Multiplexer
     this.#pump();
   };
 
-  /** Begins the waiting calls that have priority, without a turn. */
+  /** Begins the waiting calls that have priority, such as renewals of leases, ahead of the server's
+   * queue. */
   #beginPriorities(nowMillis: number): void {
     if (this.#isChecking || this.#overtakers >= overtakersPerTurnMax) return;
     const mayOvertake = (call: WaitingCall): boolean =>
@@ -395,12 +426,14 @@ export class Multiplexer
 
   #begin(item: WaitingCall, nowMillis: number): void {
     const { id, method: name } = item;
-    // Calls to a server without a cluster were not meant for the one that it has joined since.
+    // The server has joined a cluster since the stream began. The client's calls were not meant for
+    // that cluster, so the stream ends.
     if (this.#deps.replica.clusterId !== this.#clusterId) return this.#close();
     if (name === '') {
       const call = this.#calls.get(id);
       if (!item.cancel) return call?.grant(item.credit);
-      // The work for a request would go on, and no limit would count it any more.
+      // Only follows and watches can be cancelled. The work for a request would go on, and no limit
+      // would count it any more.
       return call === undefined || call.kind === 'requests' ? undefined : this.#cancel(call);
     }
     const method = this.#deps.methods.get(name);
@@ -426,11 +459,12 @@ export class Multiplexer
     this.fail(id, error);
   }
 
-  /** Why a call cannot begin now; null: it can. */
+  /** The error if a limit or an overload keeps a call from beginning; null: the call may begin. */
   #overload(item: WaitingCall, kind: CallKind, nowMillis: number): ErrorInfo | null {
     const { method: name, session, sequence } = item;
     if (this.#clientsMax !== null && !forOperators.has(name)) return this.#serverFullError();
-    // Answered even when overloaded, so that people can find out why.
+    // Status and Members are answered even by an overloaded server, so that operators can find the
+    // cause.
     if (name === 'Status' || name === 'Members') {
       return ++this.#statuses > statusesPerTurnMax ? overloaded : null;
     }
@@ -444,7 +478,8 @@ export class Multiplexer
     if (limit.admits(this.open[kind])) return null;
     if (kind === 'requests') return overloaded;
     const { most } = limit;
-    // `expected`, not `retryAfterMillis`: there is no room until the client ends one itself.
+    // The error has `expected` instead of `retryAfterMillis`, because a retry is useless until the
+    // client ends a follow or watch itself.
     const message = `this client already has ${most} open ${kind}, which is the limit: end one`;
     return { code: 'OVERLOADED', message, expected: most };
   }
@@ -452,7 +487,8 @@ export class Multiplexer
   #serve(item: WaitingCall, method: BatchMethod, kind: CallKind): void {
     const { id, credit, request: bytes } = item;
     const request = decodeRequest(method.request, bytes) as never;
-    // A watch or follow also has its keys as text, and in an index.
+    // A watch or follow counts three times its request, because its keys are also kept as text, and
+    // in an index.
     const moreBytes = kind === 'requests' ? decodedBytes(request) : 2 * bytes.length;
     const held = this.#reserve(kind, bytes.length + moreBytes);
     const call = new BatchedCall(this, { id, credit, kind, method, bytes: held });
@@ -474,7 +510,8 @@ export class Multiplexer
       else replica.whenApplied(this.#seenIndex, call.whileOpen(handle));
     };
     const { reads, sendsMany } = method;
-    // A server that is behind may still have a stream that the client has deleted.
+    // A follow waits until this server has applied all that the client has seen. A server that is
+    // behind may still have a stream that the client has deleted.
     if (kind === 'follows' && sendsMany) return handleWhenSeen();
     if (reads === undefined) return handle();
     call.repeat = handle;
@@ -483,7 +520,8 @@ export class Multiplexer
       if (nowMillis > item.beginByMillis) return handle(queuedTooLong);
       call.weight = reads(request) ? 1 : rowsWeight;
       this.#readWeight += call.weight;
-      // A linearizable read includes all earlier commits, and so everything seen before.
+      // Only a stale read must wait for what the client has seen. A linearizable read includes all
+      // earlier commits anyway.
       const { stale, maxStalenessMillis } = request as Partial<v1.GetRequest>;
       if (stale === true || maxStalenessMillis != null) handleWhenSeen();
       else handle();
@@ -495,13 +533,15 @@ export class Multiplexer
     const held = this.#reserve('requests', item.request.length + decodedBytes(write.request ?? {}));
     const execute = (error: ErrorInfo | null): void => {
       if (this.#isClosed) return this.#release('requests', held);
-      // Its command is a second copy. While these fill the client's share, its stream is not read.
+      // The encoded command is a second copy of the request, and is counted too. While such copies
+      // fill the client's share of the memory, its stream is not read.
       this.account.reserve(item.request.length);
       write.execute(error, this.client, (result) => {
         const { response, isApplied, isSkipped, index } = result;
         this.account.release(item.request.length);
         this.#seenIndex = Math.max(this.#seenIndex, index);
-        // The client repeats the write, and its session has kept the response.
+        // Without memory for a large response, the stream is closed. That is safe: the client
+        // repeats the write, and its session has stored the reply.
         const isLarge = !this.#isClosed && response && response.length > smallMessageBytes;
         if (isLarge && !this.account.hasUrgentRoom(response.length)) this.#close();
         const failed = result.error && this.#errorFor(result.error);
@@ -525,7 +565,8 @@ export class Multiplexer
     return this.client.isOnThisHost ? error : errorForRemote(error);
   }
 
-  /** Queues a result. All results of a turn are sent together, unless they are many. */
+  /** Queues a result. All results of one turn of the event loop are sent in one message, unless
+   * they are large. */
   #add(result: Result, message?: object): void {
     if (this.#isClosed) return;
     this.#results.add(result, message);
@@ -546,8 +587,8 @@ export class Multiplexer
     });
   }
 
-  /** Also reports how new the state is that the client is about to see. The client passes this on
-   * when it moves to another server. */
+  /** Sends the queued results, with the index of the newest state that they may show. The client
+   * passes that index on when it moves to another server. */
   #flush(): void {
     if (this.#isClosed || this.#results.bytes === 0) return;
     this.#seenIndex = Math.max(this.#seenIndex, this.#deps.replica.appliedIndex);
@@ -572,7 +613,7 @@ export class Multiplexer
     for (const call of [...this.#calls.values()]) call.drained();
   }
 
-  /** Sends what is queued, and ends the stream. */
+  /** Sends the queued results, and ends the stream. */
   #close(): void {
     this.#flush();
     this.#call.end();

@@ -1,5 +1,5 @@
 /**
- * All calls of Batch at one replica: their limits, and the one timer that checks them.
+ * All streams of the method Batch at one replica: their limits, and the one timer that checks them.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -19,30 +19,34 @@ import { Multiplexer, type MultiplexerDeps } from './multiplexer.js';
 
 /** The limits for the clients of Batch. */
 export interface BatchOptions {
-  /** Streams. A few more are let in, and serve only operators. @default 10000 */
+  /** The most Batch streams. A few more are let in, and serve only operators. @default 10000 */
   readonly clientsMax?: number;
-  /** How many more. @default 32 */
+  /** How many streams beyond `clientsMax` are let in for operators. @default 32 */
   readonly operatorsMax?: number;
-  /** Calls of one stream without a result; further ones get OVERLOADED. @default 8192 */
+  /** The most open requests of one stream. Further requests get OVERLOADED. @default 8192 */
   readonly inflightRequestsMax?: number;
-  /** Reads of one stream that the replica works on at once, by weight: a read of one key or of the
-   * state of a stream weighs 1, all others 8. Further reads wait in order. @default 64 */
+  /** The most reads of one Batch stream that the replica works on at once, by weight: a read of one
+   * key or of the state of a record stream weighs 1, and any other read 8. Further reads wait in
+   * order.
+   * @default 64 */
   readonly readWeightMax?: number;
-  /** Follows and other waiting calls of one stream. A server checks each followed stream whenever
-   * it has applied an entry. @default 1000 */
+  /** The most follows and other waiting calls of one Batch stream. A server checks each followed
+   * record stream whenever it has applied an entry.
+   * @default 1000 */
   readonly followsMax?: number;
-  /** Watches of one stream. @default 100000 */
+  /** The most watches of one Batch stream. @default 100000 */
   readonly watchesMax?: number;
   /** How long this server may have no leader before it sends its clients away, milliseconds.
    * @default 900 */
   readonly leaderlessMillisMax?: number;
 }
 
-/** Every default. */
+/** The defaults of all limits for the clients of Batch. */
 export const batchDefaults: Required<BatchOptions> = {
   clientsMax: 10_000,
   operatorsMax: 32,
-  // Well above what our own client has in flight: 1,024 commands, with repeated copies.
+  // This limit is well above what our own client has in flight: 1,024 commands, and their repeated
+  // copies.
   inflightRequestsMax: 8192,
   readWeightMax: 64,
   followsMax: 1000,
@@ -50,7 +54,8 @@ export const batchDefaults: Required<BatchOptions> = {
   leaderlessMillisMax: 900,
 };
 
-/** How often the streams are checked, milliseconds. */
+/** How often the Batch streams are checked for keepalives, time limits and redirects,
+ * milliseconds. */
 const checkMillis = 100;
 
 const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
@@ -66,23 +71,24 @@ const tooMany: ErrorInfo = {
   message: 'this server has too many clients: use another server, or end some clients',
 };
 
-/** What the multiplexers work with, besides their backend. */
+/** The log and the metrics that the Batch streams use, besides their `Backend`. */
 export interface MultiplexersDeps {
   readonly log: Log;
-  /** @default nobody reads the counts */
+  /** Counts the calls for the metrics. @default they are counted where nobody reads them */
   readonly meters?: Meters | undefined;
 }
 
-/** Serves the streams of one replica. */
+/** Serves all streams of the method Batch at one replica. */
 export class Multiplexers {
   readonly #settings: Required<BatchOptions>;
   readonly #deps: MultiplexerDeps & MultiplexersDeps;
   readonly #methods = new Map<string, BatchMethod>();
   readonly #redirects: Redirects;
-  /** Keepalives for thousands of clients must not delay heartbeats. */
+  /** Spreads keepalives over several turns of the event loop, so that keepalives for thousands of
+   * clients do not delay Raft's heartbeats. */
   readonly #keepalivePacer: Pacer;
   readonly #stopChecks: () => void;
-  /** With when each came, monotonic milliseconds. */
+  /** The open streams, each with the time at which it began, monotonic milliseconds. */
   readonly #open = new Map<Multiplexer, number>();
   #timer: Timer | null = null;
   #rejected = 0;
@@ -106,21 +112,23 @@ export class Multiplexers {
     const { leaderlessMillisMax } = settings;
     this.#keepalivePacer = new Pacer(clock);
     this.#redirects = new Redirects({ replica, clock, log: deps.log, leaderlessMillisMax });
-    // This listener must run before those of single calls, which would fail each watch for good.
-    // A client whose stream ends logs in again, and resumes its watches.
+    // This listener must run before the listeners of single calls, which would fail each watch for
+    // good. A client whose stream ends logs in again, and resumes its watches.
     this.#stopChecks = replica.onAuthChanged(() => {
       for (const multiplexer of [...this.#open.keys()]) multiplexer.authChanged();
     });
   }
 
-  /** Lets the streams carry the methods with one request. */
+  /** Registers the methods of a service that have one request, so that Batch streams can carry
+   * their calls. */
   carry(service: Service): void {
     const meterOf = (this.#deps.meters ?? new Meters(this.#deps.clock)).protocol('batch');
     for (const [name, method] of Object.entries(service)) {
       if (!('handle' in method)) continue;
       this.#methods.set(name, {
         ...method,
-        // A method has metrics only after its first call.
+        // The meter is created lazily, so that a method appears in the metrics only after its first
+        // call.
         get meter() {
           return meterOf(name);
         },
@@ -128,7 +136,7 @@ export class Multiplexers {
     }
   }
 
-  /** Serves a stream until it ends. */
+  /** Serves a new stream of the method Batch, or fails it if the client cannot be let in. */
   open(call: Call<BatchResponse>): Multiplexer {
     const { clientsMax, operatorsMax } = this.#settings;
     const { size } = this.#open;

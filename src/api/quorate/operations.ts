@@ -1,6 +1,6 @@
 /**
- * Translates requests to operations of the machine, and their results to responses. A request means
- * the same alone and in a transaction.
+ * Translates requests to operations of the state machine, and their results to responses. A request
+ * means the same alone and in a transaction.
  */
 
 import { unreachable } from '../../base/assert.js';
@@ -21,13 +21,14 @@ import type {
 } from '../../state/commands/key-commands.js';
 import { badRequest, claimOf, failure, oneOf } from './calls.js';
 
-/** The stream of requests that name none. */
+/** The name of the stream for requests that name no stream. */
 export const defaultStream = 'log';
 
 const sortTargets = ['key', 'version', 'create', 'mod', 'value'] as const;
 const relations = ['=', '!=', '<', '>'] as const;
 
-/** The keys of a request. @throws GrpcFailure */
+/** The range of keys that a request means by `key`, `prefix` and `end`.
+ * @throws GrpcFailure if these fields are invalid */
 export function rangeOf(request: Pick<Decoded<v1.Compare>, 'key' | 'prefix' | 'end'>): KeyRange {
   const { key, prefix, end } = request;
   if (prefix && end !== null) throw badRequest('set prefix or end, not both');
@@ -36,11 +37,12 @@ export function rangeOf(request: Pick<Decoded<v1.Compare>, 'key' | 'prefix' | 'e
   return { key, end };
 }
 
-/** Makes operations of requests. Each method may throw GrpcFailure. */
+/** Converts requests to operations of the state machine. Each method throws GrpcFailure for an
+ * invalid request. */
 export class Operations {
   readonly #recordBytesMax: number;
 
-  /** @param recordBytesMax the largest record or value */
+  /** @param recordBytesMax the largest record or value, bytes */
   constructor(recordBytesMax: number) {
     this.#recordBytesMax = recordBytesMax;
   }
@@ -78,7 +80,8 @@ export class Operations {
   }
 
   delete(request: Decoded<v1.DeleteRequest>): DeleteRangeOp {
-    // An empty variable must not delete everything.
+    // An empty key is rejected even as a prefix. Otherwise an unset variable in a script would
+    // delete all keys.
     const isEmpty = request.key.length === 0 && request.end === null;
     if (isEmpty) throw badRequest('give the key or prefix to delete');
     return { op: 'deleteRange', ...rangeOf(request), prevKv: request.prevKv };
@@ -120,7 +123,8 @@ export class Operations {
 
   #inner({ op }: Decoded<v1.Op>): KeyOp {
     if (op === null) throw badRequest('an operation of the transaction is empty');
-    // To ignore one of these would be to write without the protection that was asked for.
+    // These fields are not supported inside a transaction. Ignoring them would write without the
+    // protection that the client has asked for.
     const { fence, idempotencyKey, expectModRevision } = op.value as Partial<v1.PutRequest>;
     if ((fence && op.$case !== 'append') || idempotencyKey || expectModRevision != null) {
       const todo = 'give them to the transaction, or use compares';
@@ -166,13 +170,13 @@ function compareOf(compare: Decoded<v1.Compare>): Compare {
   }
 }
 
-/** A key as a message. */
+/** Converts a stored key with its value to the message of the API. */
 export function keyValueOf(stored: KeyValue): v1.KeyValue {
   const { key, value, createRevision, modRevision, version, lease } = stored;
   return { key, value, createRevision, modRevision, version, lease: String(lease) };
 }
 
-/** The response of a transaction, without its revision. */
+/** Converts the result of a transaction to its response, without the revision. */
 export function txnResponse({ succeeded, results }: TxnResult): Writable<v1.TxnResponse> {
   return { succeeded, results: results.map((result) => ({ result: opResult(result) })) };
 }
@@ -201,7 +205,8 @@ function opResult(result: KeyResult): Writable<v1.OpResult['result']> {
   }
 }
 
-/** The lease of a consumer. @throws GrpcFailure for some ids that only a client can choose */
+/** The id of a consumer's lease as a number.
+ * @throws GrpcFailure for a negative or very large id, which only a client can have chosen */
 export function consumerOf(lease: string): number {
   const id = leaseIdOf64(lease);
   if (typeof id === 'number' && id >= 0) return id;

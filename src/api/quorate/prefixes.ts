@@ -6,21 +6,24 @@
 import { nameBytesKept } from '../../base/metrics/activity.js';
 import { type ByteText, byteText } from '../../base/text/byte-text.js';
 
-/** A prefix has at most this many slashes. Kubernetes' keys have up to five. */
+/** The most slashes in a prefix that `quorate top` reports. Kubernetes' keys have up to five. */
 const depthMax = 8;
 
-/** A prefix is left out if one longer prefix has this share of its weight. */
+/** A prefix is left out of a list if one longer prefix has at least this share of its requests or
+ * bytes. */
 const explainedShare = 0.9;
 
-/** A row with less than this share of the weight of the heaviest one is left out. */
+/** A prefix is left out of a list if its requests or bytes are below this share of those of the
+ * first prefix. */
 const shareMin = 0.01;
 
-/** Whether other names may be below this one. */
+/** Whether a prefix is empty or ends in a slash, so that other names may be below it. */
 export function isDirectory(prefix: ByteText): boolean {
   return prefix === '' || prefix.endsWith('/');
 }
 
-/** The prefixes of a name, from the empty one to the name itself, unless that may have been cut. */
+/** The prefixes of a name: the empty prefix, each prefix that ends in a slash, and the name itself.
+ * The name itself is left out if it is so long that the statistics may have cut it. */
 export function prefixesOf(name: ByteText): readonly ByteText[] {
   const prefixes = [''];
   let end = name.indexOf('/') + 1;
@@ -32,13 +35,14 @@ export function prefixesOf(name: ByteText): readonly ByteText[] {
   return prefixes;
 }
 
-/** The rows with the highest weights, in that order. Equal ones keep theirs. */
+/** The `count` rows with the highest weights, the heaviest first. Rows of equal weight keep their
+ * order. */
 export function heaviest<Row>(rows: Iterable<Row>, weightOf: (row: Row) => number, count: number) {
   return [...rows].sort((a, b) => weightOf(b) - weightOf(a)).slice(0, count);
 }
 
-/** Leaves out the rows that hardly count, and those that say little more than that of a longer
- * prefix. */
+/** Drops the prefixes with a tiny weight, and the prefixes whose weight comes almost entirely from
+ * one longer prefix. */
 export function mostSpecific<Row extends { readonly space: string; readonly prefix: Uint8Array }>(
   rows: readonly Row[],
   weightOf: (row: Row) => number,

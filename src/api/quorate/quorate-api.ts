@@ -32,18 +32,18 @@ import { znodeMethods } from './znode-methods.js';
 
 const serviceName = QuorateDefinition.fullName;
 
-/** How often a watch of the health looks at it, milliseconds. */
+/** How often an open `Health.Watch` call checks this server's health, milliseconds. */
 const healthMillis = 500;
 
-/** What the API needs from its server. */
+/** The settings and dependencies of Quorate's own API. */
 export interface QuorateOptions extends BatchOptions, MultiplexersDeps {
   /** Largest record or value, bytes. @default 1048576 */
   readonly recordBytesMax?: number;
-  /** @default the console is off */
+  /** Returns a link to the web console. @default the console is off */
   readonly consoleLink?: ConsoleLink;
 }
 
-/** Creates the API for a replica. */
+/** Creates Quorate's own API for a replica. */
 export function quorateApi(backend: Backend, options: QuorateOptions): Api {
   const { recordBytesMax = recordBytesMaxDefault, consoleLink = () => null, log, meters } = options;
   const operations = new Operations(recordBytesMax);
@@ -62,7 +62,8 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     ...top.methods,
     ...userMethods(backend),
     ...sessionMethods(backend),
-    // Each of its calls is checked by the rule of its own method.
+    // Batch itself needs no permission, because each call inside it is checked by the rule of its
+    // own method.
     batch: {
       rule: 'anyone',
       requestBytesMax: frameBytesMax,
@@ -98,7 +99,8 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
   };
 }
 
-/** These show nothing of the cluster but whether it serves. */
+/** The handlers of gRPC's health service. They need no login, because they only show whether this
+ * server serves. */
 function healthMethods({ replica, local, clock }: Backend): Handlers<HealthDefinition> {
   const statusOf = (service: string): health => {
     if (service !== '' && service !== serviceName) return health.SERVICE_UNKNOWN;

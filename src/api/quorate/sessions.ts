@@ -1,10 +1,10 @@
 /**
  * The sessions of clients, which make their writes exactly once. The client numbers its writes, and
- * the machine stores their replies. Source: Raft thesis 6.3; docs/adr/0017.
+ * the state machine stores their replies. Source: Raft thesis 6.3; docs/adr/0017.
  *
- * Invariants: a client without the secret writes only in a session of its own login, so the machine
- * checks each write, also if this server has not learned yet that authentication is on. A write
- * that this server knows to be forbidden does not reach the log.
+ * Invariants: a client without the cluster's secret writes only in a session of its own login, so
+ * the state machine checks each write, also if this server has not learned yet that authentication
+ * is on. A write that this server knows to be forbidden does not reach the log.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -34,16 +34,18 @@ import type { ClientPath } from '../grpc/methods.js';
 import { type BatchMethod, causeOf } from './batched-call.js';
 import { badRequest, failure, type Methods, orFail, type Write } from './calls.js';
 
-/** As the machine says it, so that the client moves its writes to a new session. */
+/** The error for a session of another login. It has the code that the state machine uses for an
+ * expired session, so that the client moves its writes to a new session. */
 const foreignSession: ErrorInfo = {
   code: 'SESSION_EXPIRED',
   message: 'this session does not exist, or belongs to another login: open a new one',
 };
 
-/** The last session that a client has opened. A server with a full disk may not have applied it. */
+/** The id of the last session that each client has opened here. The state may lack that session: a
+ * server with a full disk applies nothing new. */
 const opened = new WeakMap<Principal, number>();
 
-/** The methods by their names. */
+/** The handlers of OpenSession and CloseSession. */
 export function sessionMethods(backend: Backend) {
   const execute = (command: Command, answer: WriteAnswer) =>
     backend.replica.execute(encodeCommand(command), (outcome) => answer(withoutRejection(outcome)));
@@ -73,8 +75,9 @@ export function sessionMethods(backend: Backend) {
   } satisfies Partial<Methods>;
 }
 
-/** The numbers of sessions are easy to guess. If a client used up a sequence number in a session of
- * a server, the server would take the stored reply for that of its own next write. */
+/** Whether a client may use a session. Session ids are easy to guess. If a client used up a
+ * sequence number in a session that a server holds, the server would take the stored reply for the
+ * reply to its own next write. */
 function owns({ replica }: Backend, principal: Principal, session: number): boolean {
   if (principal.isRoot || session === opened.get(principal)) return true;
   const owner = replica.state?.sessions.callerOf(session);
@@ -82,13 +85,14 @@ function owns({ replica }: Backend, principal: Principal, session: number): bool
   return owner?.name === name && owner.passwordIndex === passwordIndex && !owner.isHeldByServer;
 }
 
-/** What became of a write. See `BatchResult` in quorate.proto. */
+/** The outcome of a write in a client's session. `BatchResult` in quorate.proto describes the
+ * fields. */
 export interface WriteResult {
   readonly response?: Uint8Array;
   readonly error?: ErrorInfo;
   readonly isApplied?: boolean;
   readonly isSkipped?: boolean;
-  /** The log entry that has answered it; 0: none. */
+  /** The index of the log entry that has answered the write; 0: no entry has. */
   readonly index: number;
 }
 
@@ -99,11 +103,12 @@ export class SessionWrite {
   readonly #item: v1.BatchCall;
   readonly #method: BatchMethod;
   readonly #write: Write<never, unknown>;
-  /** Null for a skip, whose request may be unreadable. */
+  /** The decoded request. Null if the client only skips its sequence number, because the request
+   * may then be unreadable. */
   readonly request: object | null;
   readonly #command: UntaggedCommand;
 
-  /** @throws GrpcFailure or ProtobufError if the request is wrong */
+  /** @throws GrpcFailure or ProtobufError if the request is invalid */
   constructor(backend: Backend, principal: Principal, item: v1.BatchCall, method: BatchMethod) {
     if (method.write === undefined)
       throw badRequest(`${item.method} has no session: it is no write`);
@@ -116,17 +121,19 @@ export class SessionWrite {
     this.#command = item.skip ? noKeys : method.write.command(this.request as never);
   }
 
-  /** Whether it may begin without a look at the newest state of the cluster. */
+  /** Whether the local state is enough to allow the write. If not, the server must catch up with
+   * the cluster first. */
   mayBegin(): boolean {
     const [principal, { session }] = [this.#principal, this.#item];
     if (principal.isRoot) return true;
-    // The number of a session is that of the entry that has opened it.
+    // A session's id is the index of the entry that opened it. If this server has not applied that
+    // entry, it cannot know the session's owner yet.
     const isNew = session > this.#backend.replica.appliedIndex && session !== opened.get(principal);
     return !isNew && principal.mayBegin(this.#need);
   }
 
-  /** Checks and executes the write, and counts it for its method and its client.
-   * @param error why the server could not catch up; null: it has, or need not */
+  /** Checks and executes the write, and counts it in the metrics of its method and its client.
+   * @param error why the server could not catch up; null: it has caught up, or did not need to */
   execute(error: ErrorInfo | null, client: ClientPath, done: (result: WriteResult) => void): void {
     const { meter } = this.#method;
     const begun = meter.begin();
@@ -155,7 +162,7 @@ export class SessionWrite {
     const bytes = rejection ?? checkedEncoding(command);
     if (!(bytes instanceof Uint8Array)) return done({ error: bytes, index: 0 });
     const answer = (outcome: CommandOutcome): void => done(this.#resultOf(outcome));
-    // A skip changes nothing.
+    // A skip only uses up a sequence number, so it gets no line in the audit log.
     const audit = this.#item.skip ? undefined : authorizer.audit;
     replica.execute(bytes, audit?.command(principal, command, answer) ?? answer);
   }
@@ -173,7 +180,8 @@ export class SessionWrite {
     if (reply.kind === 'rejected') {
       return { error: reply.error, isApplied: !notAdmitted.has(reply.error.code), index };
     }
-    // Any other reply is that of an earlier copy.
+    // A skip is an empty transaction. Any other reply means that an earlier copy of the write was
+    // applied, and the client must get that reply.
     const isEmpty = reply.kind === 'txn' && reply.succeeded && reply.results.length === 0;
     if (this.#item.skip && isEmpty) return { isApplied: true, isSkipped: true, index };
     try {

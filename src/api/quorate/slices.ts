@@ -6,11 +6,13 @@ import type { Clock } from '../../base/clock.js';
 
 const sliceMillis = 1;
 
-/** The work between two looks at the clock, in bytes. Each item counts as `itemBytes` too. */
+/** How much work is done between two reads of the clock, in bytes. Each item adds `itemBytes` to
+ * its own size. */
 const bytesBetweenClockReads = 32 * 1024;
 const itemBytes = 256;
 
-/** The last pause of each server. Only one ends in each turn of its event loop. */
+/** The last requested pause of each server, by its clock. Pauses are chained, so that only one long
+ * read resumes in each turn of the event loop. */
 const lastPauses = new WeakMap<Clock, Promise<void>>();
 
 export class Slices {
@@ -25,12 +27,12 @@ export class Slices {
     this.#endsAt = this.#begunAt + sliceMillis;
   }
 
-  /** Since the work began, with its pauses. */
+  /** The time since the long read began, including its pauses. */
   get elapsedMillis(): number {
     return this.#clock.monotonicMillis() - this.#begunAt;
   }
 
-  /** Counts an item. @returns whether it is time for a pause */
+  /** Counts one processed item of this many bytes. @returns whether it is time for a pause */
   did(bytes = 0): boolean {
     this.#bytes += itemBytes + bytes;
     if (this.#bytes < bytesBetweenClockReads) return false;
@@ -38,7 +40,7 @@ export class Slices {
     return this.#clock.monotonicMillis() >= this.#endsAt;
   }
 
-  /** Waits until the server has handled what has arrived. */
+  /** Waits for a later turn of the event loop, so that the server can handle other requests. */
   async pause(): Promise<void> {
     const clock = this.#clock;
     const turn = () => new Promise<void>((go) => clock.afterTurn(go));

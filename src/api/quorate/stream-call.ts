@@ -13,8 +13,9 @@ import type { Api } from '../common/api.js';
 import type { Call, ClientPath, MessageReceiver, StreamMethod } from '../grpc/methods.js';
 import { unused } from './batched-call.js';
 
-/** Serves a stream until it ends. Closes it at once if none of the APIs is Quorate's.
- * @param account a new one; it is closed with the stream
+/** Serves a `ClientStream` as a call of Batch until it ends. Closes the stream at once if none of
+ * the APIs is Quorate's.
+ * @param account a new memory account, which is closed with the stream
  * @param closed called once, when the stream has ended */
 export function serveStream(
   apis: readonly Api[],
@@ -39,7 +40,8 @@ class StreamCall implements Call<never> {
   readonly #stream: ClientStream;
   readonly #received = new Queue<Uint8Array>();
   #receiver: MessageReceiver<never> | null = null;
-  /** Messages that the stream has rejected. */
+  /** The encoded responses that the stream could not take yet. They are sent when it has
+   * drained. */
   #unsent: Uint8Array[] = [];
   #isPaused = false;
   #isDelivering = false;
@@ -95,7 +97,7 @@ class StreamCall implements Call<never> {
     this.#stream.close();
   }
 
-  /** A stream has no status. */
+  /** Ends the call. The error is dropped, because a `ClientStream` cannot carry a gRPC status. */
   fail(): void {
     this.end();
   }
@@ -105,14 +107,14 @@ class StreamCall implements Call<never> {
   readonly beginReply = unused;
   readonly sendPart = unused;
 
-  /** @returns whether all is sent */
+  /** Tries to send the waiting responses. @returns whether all are sent */
   #flush(): boolean {
     if (this.#unsent.length > 0 && this.#stream.send(this.#unsent)) this.#unsent = [];
     return this.#unsent.length === 0;
   }
 
   #deliver(): void {
-    // The receiver may pause and resume while it handles a message.
+    // The receiver may pause and resume while it handles a message, which calls this method again.
     if (this.#isDelivering) return;
     this.#isDelivering = true;
     try {

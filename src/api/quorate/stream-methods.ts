@@ -37,21 +37,24 @@ import { defaultStream, type Operations } from './operations.js';
 
 type AppendRequest = Decoded<v1.AppendRequest>;
 
-/** Records in the response to a read without a limit. */
+/** The most records in the response to a Read whose request has no limit. */
 const readLimitDefault = 1000;
 
-/** With long keys, more would exceed the 4 MiB that gRPC's clients accept by default. */
+/** The most records in the response to a Read without `bytes_max`. With long record keys, more
+ * would exceed the 4 MiB that gRPC's clients accept by default. */
 const readLimitMax = 5000;
 
-/** Most appends of one pipeline that are under way, and their most bytes. */
+/** A call of AppendPipeline is paused when this many appends, or this many bytes of records, are
+ * under way. */
 const pipelinedMax = 1024;
 const pipelinedBytesMax = 4 * 1024 * 1024;
 
-/** The stream that a request reads. @throws GrpcFailure */
+/** The name of the stream that a request reads, or the default stream.
+ * @throws GrpcFailure if the name is too long */
 export const streamOf = ({ stream }: { readonly stream: string }): string =>
   shortText('stream', stream || defaultStream);
 
-/** The rule for a request that reads one stream. */
+/** The permission that a request needs to read its one stream. */
 export const toReadStream = (request: { readonly stream: string }): Need => [
   toRead(named('streams', streamOf(request))),
 ];
@@ -60,7 +63,7 @@ const toReadAll = ({ prefix }: { readonly prefix: string }): Need => [
   toRead(prefixed('streams', prefix)),
 ];
 
-/** The methods by their names. */
+/** The handlers of the methods about streams of records, by method name. */
 export function streamMethods(backend: Backend, operations: Operations) {
   const appendCommand = (request: AppendRequest): UntaggedCommand => {
     const op = operations.append(request);
@@ -167,7 +170,7 @@ function readMethods(backend: Backend) {
   } satisfies Partial<Methods>;
 }
 
-/** @throws GrpcFailure */
+/** The records that a Read request asks for. @throws GrpcFailure if the request is invalid */
 function readRange(request: Decoded<v1.ReadRequest>): ReadRange {
   const { fromSeq, sinceMillis, key, backwards, bytesMax } = request;
   if (sinceMillis !== null && fromSeq > 0)
@@ -187,7 +190,9 @@ function sameStream({ streamId }: { readonly streamId: number }): SameStream {
   return streamId === 0 ? {} : { existedAt: streamId };
 }
 
-/** An empty variable must not change the default stream. @throws GrpcFailure */
+/** The stream that a request changes or deletes. The name has no default, or an unset variable in a
+ * script would change the default stream.
+ * @throws GrpcFailure if the name is empty */
 function changedStream(request: v1.DeleteStreamRequest) {
   if (request.stream === '') throw badRequest('name the stream to change');
   return { stream: request.stream, ...sameStream(request) };
@@ -207,17 +212,19 @@ function changing<Request extends v1.DeleteStreamRequest>(
 }
 
 /**
- * Appends that do not wait for each other. Invariant: the answers come in the order of the
- * requests, and an error ends the call only after all earlier answers.
+ * Serves one call of AppendPipeline, whose appends do not wait for each other. Invariant: the
+ * answers come in the order of the requests, and an error ends the call only after all earlier
+ * answers.
  */
 class Pipeline implements MessageReceiver<AppendRequest> {
   readonly #call: Call<v1.AppendResponse>;
   readonly #commandOf: (request: AppendRequest) => UntaggedCommand;
-  /** For each open append, in command: what sends its answer, once there is one. */
+  /** The open appends in the order of their requests. `send` sends an append's answer, and is null
+   * until there is an answer. */
   readonly #open = new Queue<{ send: (() => void) | null }>();
   #bytes = 0;
   #hasEnded = false;
-  /** An append has failed, so no later one is begun. */
+  /** True once an append has failed. The call then stays paused, so that no later append begins. */
   #hasFailed = false;
 
   constructor(

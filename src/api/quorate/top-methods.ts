@@ -1,9 +1,10 @@
 /**
- * The methods that show the clients of all servers and their load, and disconnect one.
+ * The methods that show the clients of all servers and their load, and that disconnect a client.
  * Source: docs/adr/0033.
  *
- * Invariant: they show users, and names from everywhere, so only root may call them. A caller who
- * is not authenticated learns only of the znodes that `world:anyone` could list.
+ * Invariant: these methods show users, and the names of any keys, znodes and streams, so only root
+ * may call them. A caller who is not authenticated learns only of the znodes that `world:anyone`
+ * could list.
  */
 
 import type { Timer } from '../../base/clock.js';
@@ -31,20 +32,24 @@ const orders = Object.keys(topWeights) as (keyof typeof topWeights)[];
 
 type TopDeps = BrowsingDeps & Pick<Backend, 'replica'>;
 
-/** The parts of all servers, and the largest prefixes; null: they are not known yet. */
+/** The reports of all servers for Top, and the largest prefixes, which are null until they are
+ * known. */
 type Collected = readonly [
   MemberAnswers<v1.TopResponse>,
   readonly v1.TopResponse_LargePrefix[] | null,
 ];
 
-/** The methods by their names, and the function that ends their work.
- * @param counted @default no client is counted */
+/** Returns the handlers of Top and DisconnectClient, and a function that stops their timer.
+ * @param counted the statistics of this server's clients
+ * @default no client is counted */
 export function topMethods(deps: TopDeps, counted: Activity | undefined) {
   const { clock, replica } = deps;
   const activity = counted ?? new Activity(clock);
   const askAll = memberCall(replica, top, () => topReport(activity, replica.serverHello().server));
   const largest = new LargestPrefixes(replica, clock);
-  /** All callers share it. With its pause, any number of them cause one report in a turn. */
+  /** The running collection of all members' reports; null: none runs. All calls of Top share it. It
+   * begins with a pause, so any number of calls cause only one report in a turn of the event
+   * loop. */
   let collecting: Promise<Collected> | null = null;
   const collect = async (): Promise<Collected> => {
     try {
@@ -66,7 +71,8 @@ export function topMethods(deps: TopDeps, counted: Activity | undefined) {
       if (limit > topRowsMax) throw badRequest(`limit is at most ${topRowsMax}`);
       collecting ??= collect();
       const collected = await collecting;
-      // The callers resume together, and each merge takes up to a millisecond.
+      // All waiting calls resume together, and each merge takes up to a millisecond. Without this
+      // pause, they would block the event loop.
       await new Slices(clock).pause();
       return merged(collected, view, order, limit || topRowsDefault);
     }),
@@ -142,7 +148,8 @@ function disconnectMethod(deps: TopDeps, activity: Activity): Methods['disconnec
     const address = shortText('address', request.address, addressBytesMax);
     const server = shortText('server', request.server, nameBytesMax);
     call.wrote?.();
-    // Each server looks through all its connections.
+    // Each server searches all its connections. The pause keeps many such calls from blocking the
+    // event loop.
     await new Slices(deps.clock).pause();
     const asked = await askAll({ address, server });
     const servers = asked.answers.flatMap(({ message }) => message || []).join(', ');
@@ -156,6 +163,7 @@ function disconnectMethod(deps: TopDeps, activity: Activity): Methods['disconnec
     const todo = silent.length > 0 ? `${silent.join(', ')} did not answer` : 'see "quorate top"';
     throw failure({ code: 'NOT_FOUND', message: `no client was found at "${address}": ${todo}` });
   });
-  // The machine does not check this permission.
+  // The state machine does not check the permission to disconnect a client, so the server catches
+  // up before its own check.
   return { ...method, catchesUp: true };
 }

@@ -1,7 +1,8 @@
 /**
- * Makes one server's part of the response to Top, from what it has counted (base/metrics/activity.ts).
+ * Makes one server's part of the response to Top, from what it has counted
+ * (base/metrics/activity.ts).
  *
- * Invariant: it fits into a message between servers, whatever the clients do.
+ * Invariant: the report fits into a message between servers, whatever the clients do.
  */
 
 import { topRowsMax } from '../../base/limits.js';
@@ -14,20 +15,22 @@ import type {
 } from '../../proto/generated/quorate/v1/quorate.js';
 import { heaviest, prefixesOf } from './prefixes.js';
 
-/** Longer names of users are cut, characters. */
+/** The longest user name in a report, characters. Longer names are cut. */
 const userCharsMax = 64;
 
-/** An estimate from fewer requests of the sample is mostly chance. */
+/** The fewest sampled requests from which a rate is estimated. An estimate from fewer is mostly
+ * chance. */
 const evidenceMin = 3;
 
-/** What the rows can be sorted by. Prefixes have no watches, so they are sorted by requests then. */
+/** The values by which the rows of Top can be sorted. Prefixes have no watches, so `watches` sorts
+ * them by requests. */
 export const topWeights = {
   requests: (row: BusyPrefix | Client) => row.requestsPerSecond,
   bytes: (row: BusyPrefix | Client) => row.bytesPerSecond,
   watches: (row: BusyPrefix | Client) => ('watches' in row ? row.watches : row.requestsPerSecond),
 };
 
-/** Adds up requests of the sample. */
+/** Estimates the totals of a group of requests from the sampled requests of that group. */
 class Estimate implements Counts {
   requests = 0;
   errors = 0;
@@ -39,7 +42,7 @@ class Estimate implements Counts {
     this.first = first;
   }
 
-  /** It is exact, or comes from enough requests. */
+  /** True if the totals are exact, or come from enough sampled requests. */
   get isReliable(): boolean {
     return this.#kept >= evidenceMin || this.#kept === this.requests;
   }
@@ -58,7 +61,8 @@ function addTo(all: Map<string, Estimate>, id: string, request: KeptRequest, tim
   estimate.add(request, times);
 }
 
-/** The part of one server. It has the first rows for each order. */
+/** This server's part of the response to Top. It has the top rows for every sort order, so that the
+ * asking server can merge by any order. */
 export function topReport(activity: Activity, server: string): Partial<TopResponse> {
   const { seconds, clients, requests, slowest, clock } = activity;
   const rowOf = (client: ClientMeter, user: string, counts: Counts): Client => ({
@@ -103,8 +107,8 @@ function firstRows<Row extends BusyPrefix | Client>(rows: readonly Row[]): Row[]
   return [...new Set(Object.values(topWeights).flatMap((by) => heaviest(rows, by, topRowsMax)))];
 }
 
-/** The sums of the clients whose connections have ended, of each space and prefix, and of each
- * client within these. */
+/** Estimates totals from the sampled requests: for the clients whose connections have closed, for
+ * each prefix of keys, znodes or streams, and for each client within each prefix. */
 function estimatesOf(activity: Activity) {
   const [closed, prefixes] = [new Map<string, Estimate>(), new Map<string, Estimate>()];
   const senders = new Map<string, Map<string, Estimate>>();
@@ -124,8 +128,9 @@ function estimatesOf(activity: Activity) {
   return { closed: [...closed.values()], prefixes, senders };
 }
 
-/** Connections that have ended lose their ports. So a client that connects for each request is one
- * row, and not thousands. */
+/** The address, protocol and user under which Top shows a client. The address of a closed
+ * connection has no port. So a client that connects for each request is one row, and not
+ * thousands. */
 function identityOf({ address, connection, protocol, transport }: ClientMeter, user: string) {
   const isClosed = connection === null;
   const names: Readonly<Record<string, string>> = {

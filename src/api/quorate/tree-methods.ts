@@ -13,17 +13,18 @@ import { badRequest, type Methods } from './calls.js';
 import { Slices } from './slices.js';
 import { type TreeNode, type Walk, znodeDirectory, znodeWalk } from './znode-methods.js';
 
-/** A search answers after this time with what it has, milliseconds. */
+/** After this time a search answers with the hits that it has so far, milliseconds. */
 const scanMillis = 100;
 
-/** Limits of one part of a search with values. The bytes may be exceeded by one hit. */
+/** The most hits in one page of a search with values, and the most bytes of hits in any page. The
+ * last hit may exceed the bytes. */
 const valuesMax = 1000;
 const hitsBytesMax = 256 * 1024;
 
-/** The longest text to look for, bytes. */
+/** The longest text that Search looks for, bytes. */
 const textBytesMax = 256;
 
-/** The methods by their names. */
+/** The handlers of ListDirectory and Search. */
 export function treeMethods(deps: BrowsingDeps) {
   const rule = ({ znodes, prefix }: v1.DirectoryRequest): Need =>
     znodes ? 'root' : [toRead({ key: prefix, end: prefixEnd(prefix) })];
@@ -42,7 +43,8 @@ function* keysFrom(view: View, from: ByteText) {
 
 function keyDirectory(view: View, prefix: ByteText, from: ByteText) {
   const entries: Partial<v1.DirectoryResponse_Entry>[] = [];
-  // An earlier position would show whether there are keys that the caller may not read.
+  // The listing never begins before the prefix. An earlier position would reveal whether there are
+  // keys that the caller may not read.
   let next = from > prefix ? from : prefix;
   for (;;) {
     const [first] = keysFrom(view, next);
@@ -50,7 +52,7 @@ function keyDirectory(view: View, prefix: ByteText, from: ByteText) {
     if (entries.length === rowsMax) return { entries, next: view.copy(next) };
     const { key, valueBytes } = first;
     const slash = key.indexOf('/', prefix.length);
-    // The digit 0 is the character after the slash.
+    // The character after `/` is `0`, so continuing at `a0` skips all keys below `a/`.
     next = slash === -1 ? `${key}\0` : `${key.slice(0, slash)}0`;
     const below = key.slice(0, slash + 1);
     if (slash === -1) entries.push({ key: view.copy(key), valueBytes });
@@ -81,7 +83,7 @@ async function search(request: v1.SearchRequest, view: View) {
   const [wanted, from] = [byteText(text).toLowerCase(), nameOf(request.from)];
   const hits: Partial<v1.SearchResponse_Hit>[] = [];
   let [scanned, bytes] = [0, 0];
-  /** @returns whether more fit */
+  /** Adds a node to the hits if it matches. @returns whether the response has room for more hits */
   const take = (node: TreeNode): boolean => {
     scanned += 1;
     const excerpt = excerptOf(node, wanted);
@@ -99,7 +101,7 @@ async function search(request: v1.SearchRequest, view: View) {
 
 /**
  * Passes the nodes that the caller may see to `take`, until it returns false or the time is up.
- * @returns the position at which to go on; null: that was all
+ * @returns the position at which to go on; null: all nodes were visited
  */
 export async function scan(
   slices: Slices,
@@ -115,7 +117,8 @@ export async function scan(
     const isLate = slices.elapsedMillis >= scanMillis;
     next = null;
     visit(start, (position, node) => {
-      // Only a node that the caller may see ends a part: `next` would tell them a hidden path.
+      // Only a node that the caller may see ends a page. Otherwise `next` would reveal a hidden
+      // path.
       if (node !== null) isEnough = !take(node) || isLate;
       if (slices.did(node?.value.length) || isEnough) next = `${position}\0`;
       return next === null;
@@ -124,7 +127,8 @@ export async function scan(
   return next;
 }
 
-/** The value around a match. Null: the key matches. Undefined: nothing does. */
+/** The part of the value around the first match of `wanted`. Null: the key itself matches.
+ * Undefined: neither key nor value matches. */
 function excerptOf({ key, value }: TreeNode, wanted: ByteText): Uint8Array | null | undefined {
   if (key.toLowerCase().includes(wanted)) return null;
   const at = byteText(value).toLowerCase().indexOf(wanted);

@@ -31,7 +31,7 @@ import {
 
 type Change = NonNullable<Decoded<v1.ChangeAuthRequest>['change']>;
 
-/** The methods by their names. */
+/** The handlers of the methods about logins, users and roles, by method name. */
 export function userMethods(backend: Backend) {
   const { replica, authorizer } = backend;
   return {
@@ -93,7 +93,8 @@ function changeAuthMethod({ authorizer }: Backend): Methods['changeAuth'] {
   };
 }
 
-/** @throws GrpcFailure */
+/** Converts the change in a ChangeAuth request to that of the state machine.
+ * @throws GrpcFailure if the change is invalid */
 function authChange(change: Change, newKey: () => Uint8Array): AuthChange {
   switch (change.$case) {
     case 'enable':

@@ -1,6 +1,6 @@
 /**
  * The method Watch. The watches of a connection share one listener and one timer, because a client
- * may have 100,000 of them.
+ * may have 100,000 watches.
  *
  * Invariant: each message but the first promises that all earlier revisions were sent.
  */
@@ -26,23 +26,24 @@ import {
 } from './calls.js';
 import { keyValueOf, rangeOf } from './operations.js';
 
-/** The shortest time between two progress reports, and what each watch of the connection adds to
- * it, milliseconds. */
+/** The shortest time between two progress reports, milliseconds: `least`, plus `each` for every
+ * watch of the connection. */
 const progressMillis = { least: 5, each: 0.01 };
 
 type Changes = Parameters<WatchListener['reported']>[1];
 
-/** An open watch. */
+/** An open call of Watch. */
 interface Watch {
   readonly call: Call<v1.WatchResponse>;
   readonly progressMillis: number;
-  /** It has got all changes up to this revision. */
+  /** The client has been sent all changes up to this revision. */
   revision: number;
-  /** It has got a part of a revision. A message without `more` would seem to complete that. */
+  /** True if the client has been sent only a part of a revision. No progress report may follow
+   * then, because a message without `more` would seem to complete that revision. */
   isWithinRevision: boolean;
 }
 
-/** The method. */
+/** The handler of the method Watch. */
 export function watchMethod(backend: Backend): Methods['watch'] {
   const watchesOf = perConnection(() => new ConnectionWatches(backend));
   return {
@@ -56,14 +57,16 @@ export function watchMethod(backend: Backend): Methods['watch'] {
         if (!call.isClosed) watchesOf(call).begin({ ...watch, revision }, request, call);
       };
       if (request.fromRevision > 0) return begin(request.fromRevision);
-      // A server that is behind must not report changes from before the call.
+      // The start revision comes from a linearizable read. Otherwise a server that is behind would
+      // report changes from before the call.
       const fromNext = orFail(call, ({ revision }: KeysRead) => begin(revision + 1));
       backend.replica.readKeys(noKeys, 'linearizable', fromNext);
     },
   };
 }
 
-/** Watches that get the same changes get the same object, which a batch sends only once. */
+/** The response for each list of changes. Watches with the same changes get the same object, which
+ * a Batch stream encodes and sends only once. */
 const responses = new WeakMap<readonly WatchRow[], v1.WatchResponse>();
 
 class ConnectionWatches implements WatchListener {
@@ -72,7 +75,8 @@ class ConnectionWatches implements WatchListener {
   readonly #byId = new Map<number, Watch>();
   #lastId = 0;
   #timer: Timer | null = null;
-  /** The shortest time between progress reports that an open watch has asked for. */
+  /** The shortest time between progress reports that an open watch has asked for, milliseconds.
+   * Infinity: no watch wants reports. */
   #progressMillis = Number.POSITIVE_INFINITY;
 
   constructor(backend: Backend) {
@@ -144,7 +148,8 @@ class ConnectionWatches implements WatchListener {
       if (watch.progressMillis === 0) continue;
       millis = Math.min(millis, watch.progressMillis);
       if (late.has(id) || watch.isWithinRevision || !this.mayReport(id)) continue;
-      // This server may be behind the revision that the client has asked for.
+      // This server may be behind the watch's start revision, and a progress report must not move
+      // the client backwards.
       if (revision < watch.revision) continue;
       watch.revision = revision;
       watch.call.send(response);

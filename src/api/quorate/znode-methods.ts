@@ -2,7 +2,7 @@
  * The methods about ZooKeeper's tree, for clients that have no session of ZooKeeper.
  *
  * Invariant: a caller who is not authenticated has only the rights of `world:anyone`. A search
- * finds only the names that they could list.
+ * finds only the names that such a caller could list.
  */
 
 import { type ByteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
@@ -18,29 +18,32 @@ import { sessionOf } from '../auth/guarded-calls.js';
 import { type BrowsingDeps, browsing, nameOf, rowsMax, View } from './browsing.js';
 import { expect, failure, type Methods, orFail, replyWith } from './calls.js';
 
-/** With their default settings, ZooKeeper's clients can still read a node of this size. */
+/** The most data in a znode that EditZnodes writes, bytes. With their default settings, ZooKeeper's
+ * clients can still read a node of this size. */
 const znodeBytesMax = 1_000_000;
 
-/** ZooKeeper's letters for the bits of a permission. */
+/** ZooKeeper's letters for the permission bits of an ACL, from the lowest bit on. */
 const letters = [...'rwcda'];
 
-/** A key or a znode. Its value is valid until the next pause. */
+/** A key or a znode that a search visits. Its value is only valid until the search pauses. */
 export interface TreeNode {
   readonly key: ByteText;
   readonly value: Uint8Array;
-  /** The revision or zxid of its last write. */
+  /** The revision of the key's last write, or the zxid of the znode's last write. */
   readonly revision: number;
 }
 
-/** The keys or znodes with a prefix. */
+/** A traversal of the keys or znodes with a prefix. */
 export interface Walk {
-  /** The znode above them. */
+  /** The znode whose path is the prefix without its last slash; null: there is none, or keys are
+   * visited. */
   readonly top: TreeNode | null;
-  /** Visits them from a position on, until `take` returns false. A hidden one is null. */
+  /** Visits the nodes from a position on, until `take` returns false. `node` is null for a znode
+   * that the caller may not see, or that lacks the prefix. */
   visit(from: ByteText, take: (position: ByteText, node: TreeNode | null) => boolean): void;
 }
 
-/** The methods by their names. */
+/** The handlers of GetZnode and EditZnodes. */
 export function znodeMethods(deps: BrowsingDeps) {
   return {
     getZnode: browsing(deps, 'root', ({ path }, view) => {
@@ -48,7 +51,7 @@ export function znodeMethods(deps: BrowsingDeps) {
       if (node === undefined) return {};
       const { mzxid: zxid, version, children, owner } = node;
       const acl = node.acl.entries.slice(0, 10).map(({ scheme, id, permissions }) => {
-        // The hash of a password is for nobody to see.
+        // The id of a `digest` entry ends in the hash of a password, which nobody may see.
         const who = scheme === 'digest' ? id.split(':', 1)[0] : id;
         return `${scheme}:${who}:${letters.filter((_, bit) => permissions & (1 << bit)).join('')}`;
       });
@@ -70,7 +73,8 @@ export function znodeMethods(deps: BrowsingDeps) {
   } satisfies Partial<Methods>;
 }
 
-/** @throws GrpcFailure */
+/** Converts an edit of a request to that of the state machine.
+ * @throws GrpcFailure if its data is too large */
 function editOf(edit: Decoded<v1.EditZnodesRequest_Edit>): ZnodeEdit {
   if (edit.data.length > znodeBytesMax) {
     const message = `a znode may have ${znodeBytesMax} bytes at most`;
@@ -80,7 +84,8 @@ function editOf(edit: Decoded<v1.EditZnodesRequest_Edit>): ZnodeEdit {
   return { path: decodeUtf8(edit.path) ?? '', data, expected: edit.expectZxid };
 }
 
-/** A part of the children of a znode. @param prefix its path, with a slash at the end */
+/** Lists one page of the children of a znode.
+ * @param prefix the znode's path, with a slash at the end */
 export function znodeDirectory(view: View, prefix: ByteText, from: ByteText) {
   const parent = find(view, prefix.slice(0, -1) || '/');
   const entries: v1.DirectoryResponse_Entry[] = [];
@@ -99,11 +104,12 @@ export function znodeDirectory(view: View, prefix: ByteText, from: ByteText) {
   return { entries, next };
 }
 
-/** The znodes whose paths have a prefix. */
+/** Returns a traversal of the znodes whose paths have a prefix. */
 export function znodeWalk(view: View, prefix: ByteText): Walk {
   const stem = prefix.slice(0, Math.max(0, prefix.lastIndexOf('/')));
   const top = prefix === `${stem}/` ? find(view, stem) : undefined;
-  // The root comes before its children.
+  // The root znode sorts before its children, so a traversal of the whole tree begins at the empty
+  // position.
   const first: ByteText = stem === '' ? '' : childrenSpan(stem).from;
   const end = deeperSpan(stem).end as string;
   return {
@@ -114,15 +120,17 @@ export function znodeWalk(view: View, prefix: ByteText): Walk {
         if (node.key >= end) return false;
         const isListed = view.isAuthenticated || mayList(parentOf(node.path));
         const isShown = isListed && mayRead(view, node) && utf8Text(node.path).startsWith(prefix);
-        // The others are passed too, so that the search can pause.
+        // Nodes that are not shown are passed as null. Otherwise a search could not pause among
+        // many hidden nodes.
         return take(node.key, isShown ? treeNode(view, node) : null);
       });
     },
   };
 }
 
-/** Returns a function that tells whether the caller may learn of a path, or of what is below one
- * with a slash at its end. Do not keep it over a pause. */
+/** Returns a function that tells whether the caller may learn that a znode path exists, or what is
+ * below a path with a slash at its end. Do not keep the function across an `await`: it caches
+ * ACLs. */
 export function znodeVisibility(view: View): (name: ByteText) => boolean {
   const mayList = listPermissions(view);
   return (name) => {
@@ -132,8 +140,8 @@ export function znodeVisibility(view: View): (name: ByteText) => boolean {
   };
 }
 
-/** Returns a function that tells whether the caller could get to the children of a node by listing,
- * from the root on. Do not keep it over a pause. */
+/** Returns a function that tells whether the caller may list a znode and all its ancestors. Do not
+ * keep the function across an `await`: it caches ACLs. */
 function listPermissions(view: View): (path: string) => boolean {
   const known = new Map<string, boolean>();
   const isReadable = (node: Znode | undefined) => node !== undefined && mayRead(view, node);
@@ -150,7 +158,8 @@ function listPermissions(view: View): (path: string) => boolean {
   };
 }
 
-/** @throws GrpcFailure if its ACL hides it */
+/** The znode at a path; undefined: there is none.
+ * @throws GrpcFailure if its ACL hides it from the caller */
 function find(view: View, name: ByteText): Znode | undefined {
   const path = decodeUtf8(textBytes(name)) ?? '';
   const node = isValidPath(path) ? view.znodes.tree.find(path) : undefined;
