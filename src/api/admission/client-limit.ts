@@ -10,20 +10,23 @@ export class ClientLimit {
   readonly #name: string;
   #overflows = 0;
 
-  /** @param name as in the metrics. */
+  /** @param name the name of the limit in the metrics
+   * @param most how many each client may have open */
   constructor(name: string, most: number) {
     this.#name = name;
     this.most = most;
   }
 
-  /** Whether a client with this many open may have one more. If not, counts an overflow. */
+  /** Whether a client that has `open` calls may open one more. If not, counts an overflow for the
+   * metrics. */
   admits(open: number): boolean {
     if (open < this.most) return true;
     this.#overflows += 1;
     return false;
   }
 
-  /** @param open how many each client has open. The result has the highest number. */
+  /** The use of this limit for the metrics, which is that of the client with the most open calls.
+   * @param open the number of open calls of each client */
   usage(open: Iterable<number>): Usage {
     let used = 0;
     for (const each of open) used = Math.max(used, each);

@@ -1,14 +1,15 @@
 /**
  * The one memory budget for the clients of all protocols, and the one queue in which their calls
- * wait to begin. Each connection has an account. Source: docs/adr/0030 and 0039.
+ * wait to begin. Each connection has an account in the budget. Source: docs/adr/0030 and 0039.
  *
- * One half is for bytes *in transit*: requests that are being read, and replies that are being
- * sent. They pass, so a client without room waits. The other half is for what is *kept* until the
- * client ends it: open calls and watches. Waiting would not help there, so they are rejected.
+ * One pool is for bytes *in transit*: requests that are being read, and replies that are being
+ * sent. These bytes are soon freed, so a client without room waits. The other pool is for what is
+ * *kept* until the client ends it: open calls and watches. Waiting would not help there, so calls
+ * without room are rejected.
  *
- * Invariants: a client gets only as much of a half as it leaves free for the others. Clients
- * without a login have small halves of their own. A client is disconnected only if others wait for
- * its memory, and it makes no progress.
+ * Invariants: a client gets only as much of a pool as it leaves free for the other clients. Clients
+ * without a login have two small pools of their own. A client is disconnected only if other clients
+ * wait for its memory, and it makes no progress.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -22,14 +23,16 @@ import { mebibyte } from '../../base/text/units.js';
 /** Largest message that is decoded before a login, bytes. A name and a password fit many times. */
 export const smallMessageBytes = 4096;
 
-/** Each client may have this much of each half, so that small requests are always served, bytes. */
+/** Each client may always use this much of each memory pool, bytes, so that small requests are
+ * served even when the pool is full. */
 const guaranteedBytes = 16 * 1024;
 
-/** The part of the budget for all clients without a login. */
+/** The share of the memory budget for all clients without a login together. */
 const unauthenticatedShare = 1 / 8;
 
-/** More bytes in transit make no server faster. They would only let a client that reads nothing
- * hold more, and let more writes wait than the log takes at once. */
+/** The largest pool for requests and replies in transit. A larger pool makes no server faster. It
+ * would only let a client that reads nothing hold more, and let more writes wait than the log takes
+ * at once. */
 const transitBytesMax = 128 * mebibyte;
 
 /** A client is stalled after this time without progress, milliseconds: longer than a failover. */
@@ -38,13 +41,15 @@ const stalledMillis = 5000;
 /** A server is overloaded while a call has waited this long to begin, milliseconds. */
 const overloadMillisMin = 100;
 
-/** What a client may hold of a request that waits: about two reads from its socket, bytes. */
+/** A client with at most this many bytes in transit may hold only the start of a request that waits
+ * for memory: about two reads from its socket. */
 const littleBytes = 128 * 1024;
 
-/** How often stalled clients are looked for while others wait, milliseconds. */
+/** How often the budget looks for stalled clients while other clients wait for memory,
+ * milliseconds. */
 const checkMillis = 250;
 
-/** A part of the budget, bytes. */
+/** A part of the memory budget for clients. `used` and `limit` are bytes. */
 class Pool {
   used = 0;
   readonly limit: number;
@@ -53,12 +58,13 @@ class Pool {
     this.limit = limit;
   }
 
-  /** Whether a client that has `own` may have `more`. */
+  /** Whether a client that uses `own` bytes may take `more`. Afterwards it must leave as much free
+   * as it uses. */
   fits(own: number, more: number): boolean {
     return own + more <= this.limit - this.used - more;
   }
 
-  /** Whether a new client may bring this much with it. */
+  /** Whether a client that moves to this pool at its login may bring `bytes` with it. */
   takes(bytes: number): boolean {
     return bytes <= guaranteedBytes || this.fits(0, bytes);
   }
@@ -77,22 +83,23 @@ function poolsOf(limit: number, share: number): Pools {
   };
 }
 
-/** Someone who waits for room. See `Account.hasRoom`. */
+/** A wait for `bytes` of memory in transit; undefined: an unknown number. See `Account.wait`. */
 interface Waiter {
   readonly bytes: number | undefined;
   readonly resume: () => void;
 }
 
-/** Bytes in each half. */
+/** A number of bytes for each of the two pools, `transit` and `kept`. */
 type Amounts = Record<keyof Pools, number>;
 
-/** A cancelled request that still counts. See `Account.reserveAbandoned`. */
+/** A cancelled request whose memory is still counted. See `Account.reserveAbandoned`. */
 interface Abandoned {
   readonly bytes: Readonly<Amounts>;
   readonly pools: Pools;
-  /** The sums of its account. The account itself would keep its connection in memory. */
+  /** The totals of all cancelled requests of the same connection. A reference to the account itself
+   * would keep the closed connection in memory. */
   readonly sums: Amounts;
-  /** Monotonic milliseconds. */
+  /** When the request stops being counted, monotonic milliseconds. */
   readonly until: number;
 }
 
@@ -103,24 +110,27 @@ function count({ bytes, pools, sums }: Abandoned, sign: 1 | -1): void {
   }
 }
 
-/** The budget of one server. */
+/** The memory budget that all clients of one server share. */
 export class ClientMemory {
-  /** For accounts. */
+  /** The clock, the log, the queue of calls and the pools are public for `Account`. */
   readonly clock: Clock;
   readonly log: Log;
   readonly pacer: Pacer;
   readonly authenticated: Pools;
   readonly unauthenticated: Pools;
-  /** The accounts with bytes in transit, and those with waiters. */
+  /** `holding` has the accounts with bytes in transit, and `waiting` the accounts that wait for
+   * memory. */
   readonly holding = new Set<Account>();
   readonly waiting = new Set<Account>();
-  /** Rejections and disconnections. */
+  /** How often a call was rejected or a client disconnected for lack of memory. */
   overflows = 0;
-  /** The replica that the clients use. While it is busy with committed entries, few calls begin:
-   * their entries would only wait behind those, and so would the renewals of leases. */
+  /** The replica that the clients use; null: there is none. While it is busy applying committed
+   * entries, few new calls begin. Their entries would only wait behind that backlog, and so would
+   * the renewals of leases. */
   replica: { readonly isApplying: boolean } | null = null;
   readonly #limit: number;
-  /** The oldest is first. They have no timer, which would delay the end of the process. */
+  /** The cancelled requests that are still counted, the oldest first. They expire without a timer,
+   * which would delay the end of the process. */
   readonly #abandoned = new Queue<Abandoned>();
   #writesBytes = 0;
   #timer: Timer | null = null;
@@ -135,7 +145,8 @@ export class ClientMemory {
     this.unauthenticated = poolsOf(limit, unauthenticatedShare);
   }
 
-  /** Opens the account of a connection. @param disconnect must lead to `Account.close` */
+  /** Opens the account that counts the memory of one connection.
+   * @param disconnect closes the connection, and must lead to `Account.close` */
   open(disconnect: () => void): Account {
     return new Account(this, disconnect);
   }
@@ -148,7 +159,8 @@ export class ClientMemory {
     return { name: 'client-memory', unit: 'bytes', used, limit: this.#limit, overflows };
   }
 
-  /** The part of `usage` that may outlast its connection: abandoned requests, and writes. */
+  /** The bytes in `usage` that may outlast their connections: cancelled requests, and the writes
+   * that this server repeats for clients. */
   get abandonedBytes(): number {
     const sizes = [...this.#abandoned].map(({ bytes }) => bytes.transit + bytes.kept);
     return sizes.reduce((sum, size) => sum + size, this.#writesBytes);
@@ -170,7 +182,8 @@ export class ClientMemory {
     this.freed();
   }
 
-  /** For accounts: memory has become free. */
+  /** Called when memory has become free. Resumes the waiting accounts after this turn of the event
+   * loop. */
   freed(): void {
     if (this.#willWake || this.waiting.size === 0) return;
     this.#willWake = true;
@@ -180,13 +193,13 @@ export class ClientMemory {
     });
   }
 
-  /** For accounts: see `Account.reserveAbandoned`. */
+  /** Counts a cancelled request until its time is over. Only for `Account.reserveAbandoned`. */
   abandon(request: Abandoned): void {
     count(request, 1);
     this.#abandoned.push(request);
   }
 
-  /** For accounts: frees the abandoned requests whose time is over. */
+  /** Frees the memory of the cancelled requests whose time is over. */
   expire(): void {
     for (let first = this.#abandoned.at(0); first !== undefined; first = this.#abandoned.at(0)) {
       if (first.until > this.clock.monotonicMillis()) return;
@@ -196,7 +209,8 @@ export class ClientMemory {
     }
   }
 
-  /** For accounts: an account has begun to wait, so stalled clients must be looked for. */
+  /** Called when an account begins to wait for memory. Looks for stalled clients periodically, as
+   * long as any account waits. */
   checkLater(): void {
     this.#timer ??= this.clock.after(checkMillis, () => {
       this.#timer = null;
@@ -206,7 +220,7 @@ export class ClientMemory {
     });
   }
 
-  /** Disconnects stalled clients, the largest first, until no other one needs their memory. */
+  /** Disconnects stalled clients, the largest first, until no waiting client needs their memory. */
   #disconnectStalled(): void {
     const since = this.clock.monotonicMillis() - stalledMillis;
     const waiting = [...this.waiting];
@@ -227,18 +241,20 @@ export class ClientMemory {
   }
 }
 
-/** The memory of one connection. It begins as that of a client without a login. */
+/** Counts the memory that one connection uses of the budget for clients. An account begins in the
+ * pools for clients without a login. */
 export class Account {
   transitBytes = 0;
   keptBytes = 0;
-  /** When it last made progress, or began to hold memory; monotonic milliseconds. */
+  /** When the client last made progress, or began to hold memory in transit; monotonic
+   * milliseconds. */
   progressAt = 0;
   readonly disconnect: () => void;
   readonly #memory: ClientMemory;
   #pools: Pools;
-  /** The oldest is first. */
+  /** The connection's waits for memory, the oldest first. */
   readonly #waiters = new Set<Waiter>();
-  /** What it has sent and taken since `progressAt`. */
+  /** The bytes that the client has sent and read since `progressAt`. */
   #movedBytes = 0;
   readonly #abandoned: Amounts = { transit: 0, kept: 0 };
   #isClosed = false;
@@ -259,14 +275,15 @@ export class Account {
     return waitMillis < overloadMillisMin ? 0 : waitMillis;
   }
 
-  /** The client waits for room, and has none yet. */
+  /** True while the client waits for memory that is not free yet. */
   get isBlocked(): boolean {
     const [first] = this.#waiters;
     return first !== undefined && !this.hasRoom(first.bytes);
   }
 
-  /** Its client has logged in, or needs no login. No effect while what it has does not fit, or new
-   * connections could carry any amount into a full budget. So call it again at later requests. */
+  /** Moves the account to the pools for clients that have logged in, or need no login. No effect
+   * while the account's memory does not fit there, or new connections could carry any amount into a
+   * full budget. So call this method again at later requests. */
   authenticate(): void {
     const [from, to] = [this.#pools, this.#memory.authenticated];
     if (from === to) return;
@@ -279,20 +296,21 @@ export class Account {
     this.#memory.freed();
   }
 
-  /** Whether this many more bytes may be in transit now.
-   * @param bytes @default an unknown number, so nothing is guaranteed */
+  /** Whether the client may have `bytes` more of requests or replies in transit now.
+   * @param bytes @default an unknown number, for which the guaranteed minimum does not apply */
   hasRoom(bytes?: number): boolean {
     this.#memory.expire();
     const { transit } = this.#pools;
     if (bytes === undefined) return transit.fits(this.transitBytes, 0);
     if (this.transitBytes + bytes <= guaranteedBytes) return true;
+    // A client that holds little may take any amount from a pool that is at most half full.
     // Otherwise a message that is large for the budget would wait for ever.
     const isOnlyOne = this.transitBytes <= guaranteedBytes && transit.used <= transit.limit / 2;
     return isOnlyOne || transit.fits(this.transitBytes + this.#abandoned.transit, bytes);
   }
 
-  /** Calls `resume` in a later turn, as soon as `hasRoom(bytes)`.
-   * @returns a function that ends the wait */
+  /** Calls `resume` in a later turn of the event loop, as soon as `hasRoom(bytes)` is true.
+   * @returns a function that cancels the wait */
   wait(bytes: number | undefined, resume: () => void): () => void {
     const waiter = { bytes, resume };
     if (this.#isClosed) return () => undefined;
@@ -302,14 +320,16 @@ export class Account {
     return () => void this.#waiters.delete(waiter);
   }
 
-  /** Begins calls of its client: usually now, otherwise after those of the clients that came first.
-   * So heartbeats and calls with priority never wait for long.
-   * @returns a function that cancels it */
+  /** Runs `work`, which begins calls of this client: usually now, and at an overloaded server after
+   * the work of the clients that came first. So heartbeats and calls with priority never wait for
+   * long.
+   * @returns a function that cancels the work */
   pace(work: () => void): () => void {
     return this.#memory.pacer.run(() => this.guard(work));
   }
 
-  /** Does work for its client. An error in our code ends only the connection, not the server. */
+  /** Runs work for this client, and logs an exception. So a bug in our code ends only the
+   * connection, not the server. */
   guard(work: () => void): void {
     try {
       work();
@@ -319,7 +339,8 @@ export class Account {
     }
   }
 
-  /** Reserves bytes in transit, also without room. Callers that can wait ask `hasRoom` first. */
+  /** Reserves bytes for a request or reply in transit, even if the pool is full. Callers that can
+   * wait ask `hasRoom` first. */
   reserve(bytes: number): void {
     if (this.#isClosed || bytes === 0) return;
     if (this.transitBytes === 0) {
@@ -330,7 +351,8 @@ export class Account {
     this.#pools.transit.used += bytes;
   }
 
-  /** Releases bytes in transit. That counts as progress of the client. */
+  /** Releases bytes in transit. The release counts as progress, so the client is not taken for
+   * stalled. */
   release(bytes: number): void {
     if (this.#isClosed || bytes === 0) return;
     this.transitBytes -= bytes;
@@ -340,7 +362,8 @@ export class Account {
     else this.progress(bytes);
   }
 
-  /** Its client has sent or taken this many bytes of what it holds. */
+  /** Records that the client has sent or read this many bytes, so that it is not taken for
+   * stalled. */
   progress(bytes: number): void {
     this.#movedBytes += bytes;
     if (this.#movedBytes < progressBytes) return;
@@ -348,8 +371,8 @@ export class Account {
     this.progressAt = this.#memory.clock.monotonicMillis();
   }
 
-  /** Whether there is room for a reply that cannot wait. Such a reply may exceed the client's
-   * share while the half has room. Otherwise counts an overflow. */
+  /** Whether there is room for a reply that cannot wait. Such a reply may exceed the client's fair
+   * share while the pool has room. If there is no room, counts an overflow. */
   hasUrgentRoom(bytes: number): boolean {
     const { used, limit } = this.#pools.transit;
     if (this.hasRoom(bytes) || used + bytes <= limit) return true;
@@ -357,7 +380,8 @@ export class Account {
     return false;
   }
 
-  /** Whether the client may keep this many more bytes. If not, counts an overflow. */
+  /** Whether the client may use this many more bytes for open calls and watches. If not, counts an
+   * overflow. */
   hasKeptRoom(bytes: number): boolean {
     this.#memory.expire();
     const own = this.keptBytes + this.#abandoned.kept;
@@ -366,7 +390,8 @@ export class Account {
     return false;
   }
 
-  /** Reserves kept bytes. @returns false: there is no room, and nothing was reserved */
+  /** Reserves memory for an open call or watch.
+   * @returns false: there is no room, and nothing was reserved */
   tryReserveKept(bytes: number): boolean {
     if (this.#isClosed || !this.hasKeptRoom(bytes)) return false;
     this.keptBytes += bytes;
@@ -388,7 +413,8 @@ export class Account {
     this.#memory.abandon({ bytes, pools: this.#pools, sums: this.#abandoned, until });
   }
 
-  /** For the budget: resumes the waiters for which there is room, in their order. */
+  /** Resumes the connection's waiters for which there is memory now, the oldest first. Only for
+   * `ClientMemory`. */
   wake(): void {
     // A resumed waiter may wait again. Without this count, the loop would then never end.
     let left = this.#waiters.size;
@@ -400,7 +426,7 @@ export class Account {
     this.#memory.waiting.delete(this);
   }
 
-  /** Frees all its memory. Later calls have no effect. */
+  /** Frees all memory of the connection. Later reservations and releases have no effect. */
   close(): void {
     this.release(this.transitBytes);
     this.releaseKept(this.keptBytes);
@@ -410,7 +436,8 @@ export class Account {
   }
 }
 
-/** The part of an account that one owner has, for owners whose need grows and shrinks. */
+/** The bytes that one user of an account, such as a call, holds in one pool. The amount can grow
+ * and shrink. */
 export class Reservation {
   bytes = 0;
   readonly #account: Account;
@@ -421,7 +448,8 @@ export class Reservation {
     this.#half = half;
   }
 
-  /** @returns false: there is no room for more kept bytes, and nothing has changed */
+  /** Sets the reserved amount to `bytes`.
+   * @returns false: the pool `kept` has no room for the growth, and nothing has changed */
   resize(bytes: number): boolean {
     const account = this.#account;
     const growth = bytes - this.bytes;

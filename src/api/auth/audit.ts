@@ -1,6 +1,6 @@
 /**
  * Makes the lines of the audit log: who changed what, from where, and with which result. Rejected
- * requests and failed logins are in it too. Source: docs/adr/0028.
+ * requests and failed logins are logged too. Source: docs/adr/0028.
  *
  * Invariant: a line has names, but never a value, a record, a password, a hash or a token. So each
  * field is chosen here, and no request is copied.
@@ -24,25 +24,28 @@ import { needOf, type UntaggedCommand } from '../../state/commands/built-command
 import type { Command, Reply } from '../../state/commands/commands.js';
 import type { LoginOptions } from './logins.js';
 
-/** Anyone can cause rejections, so they must not fill the disk, or crowd out the changes. */
+/** The rate at which rejected requests get a line in the audit log. Anyone can cause rejections, so
+ * they must not fill the disk, or crowd out the changes. */
 const rejectionRate = { burst: 1000, perSecond: 100 };
 
-/** The longest name in a line, bytes, and the most names. */
+/** The longest name in a line of the audit log, bytes, and the most targets in a line. */
 const nameBytesMax = 1024;
 const targetsMax = 1000;
 
-/** These only keep a client's sessions and leases alive. */
+/** The commands that get no line in the audit log, because they only maintain a client's sessions
+ * and leases. */
 const unlogged: ReadonlySet<string> = new Set(['registerSession', 'closeSession', 'renewLeases']);
 
-/** What a change is about. */
+/** The object of a change in a line of the audit log, such as `{ key: 'a' }` or `{ user: 'ann'
+ * }`. */
 export type Target = Readonly<Record<string, string | number>>;
 
-/** Who makes a request. A `Principal` is one. */
+/** The sender of a request, as the audit log shows it. `Principal` implements this interface. */
 export interface Actor {
   readonly protocol: string;
   readonly host: string | undefined;
   readonly caller: Pick<Caller, 'name'>;
-  /** It has the secret of the cluster. */
+  /** True if the client has the secret of the cluster. */
   readonly isRoot: boolean;
 }
 
@@ -51,7 +54,7 @@ export class Audit {
   readonly #clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>;
   readonly #write: (line: object) => void;
   readonly #rejections = new KeyedTokenBucket(() => this.#clock.monotonicMillis());
-  /** Rejections without a line, since the last one with a line. */
+  /** The number of rejections that the rate limit has dropped since the last logged rejection. */
   #skipped = 0;
 
   constructor(clock: Pick<Clock, 'wallMillis' | 'monotonicMillis'>, write: (line: object) => void) {
@@ -59,7 +62,9 @@ export class Audit {
     this.#write = write;
   }
 
-  /** Logs a change. @param result `ok`, or the name of an error @param more further fields */
+  /** Writes the line for a change to the audit log.
+   * @param result `ok`, or the name of an error
+   * @param more further fields of the line */
   record(actor: Actor, operation: string, targets: readonly Target[], result: string, more = {}) {
     this.#write({
       time: new Date(this.#clock.wallMillis()).toISOString(),
@@ -75,20 +80,22 @@ export class Audit {
     });
   }
 
-  /** Logs a request that has not begun, unless there are too many. */
+  /** Logs a request that was rejected before it began, unless rejections exceed their rate
+   * limit. */
   rejected(actor: Actor, operation: string, need: Need, result: string): void {
     if (this.#rejections.take('', rejectionRate) > 0) {
       this.#skipped += 1;
       return;
     }
-    // An unauthenticated client chooses these names, so there are only a few.
+    // Even a client without a login can choose these names, so only four are logged.
     const targets = need === 'root' ? [] : need.slice(0, 4).map(targetOf);
     const skipped = this.#skipped > 0 ? { rejectionsSkipped: this.#skipped } : {};
     this.#skipped = 0;
     this.record(actor, operation, targets, result, skipped);
   }
 
-  /** Returns an `answer` that first logs the outcome of a command. */
+  /** Wraps the callback `answer`, so that the outcome of the command is first written to the audit
+   * log. */
   command<Result extends Outcome<Reply>>(
     actor: Actor,
     command: Command | UntaggedCommand,
@@ -106,7 +113,8 @@ export class Audit {
     };
   }
 
-  /** The same for a request of an operator. Those that only ask are not logged. */
+  /** Wraps the callback `answer`, so that the outcome of an operator's request is first written to
+   * the audit log. Requests that change nothing are not logged. */
   operation<Result extends Outcome<unknown>>(
     actor: Actor,
     request: OperatorRequest,
@@ -120,7 +128,7 @@ export class Audit {
     };
   }
 
-  /** Returns options that also log failed logins. */
+  /** Wraps the options for logins, so that failed logins are written to the audit log. */
   logins(options: LoginOptions): LoginOptions {
     const failed = ({ name, host }: { name: string; host: string | undefined }, result: string) => {
       this.rejected({ protocol: '', host, caller: { name }, isRoot: false }, 'logIn', [], result);
@@ -167,19 +175,21 @@ function targetOf(access: Access): Target {
   return { lease: access.lease === 'all' ? 'all' : formatLeaseId(access.lease) };
 }
 
-/** Such as `{ key: 'a', end: 'b' }` or `{ stream: 'a' }`. */
+/** A range of names as a target in the audit log, such as `{ key: 'a', end: 'b' }` or `{ stream:
+ * 'a' }`. */
 function rangeTarget({ space, key, end }: NameRange): Target {
   return { ...field((space ?? 'keys').slice(0, -1), key), ...(end && field('end', end)) };
 }
 
-/** A name that is not UTF-8, or is cut within a character, has a field with `Hex`. */
+/** A name as the field `label` of a line. A name that is not UTF-8, or is cut within a character,
+ * is written in hexadecimal, and its label ends in `Hex`. */
 function field(label: string, name: Uint8Array): Target {
   const start = name.subarray(0, nameBytesMax);
   const text = decodeUtf8(start);
   return text === null ? { [`${label}Hex`]: toHex(start) } : { [label]: text };
 }
 
-/** The target for a znode. */
+/** A znode as a target in the audit log. A long path is cut. */
 export function znodeTarget(path: string): Target {
   return { znode: path.slice(0, nameBytesMax) };
 }

@@ -1,11 +1,12 @@
 /**
  * Decides who makes a request, and whether they may. Every protocol with logins asks here. Reads
  * are checked against what this server has applied. Writes go through a session of their caller, so
- * the machine checks them again at their place in the log.
+ * the state machine checks them again when it applies them.
  *
  * Invariants: no data is read before this server has been up to date once, because authentication
- * may have been turned on while it was down. Nothing is allowed by permissions that its own log has
- * replaced. Neither holds for a client with the secret. Source: docs/adr/0028.
+ * may have been turned on while the server was down. Nothing is allowed by permissions that the
+ * server's own log has replaced. Neither rule holds for a client with the cluster's secret.
+ * Source: docs/adr/0028.
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
@@ -21,7 +22,8 @@ import type { Audit } from './audit.js';
 import { isSameKey, type LoginOptions, Logins, type LoginsDeps } from './logins.js';
 import { UserLimits } from './user-limits.js';
 
-/** With more sessions than this, the idle ones are dropped. */
+/** When the server holds this many sessions for the writes of users, the idle sessions are
+ * dropped. */
 const sessionsMax = 1000;
 
 const invalidToken: ErrorInfo = {
@@ -34,7 +36,7 @@ const noUsers: ErrorInfo = {
   message: 'authentication is off: use the secret of this cluster or a client certificate',
 };
 
-/** The error while a server does not know the permissions. */
+/** The error for requests to a restarted server that does not know the current permissions yet. */
 export const permissionsUnknown: ErrorInfo = {
   code: 'NO_LEADER',
   message:
@@ -42,26 +44,28 @@ export const permissionsUnknown: ErrorInfo = {
     'use another server, or the secret (--secret-file) if the cluster has one',
 };
 
-/** The errors that the audit log shows, also for reads. */
+/** The codes of the denials that are written to the audit log, also for reads. */
 const auditedDenials = new Set(['UNAUTHENTICATED', 'LOGIN_EXPIRED', 'PERMISSION_DENIED']);
 
-/** The error of a login. */
+/** The error for a login with a wrong name or password. */
 export const wrongPassword: ErrorInfo = {
   code: 'UNAUTHENTICATED',
   message: 'wrong name or password',
 };
 
-/** Stands for a client with the secret of the cluster. */
+/** The user that stands for a client with the secret of the cluster. */
 const secretHolder: Caller = { name: root, passwordIndex: 0 };
 
-/** What a request shows of its sender. A `Call` is one. */
+/** What a request shows of its sender: its token and its connection. `Call` implements this
+ * interface. */
 export interface Credentials {
   /** The value of the header `authorization`, with or without `Bearer`. */
   readonly token: string | undefined;
   readonly client: Partial<ClientPath>;
 }
 
-/** The interfaces of a server. `etcd` and `quorate.v1` are served by gRPC and as JSON. */
+/** The protocols by which clients reach a server. `etcd` and `quorate.v1` are served by gRPC and as
+ * JSON. */
 export type Protocol = 'quorate.v1' | 'etcd' | 'zookeeper' | 'console' | 'metrics';
 
 /** Executes the writes of a client. */
@@ -70,7 +74,7 @@ export type Writer = Pick<ServerSession, 'execute'>;
 export interface AuthorizerDeps extends LoginsDeps {
   readonly session: ServerSession;
   readonly log: Log;
-  /** @default there is no audit log */
+  /** The audit log, for changes and rejected requests. @default there is no audit log */
   readonly audit?: Audit | undefined;
 }
 
@@ -83,7 +87,8 @@ export class Authorizer {
   readonly audit: Audit | undefined;
   readonly #log: Log;
   readonly #session: ServerSession;
-  /** By the password index and the name of their callers. */
+  /** The sessions in which this server makes the writes of users, by password index and user
+   * name. */
   readonly #sessions = new Map<string, ServerSession>();
   readonly #anonymous: ServerSession;
 
@@ -103,18 +108,20 @@ export class Authorizer {
     return this.replica.auth?.state.tokenKey != null;
   }
 
-  /** Whether the applied permissions are the newest that this server has ever had. That is enough
-   * for the status and for metrics, which matter most while there is no leader. */
+  /** Whether the applied permissions are the newest that this server has ever had. Such permissions
+   * are enough for the status and for metrics, which matter most while there is no leader. */
   get knowsPermissions(): boolean {
     return this.local.hasCaughtUp || !this.replica.isAuthPending();
   }
 
-  /** Whether clients that must log in are let in. Each request is checked all the same. */
+  /** Whether authentication is on, or may be on for all that this server knows. If so, clients that
+   * need a login may connect. Each of their requests is still checked. */
   get mayHaveUsers(): boolean {
     return this.hasUsers || !this.knowsPermissions;
   }
 
-  /** The session for the writes of a caller. Do not keep it. */
+  /** The session in which this server makes the writes of a user. Do not keep the result: idle
+   * sessions are dropped. */
   sessionOf(caller: Caller): ServerSession {
     if (caller === anonymous) return this.#anonymous;
     const id = `${caller.passwordIndex} ${caller.name}`;
@@ -128,8 +135,8 @@ export class Authorizer {
     return session;
   }
 
-  /** The same for the writes of a request, which go into the audit log.
-   * @param session @default that of its caller */
+  /** Returns a writer for the writes of a request, which also records them in the audit log.
+   * @param session @default the session of the request's user */
   writerOf(principal: Principal, session = this.sessionOf(principal.caller)): Writer {
     const { audit } = this;
     if (audit === undefined) return session;
@@ -139,7 +146,8 @@ export class Authorizer {
     };
   }
 
-  /** Carries out the request of an operator, who has the permission for it. */
+  /** Executes the request of an operator, and records it in the audit log. The permission must have
+   * been checked before. */
   operate<Method extends OperatorMethod>(
     principal: Principal,
     request: OperatorRequest<Method>,
@@ -150,15 +158,17 @@ export class Authorizer {
   }
 
   /**
-   * The last word on a request. Every protocol calls this once for each request, before it begins.
-   * A write that passes may still be rejected by the machine.
-   * @param operation its name in the protocol, such as `Put` or `setData`
-   * @param denial what the check of permissions has found
-   * @returns why the request is rejected; null: it begins
+   * Makes the final decision on a request: logs a denial, or applies the user's rate limit. Every
+   * protocol calls this once for each request, before it begins. A write that passes may still be
+   * rejected by the state machine.
+   * @param operation the request's name in the protocol, such as `Put` or `setData`
+   * @param denial the result of the check of permissions; null: allowed
+   * @returns why the request is rejected; null: it may begin
    */
   decide(principal: Principal, operation: string, denial: ErrorInfo | null): ErrorInfo | null {
     if (denial !== null) return this.reject(principal, operation, denial);
-    // ZooKeeper's clients know no error for a limit. They are slowed down by `UserLimits.delay`.
+    // ZooKeeper's protocol has no error for a rate limit, so its clients are slowed down by
+    // `UserLimits.delay` instead.
     return principal.protocol === 'zookeeper' ? null : this.limits.admit(principal, operation);
   }
 
@@ -171,26 +181,27 @@ export class Authorizer {
     return denial;
   }
 
-  /** Fails all open writes. */
+  /** Stops the sessions of all users, which fails their open writes. */
   stop(): void {
     for (const session of [this.#anonymous, ...this.#sessions.values()]) session.stop();
   }
 }
 
-/** The access of one request or one connection. Its token is checked once, so a long call outlasts
- * the token, but not the key that has signed it. */
+/** The identity and the permissions behind one request or connection. A token is verified only
+ * once. So a long call outlasts the token's expiry, but ends when the key that signed the token
+ * changes. */
 export class Principal {
   readonly protocol: Protocol;
-  /** It has the secret of the cluster, so it may do everything. */
+  /** True if the client has the secret of the cluster, and so may do everything. */
   readonly isRoot: boolean;
-  /** What the last check has asked for. */
+  /** The permissions that the last check has asked for. The audit log shows them for a denial. */
   need: Need = 'root';
   readonly #authorizer: Authorizer;
   readonly #client: Credentials['client'];
   readonly #token: string | undefined;
-  /** By the token or a password. */
+  /** The user that a token or a password has proved; null: none. */
   #authenticated: Caller | null = null;
-  /** The key with which the token was last checked. */
+  /** The signing key with which the token was last verified; null: it was not verified yet. */
   #tokenKey: Uint8Array | null = null;
 
   constructor(authorizer: Authorizer, protocol: Protocol, { client, token }: Credentials) {
@@ -206,24 +217,26 @@ export class Principal {
     return this.#client.host;
   }
 
-  /** Who it is, as of the last check. A token or a password comes before a certificate. */
+  /** The user who makes the request, as of the last check. A token or a password takes precedence
+   * over a client certificate. */
   get caller(): Caller {
     if (this.isRoot) return secretHolder;
     const name = this.#client.certifiedName;
     return this.#authenticated ?? (name === undefined ? anonymous : { name, passwordIndex: 0 });
   }
 
-  /** Whether the client has proved a name, or needs none. */
+  /** Whether the client has authenticated as a user, or needs no login. */
   get isLoggedIn(): boolean {
     return this.denial(() => []) === null;
   }
 
   /** Checks a password, for protocols without tokens. No effect while authentication is off.
-   * @param answer gets null, UNAUTHENTICATED, or OVERLOADED if it was not checked */
+   * @param answer gets null, UNAUTHENTICATED, or OVERLOADED if the password was not checked */
   logIn(name: string, password: string, answer: (error: ErrorInfo | null) => void): void {
     const { replica, logins, hasUsers } = this.#authorizer;
     if (!hasUsers) return answer(null);
-    // If the password changes during the check, this index is no longer valid.
+    // The index is read before the slow check. If the password changes meanwhile, the login has the
+    // old index, and so is not valid.
     const { hash, passwordIndex = 0 } = replica.auth?.state.users.get(name) ?? {};
     logins.options.verify({ name, password, host: this.host }, hash ?? '', (outcome) => {
       if (!outcome.ok) return answer(outcome.error);
@@ -232,8 +245,9 @@ export class Principal {
     });
   }
 
-  /** Takes a name whose password the protocol has checked by itself.
-   * @returns false: it was wrong, or too many were wrong before */
+  /** Logs in as a user whose password the protocol has checked by itself.
+   * @param isRight the result of that check
+   * @returns false: the password was wrong, or too many passwords were wrong before */
   claim(name: string, isRight: boolean): boolean {
     const { logins, hasUsers } = this.#authorizer;
     const counts = hasUsers ? logins.options.count({ name, host: this.host }, isRight) : isRight;
@@ -241,7 +255,9 @@ export class Principal {
     return counts;
   }
 
-  /** Why the request is not allowed now; null: it is. @param need called if authentication is on */
+  /** Why the request is not allowed now; null: it is allowed.
+   * @param need returns the permissions that the request needs. Only called if authentication is
+   *   on */
   denial(need: (caller: Caller) => Need): ErrorInfo | null {
     if (this.isRoot) return null;
     if (!this.#authorizer.knowsPermissions) return permissionsUnknown;
@@ -259,24 +275,28 @@ export class Principal {
     try {
       return auth.denial(caller, this.need);
     } catch (error) {
-      // The keys of a lease are in the store, which is closed while a snapshot is installed.
+      // The check of a lease reads its keys from the store, which is closed while a snapshot is
+      // installed.
       if (!(error instanceof StoreClosedError)) throw error;
       return { code: error.code, message: error.message };
     }
   }
 
-  /** Checks a request, and has the last word on it. See `Authorizer.decide`. */
+  /** Checks the permissions of a request, and passes the result to `Authorizer.decide`.
+   * @returns why the request is rejected; null: it may begin */
   decide(operation: string, need: Need): ErrorInfo | null {
     const denial = this.denial(() => need);
     return this.#authorizer.decide(this, operation, denial);
   }
 
-  /** Whether the request may begin without a look at the newest state of the cluster. */
+  /** Whether the local state is enough to allow the request. If not, the server must catch up with
+   * the cluster before it decides. */
   mayBegin(need: (caller: Caller) => Need): boolean {
     const authorizer = this.#authorizer;
     if (this.isRoot) return true;
     if (!authorizer.local.hasCaughtUp || this.denial(need) !== null) return false;
-    // Authentication is off here, but the client may know better.
+    // An unverified token means that authentication is off as far as this server knows. But the
+    // token may come from a server that has applied more, where authentication is on.
     const token = this.#authenticated === null ? this.#token : undefined;
     return token === undefined || !authorizer.logins.isAhead(token);
   }

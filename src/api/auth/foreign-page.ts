@@ -1,8 +1,8 @@
 /**
  * A web page in a browser must not use a cluster on the user's machine or network. So every HTTP
- * endpoint rejects requests from pages of other origins. It also rejects host names that this
- * server does not have, because the owner of a page can point the page's name at any address (DNS
- * rebinding).
+ * endpoint rejects requests from pages of other origins. Each endpoint also rejects host names that
+ * this server does not have, because the owner of a page can point the page's name at any address
+ * (DNS rebinding).
  */
 
 import { hostOf } from '../../base/encoding/addresses.js';
@@ -13,12 +13,12 @@ interface Source {
   readonly origin?: string | undefined;
 }
 
-/** Browsers write each IP address in one of these forms. */
+/** Matches a host that is an IPv4 or IPv6 address, in the forms in which browsers write them. */
 const ipAddress = /^(?:\d+\.){3}\d+$|:/;
 
 /**
- * Returns in one line why a request is rejected, or null.
- * @param names of this server in lower case, besides IP addresses and `localhost`
+ * Checks the headers `Host` and `Origin`. Returns in one line why the request is rejected, or null.
+ * @param names the host names of this server in lower case, besides IP addresses and `localhost`
  */
 export function validateOrigin(
   { host = 'localhost', origin }: Source,
@@ -34,15 +34,16 @@ export function validateOrigin(
 
 /** Which host names the JSON gateway and the pages for monitoring serve. */
 export interface HostRules {
-  /** See `validateOrigin`. */
+  /** The host names of this server in lower case, besides IP addresses and `localhost`. */
   readonly hostNames: readonly string[];
   /** etcd's `--host-whitelist`, in lower case; `*` is every name. @default only `hostNames` */
   readonly hostWhitelist?: readonly string[];
 }
 
 /**
- * Like `validateOrigin`, but a whitelist replaces the server's own names, as in etcd. Pages still
- * need one of those, because browsers send `Origin` with every request that reads or writes data.
+ * Checks the headers `Host` and `Origin` like `validateOrigin`, but a whitelist replaces the
+ * server's own names, as in etcd. Requests of web pages still need one of the server's own names.
+ * They are known by `Origin`, which browsers send with every request that reads or writes data.
  * @param isExempt the request came over TLS or to the port for metrics, where etcd allows all names
  * @returns the HTTP status and the reason in one line; null: the request is served
  */

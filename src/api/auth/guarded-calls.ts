@@ -1,10 +1,11 @@
 /**
- * Makes services of a generated definition and its methods. Each method states what its caller
- * needs, and gets a check of permissions around it.
+ * Makes a gRPC service from its generated definition and the handlers of its methods. Each handler
+ * states which permissions its caller needs, and is wrapped in a check of them.
  *
- * Invariants: a method gets no request that its caller may not make. A call that only reads is
- * checked again before it is answered, and a long one ends when its caller loses the permission.
- * A call that writes is not: the machine checks each write, and its reply tells what happened.
+ * Invariants: a handler gets no request that its caller may not make. A call that only reads is
+ * checked again before it is answered, and a long read ends when its caller loses the permission. A
+ * call that writes is not checked again: the state machine checks each write, and the reply must
+ * tell what happened.
  */
 
 import { assert } from '../../base/assert.js';
@@ -40,47 +41,51 @@ import {
 } from './authorizer.js';
 import type { OpenWatches } from './user-limits.js';
 
-/** What a request needs. It may throw GrpcFailure. */
+/** Returns the permissions that a request needs. May throw GrpcFailure. */
 type NeedOf<Request> = (request: Request, caller: Caller, auth: AuthState) => Need;
 
 /**
  * Who may call a method:
  * - `anyone`: it needs no login.
- * - `user`: any login, also while there is no leader. It must show no keys or records.
- * - `status`: the same, and clients with `seesStatus`.
+ * - `user`: any login, also while there is no leader. The method must show no keys or records.
+ * - `status`: like `user`, and also clients with `seesStatus`.
  * - `itself`: the method catches up (`LocalState`), and asks `denialOf` for each part of the call.
  * - `root`: users with the role root.
- * - a function: those who have what it returns for the request.
+ * - a function: users who have the permissions that the function returns for the request.
  */
 export type Rule<Request> = 'anyone' | 'user' | 'status' | 'itself' | 'root' | NeedOf<Request>;
 
-/** A method with one request. It answers now or later, and may throw GrpcFailure. */
+/** The handler of a method with one request. `handle` answers now or later, and may throw
+ * GrpcFailure. */
 export interface Handler<Request, Response> {
   readonly rule: Rule<Request>;
-  /** It only reads, and waits for long before it answers. So it counts as a watch. */
+  /** True if the method only reads, and waits for long before it answers. Its calls then count
+   * against the user's limit of watches. */
   readonly isWatch?: boolean;
-  /** The rule is only checked against the newest permissions of the cluster. */
+  /** True if the server must catch up with the cluster before each check of `rule`, so that a
+   * revoked permission is never used. */
   readonly catchesUp?: boolean;
   readonly handle: (request: Request, call: Call<Response>) => void;
 }
 
-/** A method with many requests. */
+/** The handler of a method whose client sends a stream of requests. */
 interface StreamHandler<Request, Response> {
   readonly rule: Rule<Request>;
-  /** See `Method`. */
+  /** The largest request message, bytes. @default the server's limit for all methods */
   readonly requestBytesMax?: number;
   readonly open: (call: Call<Response>) => MessageReceiver<Request>;
 }
 
 type ValueOf<Type> = Type extends MessageType<infer Value> ? Value : never;
 
-/** The request of a method. */
+/** The type of the request message of a gRPC method. */
 export type RequestOf<M extends MethodDefinition> = ValueOf<M['requestType']>;
 
-/** The response of a method. */
+/** The type of the response message of a gRPC method. */
 export type ResponseOf<M extends MethodDefinition> = ValueOf<M['responseType']>;
 
-/** What serves a method. @typeParam Request its request, if the generated type is too wide */
+/** The type of the handler for a gRPC method.
+ * @typeParam Request the type of its request, if the generated type is too wide */
 export type HandlerOf<
   M extends MethodDefinition,
   Request = RequestOf<M>,
@@ -88,22 +93,24 @@ export type HandlerOf<
   ? StreamHandler<Request, ResponseOf<M>>
   : Handler<Request, ResponseOf<M>>;
 
-/** What serves all methods of a service. So no method compiles without its rule. */
+/** The handlers of all methods of a service. Each must have a rule for permissions, or the service
+ * does not compile. */
 export type Handlers<D extends ServiceDefinition> = {
   readonly [Name in keyof D['methods']]: HandlerOf<D['methods'][Name]>;
 };
 
-/** How an API is protected. */
+/** What `serviceOf` needs to check the permissions of an API's calls, and to report errors. */
 export interface Guard {
   readonly authorizer: Authorizer;
   readonly protocol: Protocol;
   /** Translates an error for the clients of the API. */
   readonly errorOf: (error: ErrorInfo) => GrpcError;
-  /** See `Method`. */
+  /** Makes the error for a request that cannot be decoded. @default INTERNAL */
   readonly malformed?: Method['malformed'];
 }
 
-/** Makes a protected service. @returns it under its full name */
+/** Makes a gRPC service whose methods check permissions.
+ * @returns a record with the service under its full name */
 export function serviceOf<D extends ServiceDefinition>(
   guard: Guard,
   definition: D,
@@ -143,7 +150,8 @@ function methodOf(
   return { ...plain, handle };
 }
 
-/** Counts the calls of a method that needs no login, as they begin. Logins can be a flood too. */
+/** Wraps a method that needs no login, so that its calls still show in their client's statistics.
+ * Even logins can flood a server. */
 function countedWithoutLogin({ protocol }: Guard, operation: string, method: UnaryMethod): Method {
   const handle = (request: never, call: Call<never>): void => {
     const { meter } = call.client;
@@ -162,7 +170,8 @@ function countedWithoutLogin({ protocol }: Guard, operation: string, method: Una
   return { ...method, handle };
 }
 
-/** Only those who have logged in may send large messages, whatever the rule of the method is. */
+/** Makes the check that a sender must pass before a large message is read. Only clients that have
+ * logged in may send large messages, whatever the rule of the method is. */
 function loginCheckOf({ authorizer, protocol, errorOf }: Guard, name: string): LoginCheck {
   const principalFor = (sender: Sender, receiver?: MessageReceiver<never>): Principal =>
     (receiver?.principal as Principal | undefined) ?? new Principal(authorizer, protocol, sender);
@@ -178,35 +187,38 @@ function loginCheckOf({ authorizer, protocol, errorOf }: Guard, name: string): L
   };
 }
 
-/** The session for the writes of a call. Do not keep it. */
+/** Returns the session in which a call makes its writes, with the permissions of its user, and
+ * marks the call as a write. Do not keep the session: idle sessions are dropped. */
 export function sessionOf<R>(call: Call<R>): Writer {
   assert(call instanceof GuardedCall, 'only a method with a check of permissions writes');
   return call.session();
 }
 
-/** A call has written, and now waits. From here on it ends when its caller loses the permission.
- * Call this after `onCancelled`. */
+/** For a call that has written and now waits, such as for a lock: from here on the call ends when
+ * its user loses the permission. Call this function after `onCancelled`. */
 export function checkWhileWaiting<R>(call: Call<R>): void {
   assert(call instanceof GuardedCall, 'only a method with a check of permissions has a caller');
   call.checkWhileWaiting();
 }
 
-/** Why the caller of a call may not do something now; null: they may. */
+/** Why the user of a call lacks the permissions `need` now; null: the user has them. */
 export function denialOf<R>(call: Call<R>, need: Need): ErrorInfo | null {
   return principalOf(call).denial(() => need);
 }
 
-/** The access of a call. */
+/** The identity and the permissions of the client that makes a call. */
 export function principalOf<R>(call: Call<R>): Principal {
   assert(call instanceof GuardedCall, 'only a method with a check of permissions has a caller');
   return call.principal;
 }
 
-/** The calls in a batch share its login. They also share one count of watches, because the check of
- * a new watch looks at each count of its user. */
+/** A call inside a stream of the method Batch. All calls of the stream share its login. They also
+ * share one counter of watches, because the check of a new watch adds up all counters of its
+ * user. */
 export interface CallInBatch {
   readonly principal: Principal;
-  /** Counts the call until it ends, unless `check` returns an error. @returns that error */
+  /** Counts the call as a watch until it ends, unless `check` returns an error.
+   * @returns the error of `check`; null: the call is counted */
   countAsWatch(check: (all: OpenWatches) => ErrorInfo | null): ErrorInfo | null;
 }
 
@@ -216,14 +228,15 @@ function isInBatch(call: Call<never>): call is Call<never> & CallInBatch {
 
 const nothing = (): void => undefined;
 
-/** The name of a method, and its rule. */
+/** The name of a method, and how the permissions of its calls are checked. */
 interface Check {
   readonly name: string;
   readonly rule: Exclude<Rule<never>, 'anyone'>;
   readonly catchesUp: boolean;
 }
 
-/** A call as its method sees it. */
+/** The wrapper of a call that the method's handler gets. It checks permissions before the handler
+ * gets a request, and again before a read is answered. */
 class GuardedCall implements Call<never> {
   readonly principal: Principal;
   readonly #guard: Guard;
@@ -231,25 +244,28 @@ class GuardedCall implements Call<never> {
   readonly #rule: Check['rule'];
   readonly #catchesUp: boolean;
   readonly #call: Call<never>;
-  /** The last request that the method got, while its rule may be checked again. */
+  /** The last request of the call. It is kept as long as its permissions may be checked again. */
   #request: never | undefined;
-  /** Whether the rule was checked for this request, and the method has got it. */
+  /** Whether the current request has passed the method's rule. Always false with the rule `itself`,
+   * where the handler checks. */
   #isAdmitted = false;
   #hasWritten = false;
-  /** Whether the method wants no more requests now. */
+  /** Whether the handler has paused the stream of requests. */
   #isPaused = false;
-  /** Whether a request of a stream waits for its check. No other one may arrive meanwhile. */
+  /** Whether a request of a stream waits for its check of permissions. The stream is paused
+   * meanwhile. */
   #isWaiting = false;
-  /** Users and roles at the last check. */
+  /** The users and roles at the last check. As long as they are unchanged, a message needs no new
+   * check. */
   #checked: AuthState | undefined;
-  /** Tells the method that the call has ended early. */
+  /** The callback that tells the handler that the call has ended early. */
   #cancelHandler: () => void = nothing;
   #stopChecks: () => void = nothing;
-  /** When a call that counts at its end began, monotonic milliseconds; null: it has been counted,
-   * or its requests count as they begin. */
+  /** When a call with one request began, monotonic milliseconds, for the statistics of its client.
+   * Null: the call has been counted, or is a stream, whose requests are counted as they begin. */
   #begunAt: number | null = null;
   #countedBytes = 0;
-  /** Whether it is among the watches of its client's meter. */
+  /** Whether the call is counted as an open watch in the statistics of its client. */
   #isWatching = false;
 
   constructor(guard: Guard, { name, rule, catchesUp }: Check, call: Call<never>) {
@@ -263,7 +279,8 @@ class GuardedCall implements Call<never> {
     this.#call = call;
   }
 
-  /** Serves a call with one request. */
+  /** Serves a call with one request.
+   * @param isLong the call streams its responses or waits for long, and so counts as a watch */
   handle(request: never, handle: (request: never, call: Call<never>) => void, isLong: boolean) {
     const { meter } = this.#call.client;
     if (isLong) this.#checkAtChanges();
@@ -277,7 +294,8 @@ class GuardedCall implements Call<never> {
     });
   }
 
-  /** A call with many answers counts as a watch. */
+  /** Counts a long call against its user's limit of watches.
+   * @returns the error if the limit is reached; null: the call may begin */
   #validateWatch(): ErrorInfo | null {
     const call = this.#call;
     const { limits } = this.#guard.authorizer;
@@ -302,7 +320,7 @@ class GuardedCall implements Call<never> {
     meter.watches += 1;
   }
 
-  /** Counts a request for its client. */
+  /** Adds a request to the statistics of its client, which `quorate top` shows. */
   #count(hasFailed: boolean, request = this.#request): void {
     const { client, movedBytes = 0 } = this.#call;
     const { meter } = client;
@@ -323,19 +341,21 @@ class GuardedCall implements Call<never> {
     });
   }
 
-  /** The rule of a method knows what a request is about. */
+  /** The main key or name that a request is about, for the statistics. It is taken from the
+   * permissions that the request needs. */
   #targetOf(request: never): ReturnType<typeof mainRangeOf> {
     const [rule, auth] = [this.#rule, this.#auth];
     if (typeof rule === 'string' || auth === undefined) return undefined;
     try {
       return mainRangeOf(rule(request, this.principal.caller, auth));
     } catch {
-      // The request is wrong, and its method has reported that.
+      // The rule throws for an invalid request, which the client has got an error for. It has no
+      // target.
       return undefined;
     }
   }
 
-  /** The call has ended. It may be told more than once. */
+  /** Records the end of the call in the statistics of its client. Further calls have no effect. */
   #countEnd(hasFailed: boolean): void {
     const { meter } = this.#call.client;
     if (this.#begunAt !== null) this.#count(hasFailed);
@@ -343,7 +363,7 @@ class GuardedCall implements Call<never> {
     this.#isWatching = false;
   }
 
-  /** Serves a call with many requests. */
+  /** Serves a call whose client sends a stream of requests. */
   open(open: (call: Call<never>) => MessageReceiver<never>): MessageReceiver<never> {
     this.#checkAtChanges();
     const receiver = open(this);
@@ -356,7 +376,8 @@ class GuardedCall implements Call<never> {
     let hasEnded = false;
     return {
       message: (request, bytes = 0) => {
-        // The method checks the later writes, so that it can answer them in their order.
+        // After the first write, the handler checks permissions itself, so that it can answer the
+        // requests in their order.
         if (this.#hasWritten) return this.#begin(null, () => serve(request));
         let isPaused = false;
         this.#isWaiting = true;
@@ -368,8 +389,8 @@ class GuardedCall implements Call<never> {
         });
         isPaused = this.#isWaiting;
         if (isPaused) this.#call.setPaused(true);
-        // The reader has released the request's memory, but the request may still wait for the
-        // leader. Uncounted, many such requests would fill the heap.
+        // The message reader has released the request's memory, but the request may still wait for
+        // the leader. Uncounted, many such requests would fill the heap.
         const isHeld = (isPaused || this.#isPaused) && bytes > smallMessageBytes;
         if (isHeld) this.account?.reserveAbandoned({ transit: bytes, kept: 0 });
       },
@@ -404,7 +425,8 @@ class GuardedCall implements Call<never> {
     return rule(this.#request as never, caller, this.#auth as AuthState);
   };
 
-  /** Calls `serve` if the request is allowed, perhaps later. */
+  /** Calls `serve` if the request is allowed, and otherwise ends the call. The server may first
+   * have to catch up with the cluster. */
   #admit(request: never, serve: () => void): void {
     const { authorizer } = this.#guard;
     const rule = this.#rule;
@@ -416,7 +438,8 @@ class GuardedCall implements Call<never> {
         if (this.isClosed) return;
         this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
       };
-      // A stale read does not wait for an election, and its client must learn why it fails.
+      // A stale read must not wait for an election. If the server cannot know the permissions, the
+      // read fails at once with an error that says so.
       const isStale = (request as { readonly stale?: boolean }).stale === true;
       const isCutOff =
         isStale && !authorizer.local.hasCaughtUp && authorizer.replica.leaderless() !== null;
@@ -425,7 +448,8 @@ class GuardedCall implements Call<never> {
     });
   }
 
-  /** Whether the request may begin without a look at the newest state of the cluster. */
+  /** Whether the local state is enough to allow the request, so that the server need not catch up
+   * first. */
   #mayBegin(): boolean {
     if (this.#rule === 'user' || this.#rule === 'status') return this.#denial() === null;
     return !this.#catchesUp && this.principal.mayBegin(this.#need);
@@ -452,11 +476,13 @@ class GuardedCall implements Call<never> {
     this.#stopChecks = this.#guard.authorizer.replica.onAuthChanged(() => this.#mayAnswer());
   }
 
-  /** Checks a call that reads again, and ends it if it is not allowed any more. */
+  /** Checks the permissions of a reading call again, and ends the call if its user has lost them.
+   * @returns whether a response may be sent */
   #mayAnswer(): boolean {
     if (!this.#isAdmitted || this.#hasWritten) return true;
     this.#checked = this.#auth;
-    // The rule may be asked for the first time here, and may throw.
+    // The method's rule may be evaluated for the first time here, and may throw for an invalid
+    // request.
     this.#orFail(() => {
       const denial = this.#denial();
       if (denial !== null) this.#end(this.#guard.errorOf(denial));
@@ -531,7 +557,8 @@ class GuardedCall implements Call<never> {
     if (this.#mayAnswer()) this.#call.beginReply(message, partsBytes);
   }
 
-  /** All parts show the state from before `beginReply`. */
+  /** Sends a part of a large reply without a new check of permissions: all parts show the state
+   * from before `beginReply`, which has checked. */
   sendPart(part: Uint8Array): void {
     this.#call.sendPart(part);
   }
@@ -540,14 +567,16 @@ class GuardedCall implements Call<never> {
     this.#stopChecks();
     try {
       if (this.#mayAnswer()) this.#call.reply(message);
-      // Without memory for the reply, the method is called again.
+      // The call stays open if there was no memory for the reply. Its handler is then called again,
+      // so the call must not be counted yet.
       if (this.isClosed) this.#countEnd(false);
     } catch (error) {
       this.#notEncoded(error);
     }
   }
 
-  /** One odd number in a response must not end the server. Throws all other exceptions. */
+  /** Ends the call if `error` says that its response cannot be encoded: a number that does not fit
+   * its field must not end the server. Throws all other exceptions. */
   #notEncoded(error: unknown): void {
     if (!(error instanceof EncodeError)) throw error;
     const message = `the response cannot be sent: ${error.message}`;
@@ -560,8 +589,9 @@ class GuardedCall implements Call<never> {
     this.#countEnd(false);
   }
 
-  /** Errors show data too, such as whether a user exists. But a server that could not catch up has
-   * read nothing, and its permissions may be old. */
+  /** Ends the call with an error. The permissions are checked again first, because errors reveal
+   * data too, such as whether a user exists. A temporary error needs no check: a server that could
+   * not catch up has read nothing, and its permissions may be old. */
   fail(error: GrpcError): void {
     this.#stopChecks();
     const { unavailable, deadlineExceeded } = statusCode;

@@ -11,21 +11,23 @@ import type { Outcome, ReplicaApi } from '../../replica/api.js';
 import type { Caller } from '../../state/commands/auth-commands.js';
 import type { LocalState } from '../common/local-state.js';
 
-/** Most tokens that a server remembers. Others are accepted until the time that they contain. */
+/** The most tokens whose last use a server remembers. A forgotten token is only accepted until the
+ * expiry time that it contains. */
 const knownMax = 10_000;
 
-/** The contents of a token. */
+/** The signed contents of a login token. */
 export interface Claims {
   readonly username: string;
-  /** The id of the cluster. A copy that was restored from a backup has the same key. */
+  /** The id of the cluster that issued the token. The signature alone does not show that: a cluster
+   * that was restored from a backup has the same key. */
   readonly iss: string;
-  /** When it expires, seconds since 1970. */
+  /** When the token expires, seconds since 1970. */
   readonly exp: number;
-  /** The last log entry that its server had applied. */
+  /** The index of the last log entry that the issuing server had applied. */
   readonly index: number;
 }
 
-/** A name and a password. */
+/** An attempt to log in with a name and a password. */
 export interface Attempt {
   readonly name: string;
   readonly password: string;
@@ -37,23 +39,24 @@ export interface Attempt {
 export interface LoginOptions {
   /** Time after which a token that is not used expires, milliseconds. */
   readonly tokenTtlMillis: number;
-  /** Makes a random key for tokens. */
+  /** Makes a random key for signing tokens. */
   newKey(): Uint8Array;
   sign(claims: Claims, key: Uint8Array): string;
-  /** The contents of a token; null: it is malformed, or has a wrong signature.
+  /** The contents of a token; null: the token is malformed, or has a wrong signature.
    * @param key null: does not check the signature */
   read(token: string, key: Uint8Array | null): Claims | null;
   /** Hashes a new password of at most 72 bytes. Fails with OVERLOADED. */
   hash(password: string, answer: (outcome: Outcome<string>) => void): void;
-  /** Checks a password. Fails with OVERLOADED, also after too many wrong ones.
-   * @param hash empty: no password fits */
+  /** Checks a password. Fails with OVERLOADED, also after too many wrong passwords.
+   * @param hash the stored hash; empty: no password matches */
   verify(attempt: Attempt, hash: string, answer: (outcome: Outcome<boolean>) => void): void;
-  /** Counts a password that was checked elsewhere. @returns whether it is right and may be used */
+  /** Counts a login whose password was checked elsewhere, for the limit on wrong passwords.
+   * @returns whether the password is right and that limit lets the login pass */
   count(attempt: Omit<Attempt, 'password'>, isRight: boolean): boolean;
 }
 
-/** A token, or why there is none: authentication is off, the name or the password is wrong, or the
- * user has no password. */
+/** The result of a login: a token, or why there is none. Authentication is off, the name or the
+ * password is wrong, or the user has no password. */
 export type LoginResult =
   | { readonly token: string }
   | { readonly error: 'off' | 'wrong' | 'noPassword' };
@@ -67,7 +70,7 @@ export interface LoginsDeps {
 interface KnownToken {
   readonly caller: Caller;
   readonly key: Uint8Array;
-  /** Monotonic milliseconds. */
+  /** When the token was last used at this server, monotonic milliseconds. */
   readonly usedAt: number;
 }
 
@@ -77,7 +80,7 @@ export class Logins {
   readonly #replica: ReplicaApi;
   readonly #local: LocalState;
   readonly #clock: Clock;
-  /** By token, the least recently used first. */
+  /** The verified tokens by their text, the least recently used first. */
   readonly #known = new Map<string, KnownToken>();
 
   constructor({ replica, local, clock }: LoginsDeps, options: LoginOptions) {
@@ -87,7 +90,7 @@ export class Logins {
     this.options = options;
   }
 
-  /** Checks a password against the newest state of the cluster. */
+  /** Catches up with the cluster, checks a password, and issues a token. */
   logIn(attempt: Attempt, answer: (outcome: Outcome<LoginResult>) => void): void {
     const replica = this.#replica;
     const done = (value: LoginResult): void => answer({ ok: true, value });
@@ -101,7 +104,8 @@ export class Logins {
       this.options.verify(attempt, user?.hash ?? '', (outcome) => {
         if (!outcome.ok) return answer(outcome);
         if (!outcome.value) return done({ error: 'wrong' });
-        // The check takes long, and the password may have been changed meanwhile.
+        // Checking a password takes long. If the password or the signing key has changed meanwhile,
+        // the login begins again, or an old password would get a token.
         const isUnchanged = userNow()?.passwordIndex === user?.passwordIndex;
         if (!isUnchanged || replica.auth?.state.tokenKey !== key)
           return this.logIn(attempt, answer);
@@ -112,14 +116,15 @@ export class Logins {
     });
   }
 
-  /** Whether a token says that its server had applied more than this one has. */
+  /** Whether a token claims to come from a server that had applied more of the log than this server
+   * has. The signature is not checked. */
   isAhead(token: string): boolean {
     const claims = this.options.read(token, null);
     return claims?.iss === this.#replica.clusterId && claims.index > this.#replica.appliedIndex;
   }
 
-  /** The caller of a token; null: it is not valid. `AuthView.denial` checks whether the password
-   * has changed since. */
+  /** The user of a token; null: the token is not valid. `AuthView.denial` checks later whether the
+   * password has changed since. */
   callerOf(token: string, key: Uint8Array): Caller | null {
     const now = this.#clock.monotonicMillis();
     const known = this.#known.get(token);
@@ -142,7 +147,8 @@ export class Logins {
   }
 }
 
-/** Compares two keys for tokens. A snapshot brings the same key as another object. */
+/** Compares two signing keys by their bytes. After a snapshot is installed, the same key is another
+ * object. */
 export function isSameKey(a: Uint8Array | null, b: Uint8Array | null): boolean {
   if (a === b || a === null || b === null) return a === b;
   return a.length === b.length && a.every((byte, at) => byte === b[at]);

@@ -1,10 +1,10 @@
 /**
  * Limits the requests and the open watches of each user at this server, over all protocols and
- * connections. The limits are in the replicated state. Source: docs/adr/0029. It also limits the
- * only writes that need no login: those for ZooKeeper's sessions.
+ * connections. The limits are in the replicated state. Source: docs/adr/0029. Also limits the only
+ * writes that need no login, which are for ZooKeeper's sessions.
  *
- * Invariant: no limit keeps a client from renewing or ending its leases and sessions. Otherwise it
- * would lose its locks.
+ * Invariant: no limit keeps a client from renewing or ending its leases and sessions. Otherwise the
+ * client would lose its locks.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -13,19 +13,21 @@ import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Caller, Limits } from '../../state/commands/auth-commands.js';
 
-/** Operations that are not counted, by their names in the protocols. An error would end all watches
- * on a stream of etcd, so `Watch` has only the other limit. */
+/** The operations that the rate limit does not count, by their names in the protocols. An error for
+ * `Watch` would end all watches on an etcd stream, so only the limit of open watches applies to
+ * it. */
 const uncounted: ReadonlySet<string> = new Set([
   ...['RenewLeases', 'LeaseKeepAlive', 'KeepAlive', 'LeaseRevoke', 'RevokeLease'],
   ...['CloseSession', 'Watch'],
 ]);
 
-/** A connection waits at most this long, milliseconds: a quarter of ZooKeeper's shortest
- * timeout. */
+/** The longest delay of a ZooKeeper connection that exceeds its user's rate limit, milliseconds: a
+ * quarter of ZooKeeper's shortest session timeout. */
 const waitMillisMax = 1000;
 
-/** Such writes of one host, and of all. A large one counts once more for each `unitBytes`. One that
- * would have to wait longer is given up, well before its client would. */
+/** The rates of writes for ZooKeeper sessions without a login: for each host, and for all hosts. A
+ * large write counts once more for each `unitBytes`. A write that would have to wait longer than
+ * `sessionWaitMillisMax` is given up, well before its client would time out. */
 const sessionRates = {
   host: { burst: 2000, perSecond: 200 },
   all: { burst: 10_000, perSecond: 1000 },
@@ -33,13 +35,13 @@ const sessionRates = {
 const unitBytes = 512;
 const sessionWaitMillisMax = 3000;
 
-/** Who makes a request. A `Principal` is one. */
+/** The user who makes a request. `Principal` implements this interface. */
 interface Sender {
   readonly caller: Caller;
   readonly isRoot: boolean;
 }
 
-/** The watches of one connection or call. Its size is 0 after its end. */
+/** The number of open watches of one connection or call. `size` is 0 after that has ended. */
 export interface OpenWatches {
   readonly size: number;
 }
@@ -47,7 +49,7 @@ export interface OpenWatches {
 /** Enforces each user's limits of requests and watches at this server. */
 export class UserLimits {
   readonly #replica: Pick<ReplicaApi, 'auth'>;
-  /** By user, and by host. */
+  /** The token buckets: `#requests` has one for each user, and `#sessions` one for each host. */
   readonly #requests: KeyedTokenBucket;
   readonly #sessions: KeyedTokenBucket;
   readonly #watches = new Map<string, Set<OpenWatches>>();
@@ -58,8 +60,8 @@ export class UserLimits {
     this.#sessions = new KeyedTokenBucket(() => clock.monotonicMillis());
   }
 
-  /** Counts a request. A user may send those of a whole second at once.
-   * @returns why it is rejected; null: it may begin */
+  /** Counts a request against its user's rate limit, which allows a burst of one second's requests.
+   * @returns why the request is rejected; null: it may begin */
   admit(sender: Sender, operation: string): ErrorInfo | null {
     const rate = this.#limitsOf(sender)?.requestsPerSecond;
     if (!rate || uncounted.has(operation)) return null;
@@ -69,16 +71,17 @@ export class UserLimits {
     return { code: 'OVERLOADED', message, retryAfterMillis };
   }
 
-  /** Counts a request of a protocol that has no such error. It begins in any case.
-   * @returns how long its connection must then wait, milliseconds */
+  /** Counts a request of a protocol that has no error for a rate limit (ZooKeeper). The request
+   * begins in any case.
+   * @returns how long its connection must pause afterwards, milliseconds */
   delay(sender: Sender): number {
     const rate = this.#limitsOf(sender)?.requestsPerSecond;
     if (!rate) return 0;
     return Math.min(waitMillisMax, this.#count(sender, rate, waitMillisMax));
   }
 
-  /** Counts a write for a session of a client without a login.
-   * @returns how long it must wait, milliseconds; null: too long */
+  /** Counts a write for the ZooKeeper session of a client without a login.
+   * @returns how long the write must wait, milliseconds; null: too long, so it is given up */
   sessionDelay(host: string, bytes: number): number | null {
     const amount = 1 + Math.floor(bytes / unitBytes);
     const own = this.#sessions.take(host, sessionRates.host, amount, sessionWaitMillisMax);
@@ -87,7 +90,9 @@ export class UserLimits {
     return all > sessionWaitMillisMax ? null : Math.max(own, all);
   }
 
-  /** Why a user may not add a watch to `own`; null: the user may. */
+  /** Checks the user's limit of watches before a watch is added to `own`, and counts `own` from now
+   * on.
+   * @returns the error if the limit is reached; null: the watch is allowed */
   validateWatch(sender: Sender, own: OpenWatches): ErrorInfo | null {
     const most = this.#limitsOf(sender)?.watches;
     if (!most) return null;
@@ -104,15 +109,16 @@ export class UserLimits {
     return { code: 'OVERLOADED', message, expected: most };
   }
 
-  /** Forgets the users who have no limits any more. */
+  /** Drops the counters of watches of the users who have no limits any more. */
   #forgetUsersWithoutLimits(): void {
     for (const name of this.#watches.keys()) {
       if (this.#replica.auth?.state.limits.get(name) === undefined) this.#watches.delete(name);
     }
   }
 
-  /** Counts a request unless it is more than `earlyMax` too early.
-   * @returns how much too early it is, milliseconds */
+  /** Counts a request against its user's rate, unless it would have to wait more than `earlyMax`
+   * milliseconds.
+   * @returns how long the request would have to wait to keep the rate, milliseconds */
   #count({ caller: { name } }: Sender, rate: number, earlyMax: number): number {
     return this.#requests.take(name, { burst: rate, perSecond: rate }, 1, earlyMax);
   }

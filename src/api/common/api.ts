@@ -17,42 +17,45 @@ import type { Call, ClientPath, Service } from '../grpc/methods.js';
 import type { LocalState } from './local-state.js';
 import type { ServerSession } from './server-session.js';
 
-/** What an API works with. It lasts as long as its replica. */
+/** The objects that a client API (etcd's or Quorate's own) uses to serve requests. A backend lasts
+ * as long as its replica, the server's copy of the replicated state. */
 export interface Backend {
   readonly replica: ReplicaApi;
-  /** Executes what the server does itself, without a check of permissions. For the writes of a
-   * client, use `sessionOf` (guarded-calls.ts). */
+  /** Executes the writes that the server makes on its own behalf, without a check of permissions.
+   * For the writes of a client, use `sessionOf` (guarded-calls.ts). */
   readonly session: ServerSession;
   readonly local: LocalState;
   readonly authorizer: Authorizer;
   readonly clock: Clock;
 }
 
-/** A page for GET requests. A body that is not text is sent as JSON. */
+/** The response to an HTTP GET request. A body that is not a string is sent as JSON. */
 export interface Page {
   readonly status: number;
   readonly body: string | object;
 }
 
-/** Services that belong together. */
+/** One client API, such as etcd's: its gRPC services, their JSON paths, and its HTTP pages. */
 export interface Api {
-  /** By full name, such as `etcdserverpb.KV`. */
+  /** The gRPC services by their full names, such as `etcdserverpb.KV`. */
   readonly services: Readonly<Record<string, Service>>;
   /** The methods that are served as JSON, by path: `/v3/kv/put` is `etcdserverpb.KV/Put`. */
   readonly jsonPaths: Readonly<Record<string, string>>;
   /** Whether unknown fields in JSON are an error. Otherwise they are ignored. */
   readonly isStrict: boolean;
-  /** How much of each of its limits is used. */
+  /** Returns how much of each of this API's limits is used, for the metrics. */
   readonly usages?: () => readonly Usage[];
-  /** Called before its replica ends, while its calls can still send. */
+  /** Called before the replica behind this API stops, while open calls can still send messages. */
   readonly leave?: () => void;
-  /** `token` is the header `authorization`. */
+  /** The handlers of HTTP GET requests, by path. `token` is the value of the header
+   * `authorization`. */
   readonly pages?: Readonly<
     Record<string, (query: URLSearchParams, client: ClientPath, token: string | undefined) => Page>
   >;
 }
 
-/** The status of the cluster, without addresses that would mislead this client. */
+/** The status of the cluster for a client. A client on another machine gets no loopback addresses,
+ * which would lead it to its own machine. */
 export function statusFor(
   replica: ReplicaApi,
   { isOnThisHost }: Pick<ClientPath, 'isOnThisHost'>,
@@ -60,19 +63,22 @@ export function statusFor(
   return isOnThisHost ? replica.status() : statusForRemote(replica.status());
 }
 
-/** For health checks: why a linearizable read here would fail or wait for long; null: it works. */
+/** For health checks: why a linearizable read at this server would fail or wait for long. Null:
+ * such a read works. */
 export function whyNotServing({ replica, local }: Pick<Backend, 'replica' | 'local'>) {
   if (replica.memberId === null || replica.leaderless() !== null) return 'no leader';
   return local.isCatchingUp ? 'this server is catching up' : null;
 }
 
-/** Returns a reply or a result with the type of its kind, which must be this one. */
+/** Narrows a reply or result of the state machine to the type of `kind`, and asserts that the reply
+ * has this kind. */
 export function replyOf<T extends Reply | KeyResult, K extends T['kind']>(reply: T, kind: K) {
   assert(reply.kind === kind, 'a reply is of the kind of its request');
   return reply as Extract<T, { readonly kind: K }>;
 }
 
-/** Makes the `orFail` of an API: it handles an outcome, or ends the call with the API's error. */
+/** Makes the helper `orFail` of an API. The helper returns a callback that passes a successful
+ * outcome to `done`, and otherwise ends the call with the error that `translate` makes. */
 export function orFailWith(translate: (error: ErrorInfo) => GrpcError) {
   return <R, T>(call: Call<R>, done: (value: T) => void) =>
     (outcome: Outcome<T>): void => {

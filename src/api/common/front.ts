@@ -7,13 +7,13 @@
 import type { UsageSource } from '../../base/metrics/usage.js';
 import type { ReplicaApi } from '../../replica/api.js';
 
-/** A protocol that clients speak with this server. */
+/** A front end: the part of a server that serves one protocol to clients. */
 export interface Front extends UsageSource {
-  /** Clients that are connected now. */
+  /** The number of clients that are connected now. */
   readonly clients: number;
   /** Serves clients from this replica from now on. */
   serve(replica: ReplicaApi): void;
-  /** The replica is about to end: sends its clients to other servers, and serves none until the
-   * next `serve`. It does not wait for requests in progress. */
+  /** Called when the replica is about to stop. Sends the clients to other servers, and serves no
+   * client until the next `serve`. Does not wait for requests in progress. */
   leave(): void;
 }

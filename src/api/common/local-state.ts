@@ -1,9 +1,10 @@
 /**
  * Decides whether a server may answer from its own state, without asking the leader. Clients of
- * etcd read their own writes like this, and begin watches there. Source: docs/adr/0025.
+ * etcd read their own writes by such local reads, and begin their watches at the local state.
+ * Source: docs/adr/0025.
  *
  * Invariant: while `isCurrent`, the server has applied everything that it has shown to a client,
- * also in an earlier run.
+ * also before a restart.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -12,7 +13,8 @@ import type { ReplicaApi } from '../../replica/api.js';
 import { noKeys } from '../../state/commands/built-commands.js';
 import type { ServerSession } from './server-session.js';
 
-/** The pause after a barrier has failed, milliseconds. */
+/** The pause before the next try after a linearizable read for catching up has failed,
+ * milliseconds. */
 const pauseMillis = 100;
 
 /** Knows whether this server has applied everything that it has shown to a client. */
@@ -20,7 +22,8 @@ export class LocalState {
   readonly #replica: ReplicaApi;
   readonly #session: ServerSession;
   readonly #clock: Clock;
-  /** A restarted server begins at its last snapshot, and applies the rest when it has a leader. */
+  /** False until the first linearizable read has succeeded. A restarted server begins with an older
+   * state, and applies the rest of its log only when it has a leader. */
   #hasCaughtUp = false;
   #isStopped = false;
   #timer: Timer | null = null;
@@ -31,27 +34,31 @@ export class LocalState {
     this.#clock = clock;
   }
 
-  /** Whether this server has been up to date since its start. */
+  /** Whether this server has been up to date with the cluster at least once since its start. */
   get hasCaughtUp(): boolean {
     return this.#hasCaughtUp;
   }
 
-  /** Whether reads would wait for long: after the start, and while a snapshot is on its way. */
+  /** Whether linearizable reads would wait for long: until this server has first caught up, and
+   * while it receives a snapshot. */
   get isCatchingUp(): boolean {
     return !this.#hasCaughtUp || this.#replica.isBehindSnapshot;
   }
 
-  /** The last entry whose reply this server has passed on to a client without a session. */
+  /** The index of the last log entry whose reply this server has passed on to a client without a
+   * session of its own. This server may not have applied that entry yet. */
   get answeredIndex(): number {
     return this.#session.answeredIndex;
   }
 
-  /** False after the start, and after a write was answered that this server has not applied. */
+  /** Whether the local state contains all that this server has shown to clients. False after the
+   * start, and after a write was answered that this server has not applied yet. */
   get isCurrent(): boolean {
     return this.#hasCaughtUp && this.#replica.appliedIndex >= this.#session.answeredIndex;
   }
 
-  /** Catches up now, and not at the first read: by then the cluster may have lost its quorum. */
+  /** Tries to catch up with the cluster until that succeeds, and then calls `caughtUp`. Waiting for
+   * the first read would be too late: by then the cluster may have lost its quorum. */
   start(caughtUp?: () => void): void {
     this.catchUp((error) => {
       if (this.#isStopped) return;
@@ -65,13 +72,15 @@ export class LocalState {
     this.#timer?.cancel();
   }
 
-  /** Catches up if there is a leader. An operator must be able to log in while there is none. */
+  /** Catches up with the cluster if there is a leader, and calls `then` in any case. An operator
+   * must be able to log in while there is no leader. */
   catchUpIfLed(then: () => void): void {
     if (this.#replica.leaderless() === null) this.catchUp(() => then());
     else then();
   }
 
-  /** Answers null once this server has applied everything that is committed now. */
+  /** Makes an empty linearizable read. `answer` gets null once this server has applied everything
+   * that is committed now, or else the error of the read. */
   catchUp(answer: (error: ErrorInfo | null) => void): void {
     this.#replica.readKeys(noKeys, 'linearizable', (outcome) => {
       this.#hasCaughtUp ||= outcome.ok;

@@ -4,8 +4,9 @@
  * keys do.
  *
  * Invariants: a client gets its turn only if its key was in the queue, with fewer than n older
- * ones. A call that stops waiting gives up its key, unless a repeat of the call has written the key
- * since, or an earlier call may have got the lock with it. If the key stays, its error says so.
+ * keys. A call that stops waiting deletes its key, unless a repeat of the call has written the key
+ * since, or an earlier call may have got the lock with that key. If the key stays, the call's error
+ * says so.
  */
 
 import type { KeyRange, KeyResult } from '../../base/data.js';
@@ -18,39 +19,44 @@ import { conditional, noKeys, prefixEnd, wholeRange } from '../../state/commands
 import type { Claim, RangeOp } from '../../state/commands/key-commands.js';
 import { type Backend, replyOf } from './api.js';
 
-/** Far longer than what follows the name in the key of a real client. */
+/** How many bytes of a key after the lock's name `shortened` keeps. The keys of real clients have
+ * far fewer. */
 const suffixBytesMax = 256;
 
-/** The keys of a lock. */
+/** The queue of a lock: a range with one key for each client that holds the lock or waits for
+ * it. */
 export interface LockQueue {
   readonly keys: KeyRange;
-  /** More than one needs `isSequential`. */
+  /** How many clients may hold the lock at once. A number above 1 needs `isSequential`. */
   readonly holders: number;
-  /** Older keys come first, so no read needs to sort the queue. */
+  /** True if the keys sort in the order of their creation, so that no read needs to sort the
+   * queue. */
   readonly isSequential: boolean;
 }
 
-/** The keys of a lock or an election of etcd's clients. */
+/** The queue of a lock or an election of etcd's clients: all keys with the prefix `name/`. */
 export function etcdQueueOf(name: Uint8Array): LockQueue {
   const key = joinBytes([name, utf8Bytes('/')]);
   return { keys: { key, end: prefixEnd(key) }, holders: 1, isSequential: false };
 }
 
-/** What follows the name in the key that a lease has in such a queue. */
+/** What follows the lock's name in the key that an etcd client with this lease puts into the
+ * queue. */
 export function etcdSuffixOf(lease: LeaseId): string {
   return `/${lease.toString(16)}`;
 }
 
-/** The beginning of another client's key, for a call that waits. Any key may be put into a queue,
- * and thousands of calls must not each keep a copy of a long one. */
+/** Copies only the beginning of another client's key in a lock's queue. Any key may be put into a
+ * queue, and thousands of waiting calls must not each keep a copy of a long key. */
 export function shortened({ keys }: LockQueue, key: Uint8Array): Uint8Array {
   return new Uint8Array(key.subarray(0, keys.key.length + suffixBytesMax));
 }
 
-/** A place in a queue. */
+/** The key that one client has in the queue of a lock. */
 export interface QueueEntry extends Claim {
-  /** The revision at which the call has created the key, or has written it again as a repeat.
-   * Null: the client itself gives up the place. */
+  /** The revision at which the waiting call has created the key, or has written it again as a
+   * repeat of an earlier call. Null: the client deletes the key itself, so a failed wait does
+   * not. */
   readonly modRevision: number | null;
 }
 
@@ -59,7 +65,8 @@ const entryLost: ErrorInfo = {
   message: 'the place in the queue of the lock is lost: its lease has ended, or it was deleted',
 };
 
-/** Its code says that the outcome is unknown. The others say that nothing was done. */
+/** The error of a wait for a lock whose key may still be in the queue. TIMEOUT tells the client
+ * that the outcome is unknown, while the other errors of a wait say that nothing was done. */
 export const mayBeQueued: ErrorInfo = {
   code: 'TIMEOUT',
   message: 'the lease may still get the lock: repeat the call with it, or revoke it',
@@ -79,7 +86,7 @@ export class LockTurn {
   readonly #backend: Backend;
   readonly #queue: LockQueue;
   readonly #entry: QueueEntry;
-  /** Null: the wait has ended. */
+  /** The callback of `wait`; null: the wait has not begun, or has ended. */
   #done: ((error: ErrorInfo | null) => void) | null = null;
   #watches: ClientWatches | null = null;
   #wasBlocked = false;
@@ -91,8 +98,9 @@ export class LockTurn {
   }
 
   /**
-   * @param done called once: with null when it is the client's turn, else with the error.
-   * @param blocked called whenever another client is ahead
+   * Begins to wait for the lock.
+   * @param done called once: with null when it is the client's turn, else with the error
+   * @param blocked called whenever a read of the queue finds another client ahead
    */
   wait(done: (error: ErrorInfo | null) => void, blocked: () => void = () => undefined): void {
     this.#done = done;
@@ -112,13 +120,13 @@ export class LockTurn {
       const { result, revision } = outcome.value;
       const { results } = replyOf(result, 'txn');
       const [own, found] = results.map((one) => replyOf(one, 'range'));
-      // The lease may have expired during the wait.
+      // The client's own key is gone if its lease has expired during the wait.
       if (own?.keys[0]?.createRevision !== createRevision) return this.fail(entryLost);
       const farthest = found?.keys[holders - 1];
       if (farthest === undefined && found?.more) return this.fail(tooLong);
       if (farthest === undefined) return this.#end()?.(null);
-      // Of the others, only the places right before are watched, so that a deletion does not wake
-      // the whole queue.
+      // Besides the own key, only the keys directly ahead are watched. Otherwise each deletion
+      // would wake all waiters of the queue.
       const from = shortened(this.#queue, farthest.key);
       const sameStartEnd = from.length < farthest.key.length ? prefixEnd(from) : null;
       const ahead = { key: from, end: holders === 1 ? sameStartEnd : key };
@@ -129,7 +137,8 @@ export class LockTurn {
     readQueue();
   }
 
-  /** Ends the wait with an error, and gives up the place. No effect if the wait has ended. */
+  /** Ends the wait with an error, and deletes the client's key from the queue if that is safe. No
+   * effect if the wait has ended. */
   fail(error: ErrorInfo): void {
     const done = this.#end();
     if (done === null) return;
@@ -141,19 +150,23 @@ export class LockTurn {
     });
   }
 
-  /** The write that gives up the place; null: that is not safe. */
+  /** The write that deletes the client's key from the queue; null: a deletion is not safe, because
+   * the client may hold the lock through another call. */
   #deletion(modRevision: number): ReturnType<typeof conditional> | null {
     const { key, createRevision } = this.#entry;
     const remove = conditional({ op: 'deleteRange', key, end: null, prevKv: false }, modRevision);
     if (modRevision === createRevision) return remove;
-    // A call that never waited may be a delayed one, whose repeat waits. No condition counts keys.
+    // This call has taken over the key of an earlier call, so it deletes the key only while an
+    // older key exists. If this call never had to wait, it may be a delayed copy whose repeat
+    // waits. With several holders, no comparison can count the older keys. In both cases the key
+    // stays.
     if (!this.#wasBlocked || this.#queue.holders > 1) return null;
     const target = { of: 'create', number: createRevision - 1 } as const;
     const isOldest = { ...this.#queue.keys, relation: '>', target } as const;
     return { op: 'txn', compares: [isOldest], success: [], failure: [remove] };
   }
 
-  /** The client has gone. */
+  /** Ends the wait for the lock because the client has disconnected or cancelled its call. */
   readonly cancel = (): void => this.fail({ code: 'DISCONNECTED', message: 'the client has gone' });
 
   #end(): ((error: ErrorInfo | null) => void) | null {
@@ -163,7 +176,8 @@ export class LockTurn {
     return done;
   }
 
-  /** Calls `then` once, when one of the keys is deleted from a revision on, or may have been. */
+  /** Calls `then` once, when a key in one of the ranges is deleted at `revision` or later, or when
+   * a watch ends and so may have missed a deletion. */
   #onDeletion(keys: readonly KeyRange[], revision: number, then: () => void): void {
     const wake = (): void => {
       watches.stop();

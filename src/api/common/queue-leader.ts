@@ -12,21 +12,23 @@ import { type Call, isFull } from '../grpc/methods.js';
 import { replyOf } from './api.js';
 import { type LockQueue, shortened } from './lock-turn.js';
 
-/** While this many bytes wait for an observer, further values stay in the store. */
+/** While this many bytes wait to be sent to an observer of an election, no further leader is read
+ * for it. */
 const queuedBytesMax = 256 * 1024;
 
-/** The first key of a queue at a revision; undefined: it is empty. */
+/** The first key of a lock's queue at a revision. `first` is undefined if the queue is empty. */
 export interface Leader {
   readonly first: KeyValue | undefined;
   readonly revision: number;
 }
 
-/** A queue, and a revision; 0: the current one. */
+/** The queue of a lock, and the revision at which to read it; 0 or missing: the current
+ * revision. */
 type QueueAt = LockQueue & { readonly revision?: number };
 
 type Answer = (outcome: Outcome<Leader>) => void;
 
-/** Reads the leader. */
+/** Reads the first key of a queue: the leader of an election, or the oldest holder of a lock. */
 export function readLeader(
   replica: ReplicaApi,
   queue: QueueAt,
@@ -46,10 +48,10 @@ export function readLeader(
 }
 
 /**
- * Reads the leader, and then again at each revision that may have changed it, as fast as the client
- * of a call reads.
- * @param report must end the call after an error
- * @returns a function that ends this
+ * Reads the leader of an election, and reads it again at each revision that may have changed it.
+ * Reads no faster than the client of `call` takes the responses.
+ * @param report gets each result, and must end the call after an error
+ * @returns a function that stops the observation
  */
 export function observeLeader<R>(
   replica: ReplicaApi,
@@ -57,15 +59,17 @@ export function observeLeader<R>(
   call: Call<R>,
   report: Answer,
 ): () => void {
-  /** Only the beginning of the key, because no account counts it. */
+  /** The beginning of the current leader's key; undefined: there is no leader. A whole key could be
+   * long, and the memory budget for clients does not count it. */
   let first: Uint8Array | undefined;
-  /** The revision that is read when the client has room again. */
+  /** The revision to read when the client has taken its waiting responses; null: no read is
+   * postponed. */
   let postponed: number | null = null;
   const mayReport = (): boolean => !call.isClosed && !isFull(call, queuedBytesMax);
   const watches = replica.watches({
     mayReport,
     reported: (_id, { revision, rows }) => {
-      // Changes behind the first key do not matter.
+      // Only a change of the first key, or any change of an empty queue, can change the leader.
       const matters = rows.some(
         ({ pair }) => !first || compareBytes(shortened(queue, pair.key), first) === 0,
       );

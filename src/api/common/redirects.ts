@@ -1,15 +1,16 @@
 /**
- * Sends clients to other servers when this one cannot serve them:
+ * Sends clients to other servers when this server cannot serve them:
  *
- * - It has no leader. A server that led until it lost its quorum is cut off, so its clients leave
- *   early.
- * - Its disk is full. It applies nothing new until it has space, so clients that follow or watch
- *   would receive nothing. All others stay, because their requests are passed to the leader. A
- *   client that soon comes back has reached no other server: it may stay.
- * - It is drained, or stays behind the others. It still serves, so it only asks clients to move.
- *   It does not ask operators: they may mean this very server.
+ * - The server has no leader. A server that led until it lost its quorum is cut off, so its clients
+ *   leave early.
+ * - Its disk is full. The server applies nothing new until it has space, so clients that follow a
+ *   stream or watch keys would receive nothing. All other clients stay, because their requests are
+ *   forwarded to the leader. A client that soon comes back has reached no other server, and may
+ *   stay.
+ * - The server is drained, or lags behind the other members. It still serves, so it only asks
+ *   clients to move. It does not ask operators, who may mean this very server.
  *
- * It also tells clients when their choice of a server may be outdated, so that they need not poll.
+ * Also tells clients when their choice of a server may be outdated, so that they need not poll.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -19,21 +20,23 @@ import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import { isFit, ownMember, shouldBeLeft } from '../../proto/client/fit-members.js';
 import type { ReplicaApi } from '../../replica/api.js';
 
-/** How often the status is checked, milliseconds. */
+/** How often the cluster's status is checked for reasons to redirect clients, milliseconds. */
 const statusCheckMillis = 1000;
 
-/** The most clients that are asked to move at each of these checks. Each costs this server a
- * status, and another server a handshake. */
+/** The most clients that are asked to move at each check of the status. Each moving client costs
+ * this server a `Status` call, and another server a handshake. */
 const askedMax = 500;
 
 /** A client is sent away for a full disk at most once in this time, milliseconds. */
 const redirectPauseMillis = 60_000;
 
-/** A server that led keeps its clients this long, milliseconds: it may learn the new leader. */
+/** A former leader keeps its clients this long, milliseconds, because it may still learn of a new
+ * leader. */
 const exLeaderMillisMax = 250;
 
-/** A client that comes to a server without a leader is sent on after this, milliseconds. Not at
- * once, or clients of a cluster that lost its majority would only come and go. */
+/** A client that connects to a server without a leader is redirected after this time, milliseconds.
+ * Without the delay, the clients of a cluster that lost its majority would reconnect in a tight
+ * loop. */
 const newClientMillisMax = 300;
 
 const fullDisk: ErrorInfo = {
@@ -42,19 +45,23 @@ const fullDisk: ErrorInfo = {
     'the disk of this server is full, so its data is not up to date: free some space ' + 'there',
 };
 
-/** A client's connection, as far as it matters here. */
+/** What `Redirects` needs of a client's connection. */
 export interface RedirectedClient {
   /** The client's identity, the same for all its connections. */
   readonly clientId: string;
-  /** Whether it follows or watches. */
+  /** Whether the client has an open follow of a stream or watch of keys. */
   readonly hasReaders: boolean;
-  /** Whether it has made a call that is not one for operators. */
+  /** Whether the client has called a method that is not one of those for operators
+   * (`forOperators`). */
   readonly usesData: boolean;
-  /** Tells it that a new status may change its choice. */
+  /** Tells the client that the cluster's status has changed, so that it may choose another
+   * server. */
   statusChanged(): void;
-  /** Asks it to move when it has found another server. */
+  /** Asks the client to move as soon as it has found another server. This server still serves
+   * it. */
   askToLeave(): void;
-  /** Names other servers and the reason; with `close`, also closes the connection. */
+  /** Sends the client the addresses of other servers and the reason to leave. With `close`, also
+   * closes the connection. */
   goAway(error: ErrorInfo, addresses: readonly string[], close: boolean): void;
 }
 
@@ -69,22 +76,24 @@ export interface RedirectsDeps {
 export class Redirects {
   readonly #deps: RedirectsDeps;
   #statusCheckedAt = Number.NEGATIVE_INFINITY;
-  /** When each client was sent away for a full disk, the oldest first. */
+  /** When each client was sent away for a full disk, monotonic milliseconds by client id, the
+   * oldest first. */
   readonly #sentAt = new Map<string, number>();
   #leaderlessSinceMillis: number | null = null;
   #isOutageLogged = false;
-  /** `choiceBasisOf` the last status; null: there was none yet. */
+  /** The result of `choiceBasisOf` for the last checked status; null: no status was checked yet. */
   #basis: string | null = null;
-  /** The clients that were sent away since there is no leader. */
+  /** The clients that were sent away during the current time without a leader. */
   #redirected = new WeakSet<RedirectedClient>();
-  /** The clients that were asked to move since there is a reason. */
+  /** The clients that were asked to move since this server became drained or began to lag. */
   #asked = new WeakSet<RedirectedClient>();
 
   constructor(deps: RedirectsDeps) {
     this.#deps = deps;
   }
 
-  /** Called ten times a second. @param clients with when each came, monotonic milliseconds. */
+  /** Redirects the clients that this server cannot serve. Called ten times a second.
+   * @param clients each with the time at which it connected, monotonic milliseconds */
   check(clients: ReadonlyMap<RedirectedClient, number>): void {
     const now = this.#deps.clock.monotonicMillis();
     this.#checkLeader(clients, now);
@@ -133,7 +142,8 @@ export class Redirects {
       client.goAway(error, addresses, false);
       sent += 1;
     }
-    // Logged once, because clients come back as long as no server has a leader.
+    // The outage is logged only once, because clients keep coming back as long as no server has a
+    // leader.
     if (sent > 0 && !this.#isOutageLogged) {
       this.#isOutageLogged = true;
       log.info({ clients: sent }, 'no leader: clients were sent to other servers');
@@ -164,14 +174,15 @@ export class Redirects {
   }
 }
 
-/** All that clients use of a status to choose their server, for a comparison. */
+/** The parts of a status by which clients choose their server, as a string that can be compared. */
 function choiceBasisOf({ term, leader, configurationIndex, members }: ClusterStatus): string {
   const states = members.map((one) => [one.addresses, one.drained, isFit(one)]);
   return JSON.stringify([term, leader?.memberId, configurationIndex, states]);
 }
 
-/** Servers for clients that follow or watch. None if this server has space; if it leads, because no
- * other server has newer data; or if no other server is better off. */
+/** The addresses to which clients that follow or watch are sent when this server's disk is full.
+ * Empty if the disk has space, if no other server is fit, or if this server leads, because no other
+ * server then has newer data. */
 function serversWithSpace(status: ClusterStatus): readonly string[] {
   if (ownMember(status)?.disk !== 'full' || status.self.role === 'leader') return [];
   return status.members.filter(isFit).flatMap(({ addresses }) => addresses);

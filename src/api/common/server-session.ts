@@ -23,24 +23,27 @@ import { type PutOp, putsTogetherMax } from '../../state/commands/key-commands.j
 import type { ClientMemory } from '../admission/client-memory.js';
 import { TurnBatcher } from './turn-batcher.js';
 
-/** How long a write is repeated, milliseconds. etcd gives up after the same time. */
+/** How long a write is repeated before it fails, milliseconds. etcd gives up after the same
+ * time. */
 const waitLimitMillis = 7000;
 
-/** The pause before a repeat, milliseconds. The replica itself waits for the next leader. */
+/** The pause before a failed write is repeated, milliseconds. It can be short, because the replica
+ * itself waits for the next leader. */
 const pauseMillis = 5;
 
-/** Half of the replies that the machine stores for a session. Every round repeats all writes,
- * because a write learns only from an answer that its time is up. */
+/** `writesMax` is half of the replies that the state machine stores for a session. Every round of
+ * repeats sends all open writes, because a write's deadline is only checked when it is answered. */
 const senderLimits = { writesMax: 2048, fullRoundsMax: Number.POSITIVE_INFINITY };
 
-/** A larger put gains nothing from sharing an entry, bytes of key and value. This is also below
- * the limits for both, so one put cannot make the command of the others invalid. */
+/** The largest put that shares a log entry with other puts, bytes of key and value. A larger put
+ * gains nothing from sharing. The size is also below the limits for keys and values, so one put
+ * cannot make the shared command invalid. */
 const putBytesMax = 2048;
 
 /** The estimated memory of an open write without its command, bytes. */
 const callBytes = 1024;
 
-/** Errors of the replica that soon pass. */
+/** Errors of the replica that go away soon, so that a write is worth repeating. */
 const transientCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LEADER_CHANGED',
   'DISCONNECTED',
@@ -50,7 +53,8 @@ const transientCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'OVERLOADED',
 ]);
 
-/** Replies of the machine that do not use up the sequence number. */
+/** The codes with which the state machine rejects a write of a session without using up its
+ * sequence number. */
 export const notAdmitted: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'OUT_OF_ORDER',
   'OVERLOADED',
@@ -69,15 +73,15 @@ const overloaded: ErrorInfo = {
 
 const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
 
-/** Receives the reply of a command. A rejection by the machine is an error, too. */
+/** Receives the reply of a command. A rejection by the state machine arrives as an error. */
 export type WriteAnswer = (outcome: Outcome<Reply>) => void;
 
 class Write extends NumberedWrite {
   readonly bytes: Uint8Array;
-  /** What it counts in the memory for clients, bytes. */
+  /** The bytes that the write has reserved in the memory budget for clients. */
   readonly weight: number;
   readonly deadline: number;
-  /** Null: it has been answered. */
+  /** The callback for the write's outcome; null: it has been called. */
   answer: WriteAnswer | null;
   wasSent = false;
 
@@ -95,23 +99,24 @@ interface WaitingPut {
   readonly answer: WriteAnswer;
 }
 
-/** What a session works with besides its replica and its clock. */
+/** The options of a `ServerSession`. */
 export interface ServerSessionOptions {
-  /** Counts the open writes. @default they are not counted */
+  /** The memory budget in which the open writes are counted. @default they are not counted */
   readonly memory?: Pick<ClientMemory, 'tryReserveWrite' | 'releaseWrite'> | undefined;
-  /** See `forCaller`. */
+  /** Set by `forCaller`: the user whose permissions the writes need, and the session that made this
+   * session. */
   readonly of?: { readonly caller: Caller; readonly origin: ServerSession };
 }
 
 /** Sends writes exactly once, on behalf of clients that have no session of their own. */
 export class ServerSession {
-  /** The last entry whose reply was passed on, also by a session from `forCaller`. This server may
-   * not have applied it yet. */
+  /** The index of the last log entry whose reply was passed on, by this session or by one from
+   * `forCaller`. This server may not have applied that entry yet. */
   answeredIndex = 0;
   readonly #replica: Pick<ReplicaApi, 'execute'>;
   readonly #clock: Clock;
   readonly #memory: ServerSessionOptions['memory'];
-  /** Whose permissions its writes need; null: they need none. */
+  /** The user whose permissions the session's writes need; null: they need no permissions. */
   readonly #caller: Caller | null;
   readonly #origin: ServerSession;
   readonly #puts: TurnBatcher<WaitingPut>;
@@ -132,7 +137,7 @@ export class ServerSession {
   );
   #bytes = 0;
   #isRegistering = false;
-  /** The pause after this round, milliseconds. */
+  /** How long to pause before the failed writes are repeated, milliseconds. */
   #pauseMillis = 0;
   #isStopped = false;
 
@@ -149,7 +154,8 @@ export class ServerSession {
     this.#puts = new TurnBatcher(clock, putsTogetherMax, (puts) => this.#enqueuePuts(puts));
   }
 
-  /** Makes another session, whose writes need the permissions of a caller. Stop it separately. */
+  /** Makes another session, whose writes need the permissions of `caller`. The new session must be
+   * stopped separately. */
   forCaller(caller: Caller): ServerSession {
     const options = { memory: this.#memory, of: { caller, origin: this } };
     return new ServerSession(this.#replica, this.#clock, options);
@@ -160,14 +166,16 @@ export class ServerSession {
     return this.#bytes === 0 && this.#puts.isEmpty;
   }
 
-  /** Applies a write once. `answer` is called once, perhaps within this call. */
+  /** Has a write applied exactly once. `answer` is called once, perhaps before this method
+   * returns. */
   execute(command: UntaggedCommand, answer: WriteAnswer): void {
     if (isSmallPut(command)) return this.#puts.add({ put: command, answer });
     this.#puts.flush();
     this.#enqueue(command, answer);
   }
 
-  /** The small puts of a turn share a command, but each gets its own reply. */
+  /** Combines the small puts of one turn of the event loop into one command. Each put still gets
+   * its own reply. */
   #enqueuePuts(waiting: readonly WaitingPut[]): void {
     const first = waiting[0] as WaitingPut;
     if (waiting.length === 1) return this.#enqueue(first.put, first.answer);
@@ -196,7 +204,8 @@ export class ServerSession {
     this.#pump();
   }
 
-  /** Executes a command that may be applied more than once, in no particular order. */
+  /** Executes a command outside the session, and repeats it after transient errors. So the command
+   * may be applied more than once, and in any order relative to other writes. */
   executeRepeatable(
     command: Exclude<Command, { readonly tag: unknown }>,
     answer: WriteAnswer,
@@ -229,7 +238,7 @@ export class ServerSession {
     else if (this.#waiting.length > 0) this.#register();
   }
 
-  /** Fails the writes whose time has run out before they were sent. */
+  /** Fails the queued writes whose deadline has passed before they were sent. */
   #failExpired(): void {
     const waiting = this.#waiting;
     const nowMillis = this.#clock.monotonicMillis();
@@ -259,7 +268,8 @@ export class ServerSession {
   #send(write: Write, tag: SessionTag): void {
     let { bytes } = write;
     if (write.isSkipped) bytes = encodeCommand(withTag(noKeys));
-    // The bytes of an earlier copy may be in the log, where they must not change.
+    // A repeat needs its own bytes: those of the earlier copy may be in the log, where `retag` must
+    // not change them.
     else if (write.wasSent) bytes = Uint8Array.from(bytes);
     write.wasSent = true;
     retag(bytes, tag);
@@ -270,7 +280,8 @@ export class ServerSession {
     if (!outcome.ok) return this.#sender.failed(write, outcome.error);
     const result = withoutRejection(outcome);
     if (!result.ok && notAdmitted.has(result.error.code)) {
-      // Each copy that gets this far is an entry of the log.
+      // Each copy that the state machine rejects has taken a log entry, so the next repeat waits as
+      // long as the rejection asks.
       this.#pauseMillis = Math.max(this.#pauseMillis, result.error.retryAfterMillis ?? 0);
       return this.#sender.failed(write, result.error);
     }
@@ -286,7 +297,8 @@ export class ServerSession {
       this.#fail(write, reported);
       return 'skip';
     }
-    // OUT_OF_ORDER only follows from the error of an earlier write.
+    // OUT_OF_ORDER needs no pause of its own: it is only a result of the failure of an earlier
+    // write.
     if (error.code !== 'OUT_OF_ORDER') this.#pauseMillis = Math.max(this.#pauseMillis, pauseMillis);
     return 'repeat';
   }
@@ -322,13 +334,13 @@ function isSmallPut(command: UntaggedCommand): command is PutOp {
   return command.key.length + command.value.length <= putBytesMax;
 }
 
-/** Turns a rejection by the machine into an error. */
+/** Turns a `rejected` reply of the state machine into a failed outcome. */
 export function withoutRejection(outcome: Outcome<Reply>): Outcome<Reply> {
   if (!outcome.ok || outcome.value.kind !== 'rejected') return outcome;
   return { ok: false, error: outcome.value.error };
 }
 
-/** Encodes a command, or returns which of its limits it exceeds. */
+/** Encodes a command, or returns TOO_LARGE with the limit that the command exceeds. */
 export function checkedEncoding(command: Command): Uint8Array | ErrorInfo {
   try {
     return encodeCommand(command);

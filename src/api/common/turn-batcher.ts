@@ -8,7 +8,7 @@
 
 import type { Clock } from '../../base/clock.js';
 
-/** Batches the items of a turn, up to a total weight. */
+/** Collects the items of one turn of the event loop into batches of a limited total weight. */
 export class TurnBatcher<Item> {
   readonly #clock: Clock;
   readonly #weightMax: number;
@@ -16,7 +16,7 @@ export class TurnBatcher<Item> {
   #items: Item[] = [];
   #weight = 0;
 
-  /** @param weightMax a heavier item gets a batch of its own */
+  /** @param weightMax the most weight in a batch. A heavier item gets a batch of its own */
   constructor(
     clock: Clock,
     weightMax: number,
@@ -38,7 +38,7 @@ export class TurnBatcher<Item> {
     this.#weight += weight;
   }
 
-  /** Sends the batch now. */
+  /** Sends the collected items now, without waiting for the end of the event loop's turn. */
   readonly flush = (): void => {
     if (this.isEmpty) return;
     const [items, weight] = [this.#items, this.#weight];

@@ -41,7 +41,7 @@ export interface GrpcOptions {
   readonly methodAt: (path: string) => Method | undefined;
   /** Largest message that a client may send, bytes. */
   readonly messageBytesMax: number;
-  /** For how long this server has had no leader, milliseconds; null: it has one. */
+  /** For how long this server has had no leader, milliseconds; null: it has a leader. */
   readonly leaderlessMillis: () => number | null;
   readonly gunzip: MessageReaderDeps['gunzip'];
 }
@@ -49,18 +49,21 @@ export interface GrpcOptions {
 /** Estimated memory of a stream and its call, bytes. */
 const callCost = 4096;
 
-/** While more bytes of a call wait for its client, the call receives no more messages. */
+/** While more bytes of a call's responses wait for its client to read them, no further request of
+ * the call is processed. */
 const unreadBytesMax = 1024 * 1024;
 
-/** Calls with the header `hasleader` need a leader. Without one, etcd rejects new calls at once.
- * Here they first wait for an election, so that clients do not notice a failover. Open streams end
- * after the second time, as in etcd. Milliseconds. */
+/** How long calls with etcd's header `hasleader` tolerate a missing leader, milliseconds. etcd
+ * rejects new calls at once. Here they wait up to `waiting` for an election, so that clients do not
+ * notice a failover. Open streams end after `open`, as in etcd. */
 const leaderlessMillisMax = { waiting: 1000, open: 3000 } as const;
 
-/** How often such a call checks for the leader, milliseconds: while there is one, and otherwise. */
+/** How often a call with the header `hasleader` checks for a leader, milliseconds: while there is a
+ * leader, and while there is none. */
 const leaderCheckMillis = { led: 1000, leaderless: 100 };
 
-/** How often time limits are checked, milliseconds. A timer for each call would slow down puts. */
+/** How often the deadlines of calls are checked, milliseconds. A timer for each call would slow
+ * down puts. */
 const deadlineCheckMillis = 100;
 
 const timedOut: GrpcError = {
@@ -68,7 +71,8 @@ const timedOut: GrpcError = {
   message: 'context deadline exceeded',
 };
 
-/** Only etcd's clients send `hasleader`. They compare the text. */
+/** The error for a call with the header `hasleader` at a server without a leader. Only etcd's
+ * clients send that header, and they compare the text. */
 const noLeader: GrpcError = { code: statusCode.unavailable, message: 'etcdserver: no leader' };
 
 /** The error for a call that has waited too long to begin. etcd's clients compare the text. */
@@ -85,7 +89,7 @@ const emptyPrefix = new Uint8Array(prefixBytes);
 const responseHeaders: Headers = { ':status': '200', 'content-type': 'application/grpc' };
 const succeeded: Headers = { 'grpc-status': '0' };
 
-/** The units of `grpc-timeout`, milliseconds. */
+/** The milliseconds of each unit in the header `grpc-timeout`. */
 const timeoutUnits: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
@@ -95,7 +99,7 @@ const timeoutUnits: Readonly<Record<string, number>> = {
   n: 0.000_001,
 };
 
-/** The calls of one connection. */
+/** Opens and tracks the gRPC calls of one connection. */
 export class GrpcCalls {
   readonly options: GrpcOptions;
   readonly client: ClientPath;
@@ -130,7 +134,7 @@ export class GrpcCalls {
     return call;
   }
 
-  /** Ends all calls after their queued messages, and begins no more. */
+  /** Ends all calls of the connection after their queued messages, and rejects new calls. */
   leave(): void {
     this.#hasLeft = true;
     for (const call of this.started) call.abort(stopping);
@@ -152,7 +156,8 @@ export class GrpcCalls {
 
 const nothing = (): void => undefined;
 
-/** The last small message of a stream. An event for many watchers is encoded only once. */
+/** The last small message that any stream has sent, with its encoding. So an event for many
+ * watchers is encoded only once. */
 let lastSent: { readonly message: unknown; readonly framed: Uint8Array } | null = null;
 
 /** A call over an HTTP/2 stream. */
@@ -164,13 +169,13 @@ class GrpcCall implements Call<never>, StreamListener {
   queuedBytes = 0;
   movedBytes = 0;
   receivedBytes = 0;
-  /** When its time limit expires, monotonic milliseconds; null: it has none. */
+  /** When the call's `grpc-timeout` expires, monotonic milliseconds; null: it has no timeout. */
   deadline: number | null = null;
   readonly #room: ReplyRoom;
   readonly #stream: Http2Stream;
   readonly #calls: GrpcCalls;
   readonly #response: MessageType;
-  /** Null until the call has started. */
+  /** Reads the call's requests. Null until the call has started, and after it has ended. */
   #reader: MessageReader | null = null;
   #receiver: MessageReceiver<never> | null = null;
   #meter: RequestMeter | undefined;
@@ -212,7 +217,8 @@ class GrpcCall implements Call<never>, StreamListener {
     this.#checkLeaderLater(isWaiting, isStream(method));
   }
 
-  /** @param isWaiting the call has not begun, because there was no leader */
+  /** Schedules the next check for a leader, for a call with the header `hasleader`.
+   * @param isWaiting the call has not begun, because there was no leader */
   #checkLeaderLater(isWaiting: boolean, isStream: boolean): void {
     if (this.isClosed || !(isWaiting || isStream)) return;
     const { clock, leaderlessMillis } = this.#calls.options;
@@ -225,7 +231,8 @@ class GrpcCall implements Call<never>, StreamListener {
     });
   }
 
-  /** @param timeout the time limit of the call, milliseconds; null: it has none */
+  /** Makes the receiver that runs the method's handler once the only request is complete.
+   * @param timeout the time limit of the call, milliseconds; null: it has none */
   #unaryReceiver(method: UnaryMethod, timeout: number | null): MessageReceiver<never> {
     const room = this.#room;
     return {
@@ -297,8 +304,8 @@ class GrpcCall implements Call<never>, StreamListener {
     if (this.#receiver !== null) this.#receiver.cancelled = then;
   }
 
-  /** Ends it with an error that its method has not chosen, and tells the method. Otherwise its
-   * watches, or its position in a queue, would remain. */
+  /** Ends the call with an error that does not come from its handler, and tells the handler.
+   * Otherwise the call's watches, or its key in a lock's queue, would remain. */
   abort(error: GrpcError): void {
     if (this.isClosed) return;
     const receiver = this.#receiver;
@@ -307,7 +314,8 @@ class GrpcCall implements Call<never>, StreamListener {
     receiver?.cancelled();
   }
 
-  /** Until its first response, a call may be in a wait that cannot be cancelled. */
+  /** Keeps counting the memory of a call that ends early. Until its first response, the handler may
+   * be in a wait that cannot be cancelled, and so still hold the request. */
   #abandon(): void {
     if (!this.#hasHeaders) this.#reader?.abandon(callCost);
   }
@@ -318,7 +326,8 @@ class GrpcCall implements Call<never>, StreamListener {
     this.#meter?.end(this.#begun, errorName(code));
     this.#reader?.close();
     this.#room.close();
-    // The stream lasts until its client reads it. All of these may refer to a request.
+    // This object lives until the client has read the stream. Each of these fields could keep a
+    // request in memory for that long, uncounted.
     this.#room.repeat = null;
     this.#reader = null;
     this.#receiver = null;
@@ -338,7 +347,8 @@ class GrpcCall implements Call<never>, StreamListener {
     if (this.isClosed) return;
     const framed = lastSent?.message === message ? lastSent.framed : this.#framed(message);
     lastSent = framed.length <= smallMessageBytes ? { message, framed } : null;
-    // Only the replies of writes that were under way cannot wait for `onDrained`.
+    // Handlers wait for `onDrained` before they send more. Only the replies of writes that were
+    // already under way cannot wait, and without this limit they could fill the memory.
     const isUnread = this.queuedBytes > unreadBytesMax;
     if (isUnread && !this.account.hasUrgentRoom(framed.length)) this.abort(replyDropped);
     else this.#sendBytes(framed);
@@ -361,7 +371,8 @@ class GrpcCall implements Call<never>, StreamListener {
   }
 
   beginReply(message: never, partsBytes: number): void {
-    // A write has been applied, so it must not fail for its request.
+    // Counting the request as kept can fail for lack of memory. A write has been applied and must
+    // not fail now, so its request is released instead.
     if (this.#room.repeat === null) this.#reader?.close();
     else this.#reader?.keepRequest();
     this.#room.close();
@@ -399,7 +410,8 @@ class GrpcCall implements Call<never>, StreamListener {
     this.#hasHeaders = true;
   }
 
-  /** The prefix and the message. @param laterBytes the length of parts that follow */
+  /** Encodes a message with gRPC's length prefix.
+   * @param laterBytes the length of the parts that `sendPart` will add to the message */
   #framed(message: never, laterBytes = 0): Uint8Array {
     const bytes = encode(this.#response, message, emptyPrefix);
     const length = bytes.length - prefixBytes + laterBytes;
@@ -408,7 +420,8 @@ class GrpcCall implements Call<never>, StreamListener {
   }
 }
 
-/** Most characters of a client's text in an error: a client can repeat a long one for few bytes. */
+/** The most characters of a client's header that an error quotes. With HPACK, a client can repeat a
+ * long header for a few bytes. */
 const textCharsMax = 200;
 
 function unknownMethod(path: string): GrpcError {
@@ -417,7 +430,7 @@ function unknownMethod(path: string): GrpcError {
   return { code: statusCode.unimplemented, message };
 }
 
-/** The time limit of a call, milliseconds; null: none. */
+/** The time limit in the header `grpc-timeout`, milliseconds; null: there is none. */
 function timeoutOf(headers: Headers): number | null {
   const text = headers['grpc-timeout'];
   const unit = timeoutUnits[text?.slice(-1) ?? ''];

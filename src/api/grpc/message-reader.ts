@@ -1,9 +1,10 @@
 /**
- * Splits the body of a gRPC request into messages, and admits each before it is read.
+ * Splits the body of a gRPC request into messages, and checks the login and the memory for each
+ * message before reading it.
  * Source: docs/adr/0030.
  *
- * Invariants: a large message is neither unpacked nor decoded before its sender has logged in, and
- * its memory is reserved. All bytes that wait are counted in the account of the connection.
+ * Invariants: a large message is neither decompressed nor decoded before its sender has logged in,
+ * and its memory is reserved. All bytes that wait are counted in the account of the connection.
  */
 
 import { joinBytes, trimBuffer } from '../../base/encoding/join-bytes.js';
@@ -15,61 +16,70 @@ import { decodedBytes, decodeRequest, ProtobufError } from '../../proto/protobuf
 import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
 import { type Call, checkLogin, type MessageReceiver, type Method, noMemory } from './methods.js';
 
-/** The estimated memory of a part of a message without its bytes, and the largest one to copy. */
+/** `partCost` is the estimated memory of a received chunk without its bytes. Chunks below
+ * `copiedBytesMax` are copied out of the socket's buffer. Both are bytes. */
 const partCost = 200;
 const copiedBytesMax = 8192;
 
-/** A byte of a hostile message takes this many when it is decoded: two can become an object. */
+/** The most memory that one byte of a hostile message takes after decoding, bytes: two bytes can
+ * become an object. */
 const decodedFactor = 50;
 
-/** Decoded, a request up to this length takes about as much as its call is counted with, bytes. */
+/** A request up to this length needs no estimate of its decoded size, bytes. The fixed cost of its
+ * call covers about that much. */
 const plainBytesMax = 128;
 
-/** The window of a client that has logged in, bytes. Each of its calls can make us keep that much.
- * A method with its own limit for messages has one call for a whole connection. */
+/** The HTTP/2 flow-control window of each stream of a client that has logged in, bytes. Each call
+ * can make the server buffer that much. A method with its own limit for messages (Batch) gets more,
+ * because it has one call for a whole connection. */
 const windowBytes = { usual: 256 * 1024, ownLimit: 2 * 1024 * 1024 };
 
-/** What a reader works with. */
+/** The stream, the call and the limits that a `MessageReader` works with. */
 export interface MessageReaderDeps {
   readonly stream: Http2Stream;
   readonly account: Account;
   readonly method: Method;
   readonly call: Call<never>;
   readonly receiver: MessageReceiver<never>;
-  /** Largest message, bytes. */
+  /** The largest message that the client may send, bytes. */
   readonly bytesMax: number;
   /** Decompresses gzip; null when the result is larger than allowed or the input is malformed. */
   readonly gunzip: (bytes: Uint8Array, bytesMax: number) => Uint8Array | null;
 }
 
-/** What the next message waits for. `wantsTurn` lasts until `#deliver` has asked the pacer, which
- * may give the turn at once, which must not happen within a delivery. */
+/** What the next message of a call waits for. A turn is the call's place in the queue of an
+ * overloaded server (`Account.pace`). `wantsTurn` lasts until the end of `#deliver`: the queue may
+ * grant the turn at once, which must not happen in the middle of a delivery. */
 type State = 'ready' | 'awaitsLogin' | 'awaitsMemory' | 'wantsTurn' | 'awaitsTurn';
 
-/** Reads the messages of one call. */
+/** Reads the request messages of one gRPC call. */
 export class MessageReader {
   readonly #deps: MessageReaderDeps;
   /** The received bytes that are not processed yet. */
   #parts: Uint8Array[] = [];
   #length = 0;
   #state: State = 'ready';
-  /** The pacer has given this call a turn, which its next message uses. */
+  /** True if the call has waited in the server's queue (`Account.pace`), so that its next message
+   * may be decoded now. */
   #hasTurn = false;
-  /** Ends the last wait for memory. */
+  /** Cancels the last wait for memory; null: there was no wait. */
   #stopWaiting: (() => void) | null = null;
-  /** The last bytes have arrived, and the receiver does not know it yet. */
+  /** True if the client has ended its stream, and the receiver has not been told yet. */
   #isComplete = false;
-  /** The receiver wants no messages now. The stream is paused only when bytes pile up. */
+  /** True while the receiver wants no messages. The HTTP/2 stream itself is paused only when bytes
+   * pile up. */
   #isPaused = false;
   #isStreamPaused = false;
   #isDelivering = false;
   #hasLogin = false;
-  /** The receiver has got a message. */
+  /** True once the receiver has got a message. */
   #hasDelivered = false;
-  /** The memory of the large message that was admitted, and of all else. */
+  /** `#admitted` reserves the memory of the large message that is being read. `#kept` reserves that
+   * of all other buffered and decoded bytes. */
   readonly #admitted: Reservation;
   readonly #kept: Reservation;
-  /** The estimated memory of the last message, if that came without a login or is the only one. */
+  /** The estimated memory of the last decoded message, bytes. It is counted only if the sender has
+   * no login, or the message is the only request of its call. */
   #decodedBytes = 0;
 
   constructor(deps: MessageReaderDeps) {
@@ -78,7 +88,7 @@ export class MessageReader {
     this.#kept = new Reservation(deps.account, 'kept');
   }
 
-  /** See `Call.isReceiving`. */
+  /** True if a part of a message has arrived, and has not been delivered yet. */
   get isReceiving(): boolean {
     return this.#length > 0;
   }
@@ -89,7 +99,8 @@ export class MessageReader {
     this.#length += bytes.length;
     if (this.#admitted.bytes > 0) this.#deps.account.progress(bytes.length);
     this.#deliver();
-    // A small part that stays must not keep all that the socket has read with it.
+    // A small chunk that stays buffered is copied. As a view, it would keep the socket's whole read
+    // buffer in memory, uncounted.
     const last = this.#parts.at(-1);
     if (last === undefined || last.length >= copiedBytesMax) return;
     if (last.buffer.byteLength - last.length <= partCost) return;
@@ -106,14 +117,16 @@ export class MessageReader {
     this.#deliver();
   }
 
-  /** Call it before `close` if the method may still work on a request.
-   * @param callBytes what else the method may keep */
+  /** Keeps counting the memory of a cancelled request for a while. Call this before `close` if the
+   * handler may still work on the request.
+   * @param callBytes the memory that the handler may keep besides the request */
   abandon(callBytes: number): void {
     const [transit, kept] = this.#hasDelivered ? [this.#admitted.bytes, this.#kept.bytes] : [0, 0];
     this.#deps.account.reserveAbandoned({ transit, kept: kept + callBytes });
   }
 
-  /** Counts the request as kept from now on, so that it takes no room from its own reply. */
+  /** Moves the request's memory from the pool `transit` to the pool `kept`, so that the request
+   * takes no room from its own reply. */
   keepRequest(): void {
     const bytes = this.#admitted.bytes;
     this.#admitted.resize(0);
@@ -121,10 +134,11 @@ export class MessageReader {
     this.#decodedBytes += bytes;
   }
 
-  /** Frees its memory. The call needs its requests no more. */
+  /** Frees the reader's memory, when the call needs its requests no more. */
   close(): void {
     this.#stopWaiting?.();
-    // What still arrives is dropped.
+    // The stream is resumed, so that the client is not blocked. The bytes that still arrive are
+    // dropped.
     if (this.#isStreamPaused) this.#deps.stream.setPaused(false);
     this.#parts = [];
     this.#length = 0;
@@ -137,7 +151,7 @@ export class MessageReader {
   }
 
   #deliver(): void {
-    // A receiver may pause and resume while it handles a message.
+    // A receiver may pause and resume while it handles a message, which calls this method again.
     if (this.#isDelivering) return;
     const { account, call, receiver } = this.#deps;
     this.#isDelivering = true;
@@ -174,7 +188,9 @@ export class MessageReader {
     stream.widen(method.requestBytesMax ? windowBytes.ownLimit : windowBytes.usual);
   }
 
-  /** Stops a client whose bytes would only pile up, and counts them. */
+  /** Pauses the HTTP/2 stream if its bytes would only pile up, and counts the buffered bytes in the
+   * connection's account.
+   * @throws GrpcFailure if there is no memory for them */
   #applyBackpressure(): void {
     const waiting = Math.max(0, this.#length - this.#admitted.bytes);
     const isPaused = !this.#mayRead && !this.#isComplete && waiting > smallMessageBytes;
@@ -184,7 +200,8 @@ export class MessageReader {
     if (!this.#kept.resize(bytes)) throw new GrpcFailure(noMemory);
   }
 
-  /** Passes the next message on. @returns false: it has to wait */
+  /** Decodes the next message, and passes it to the receiver.
+   * @returns false: the message is incomplete, or has to wait */
   #readMessage(): boolean {
     const { account, method, bytesMax, gunzip } = this.#deps;
     const first = this.#parts[0] as Uint8Array;
@@ -203,13 +220,16 @@ export class MessageReader {
     if ((needed > smallMessageBytes && !this.#admit(needed)) || !isWhole) return false;
     if ('handle' in method) {
       if (this.#length > end) throw failure(statusCode.internal, 'a call with several requests');
-      // Decoded, it would take far more memory while its client delays the end.
+      // The only request is decoded when the stream has ended. A client that delays the end would
+      // otherwise hold the decoded form, which takes far more memory.
       if (!this.#isComplete) return false;
     }
-    // A client that does not read its replies gets no more of them.
+    // While a client leaves its replies unread, its requests wait. Otherwise the replies would fill
+    // the memory.
     if (this.#admitted.bytes === 0 && !account.hasRoom(0)) return this.#waitForRoom(0);
-    // A message is decoded and served in turn with those of all other calls. Only a small message
-    // with priority and a login need not wait: a few hundred packed bytes can take 30 ms.
+    // A message is decoded and served in turn with the messages of all other calls. Only a small
+    // message with priority and a login skips that queue: a few hundred compressed bytes can take
+    // 30 ms.
     const hasPriority = method.hasPriority && needed <= smallMessageBytes && this.#hasLogin;
     if (!hasPriority && !this.#takeTurn()) return false;
     const all = this.#joined();
@@ -228,7 +248,8 @@ export class MessageReader {
       this.#decodedBytes = bytes.length * decodedFactor;
       this.#applyBackpressure();
     }
-    // The only request of a call stays in memory until it is answered. A stream pauses itself.
+    // The only request of a call stays counted until it is answered. The handler of a stream limits
+    // its memory itself, by pausing.
     this.#admitted.resize('handle' in method ? Math.min(bytes.length, this.#admitted.bytes) : 0);
     let value: never;
     try {
@@ -241,7 +262,8 @@ export class MessageReader {
       );
     }
     if ('handle' in method && bytes.length > plainBytesMax) {
-      // With its full estimate, the largest transaction would never fit into a small budget.
+      // The estimate is capped. Otherwise the largest transaction would never fit into a small
+      // budget.
       const estimate = Math.min(decodedBytes(value), commandBytesMax) - smallMessageBytes;
       this.#decodedBytes = Math.max(this.#decodedBytes, estimate);
       this.#applyBackpressure();
@@ -250,7 +272,8 @@ export class MessageReader {
     receiver.message(value, bytes.length);
   }
 
-  /** Reserves the memory of a large message. @returns false: it has to wait */
+  /** Checks the sender's login, and reserves the memory of a large message.
+   * @returns false: the message has to wait */
   #admit(bytes: number): boolean {
     const { account, method, call, receiver } = this.#deps;
     if (this.#admitted.bytes >= bytes) return true;
@@ -267,7 +290,8 @@ export class MessageReader {
     return this.#admitted.resize(bytes);
   }
 
-  /** @returns false: the message has to wait */
+  /** Uses the call's turn in the server's queue, or asks for a turn.
+   * @returns false: the message has to wait */
   #takeTurn(): boolean {
     const hasTurn = this.#hasTurn;
     this.#hasTurn = false;
@@ -310,7 +334,8 @@ function badlyCompressed(): GrpcFailure {
   return failure(statusCode.resourceExhausted, message);
 }
 
-/** What the last four bytes of gzip announce (RFC 1952). No more than that is unpacked. */
+/** The uncompressed length that the last four bytes of gzip data announce (RFC 1952). A large
+ * message is decompressed only up to this length. */
 function uncompressedLength(bytes: Uint8Array, end: number): number {
   return new DataView(bytes.buffer, bytes.byteOffset).getUint32(end - 4, true);
 }

@@ -11,41 +11,49 @@ import type { Account } from '../admission/client-memory.js';
 
 export type { ClientPath };
 
-/** A call as its method sees it. `R` is the type of its response messages. */
+/** A gRPC call as the handler of its method sees it. `R` is the type of its response messages. */
 export interface Call<R> {
   readonly client: ClientPath;
-  /** The value of its header `token` or `authorization`. */
+  /** The value of the call's header `token` or `authorization`. */
   readonly token: string | undefined;
-  /** The call has a status, or the client has cancelled it. */
+  /** True once the call has ended with a status, or the client has cancelled it. */
   readonly isClosed: boolean;
-  /** Bytes of messages that wait for the client. */
+  /** The bytes of responses that wait for the client to read them. */
   readonly queuedBytes: number;
-  /** Bytes of all its messages so far, in both directions. @default they are not counted */
+  /** The bytes of all messages of the call so far, in both directions.
+   * @default they are not counted */
   readonly movedBytes?: number;
-  /** The bytes among them that its client has sent. @default they are not counted */
+  /** The bytes that the client has sent in this call. @default they are not counted */
   readonly receivedBytes?: number;
-  /** The memory of its connection. @default it has no connection */
+  /** The account that counts the memory of the call's connection.
+   * @default the call has no connection */
   readonly account?: Account | undefined;
-  /** Whether the memory for clients is used up. If so, `onDrained` tells when that has ended. */
+  /** Whether the handler should send nothing now, because the memory for clients is used up. If so,
+   * the callback of `onDrained` is called when there is memory again. */
   mustWait?(): boolean;
-  /** It has changed something, so its method must not be called again. See `UnaryMethod`. */
+  /** Marks that the call has changed something, so that its handler is not called again when there
+   * is no memory for the reply. See `UnaryMethod`. */
   wrote?(): void;
-  /** A part of a message has arrived, and the rest has not. */
+  /** True while a part of a request message has arrived, and the rest has not. */
   readonly isReceiving?: boolean;
   /** Calls `then` whenever messages that had to wait have been sent. */
   onDrained(then: () => void): void;
-  /** Calls `then` if a call with one request ends early: by the client, or by its time limit. */
+  /** Calls `then` if a call with one request ends early, because the client cancels it or its time
+   * limit expires. */
   onCancelled(then: () => void): void;
-  /** Sends a message. It must not change afterwards, and may be sent to other calls too. */
+  /** Sends a response message. The object must not change afterwards, and may be sent to other
+   * calls too. */
   send(message: Writable<R>): void;
   /** Ends the call with success. */
   end(): void;
   /** While a call is paused, it receives no messages, and its client must slow down. */
   setPaused(isPaused: boolean): void;
-  /** Begins a large reply without its list. Then call `sendPart` for each part, and `end`.
-   * @param partsBytes the length of all parts */
+  /** Begins a reply whose long list of items is sent in parts. `message` has all other fields. Then
+   * call `sendPart` for each part, and `end`.
+   * @param partsBytes the total length of all parts */
   beginReply(message: Writable<R>, partsBytes: number): void;
-  /** Sends an encoded message that has only a part of that list. Protocol Buffers join them. */
+  /** Sends a part of the reply that `beginReply` has begun: an encoded message with only some items
+   * of the list. Protocol Buffers merges concatenated messages. */
   sendPart(part: Uint8Array): void;
   /** Sends the only message, and ends the call. */
   reply(message: Writable<R>): void;
@@ -54,48 +62,56 @@ export interface Call<R> {
 }
 
 /** Whether a call should send nothing more until `onDrained`.
- * @param bytesMax how much may wait for its client */
+ * @param bytesMax how many bytes may wait for the client to read them */
 export function isFull(call: Pick<Call<never>, 'queuedBytes' | 'mustWait'>, bytesMax: number) {
   return call.queuedBytes >= bytesMax || call.mustWait?.() === true;
 }
 
-/** For a read that may wait: tells whether its call still wants the answer. */
+/** Returns a function that tells whether a call is still open. A read that has to wait uses it to
+ * skip work for a client that has left. */
 export function whileOpen(call: Pick<Call<never>, 'isClosed'>): () => boolean {
   return () => !call.isClosed;
 }
 
-/** The error for what can neither wait nor be held. */
+/** The error for a request that is rejected because its client has used up its share of the
+ * memory. */
 export const noMemory: GrpcError = {
   code: statusCode.resourceExhausted,
   message: 'too many requests or responses of this client are waiting: await some of them first',
 };
 
-/** The same for the reply to a write. The status of `noMemory` means that nothing was done. */
+/** The error for a write whose reply was dropped for lack of memory. `noMemory` would be wrong
+ * here, because its status means that nothing was done. */
 export const replyDropped: GrpcError = {
   code: statusCode.deadlineExceeded,
   message: `the request may be applied, but its response was dropped; ${noMemory.message}`,
 };
 
-/** A method with one request. `handle` may throw GrpcFailure. If there is no memory for its reply
- * and it has not written, the reply is dropped, and `handle` is called again when there is. */
+/** A gRPC method with one request. `handle` may throw GrpcFailure. If there is no memory for the
+ * reply and the call has not written, the reply is dropped, and `handle` is called again when
+ * memory is free. */
 export interface UnaryMethod {
   readonly request: MessageType;
   readonly response: MessageType;
-  /** It answers with many messages, by `call.send`. @default it answers with `call.reply` */
+  /** True if the method answers with a stream of messages, by `call.send`.
+   * @default it answers once, by `call.reply` */
   readonly sendsMany?: true;
-  /** Answers now or later. */
+  /** Serves the request, and answers now or later through `call`. */
   readonly handle: (request: never, call: Call<never>) => void;
 }
 
 /** Receives the messages of a client. `message` may throw GrpcFailure. */
 export interface MessageReceiver<T> {
-  /** Its `Principal`, if the login is in a message. Pause the call while that is checked. */
+  /** The client's `Principal`, if the login comes in a message instead of a header. Pause the call
+   * while such a login is checked. */
   readonly principal?: object;
-  /** @param bytes the length of the message, which any view in `value` keeps in memory */
+  /** Receives the next request.
+   * @param bytes the length of the encoded message, all of which any view in `value` keeps in
+   *   memory */
   message(value: T, bytes?: number): void;
-  /** The client sends no more messages. */
+  /** Called when the client has ended its stream of requests. */
   ended(): void;
-  /** The call has ended early. Nothing can be sent any more. */
+  /** Called when the call has ended early. Nothing can be sent any more. */
   cancelled(): void;
 }
 
@@ -106,14 +122,15 @@ export interface StreamMethod {
   readonly open: (call: Call<never>) => MessageReceiver<never>;
 }
 
-/** What shows the login of a call. */
+/** The parts of a call that show who has made it: the connection and the token. */
 export type Sender = Pick<Call<never>, 'client' | 'token'>;
 
 /** Tells whether the sender of a call has logged in, or needs no login. */
 export interface LoginCheck {
-  /** As far as this server knows now. */
+  /** Whether the login is valid, as far as this server knows now. */
   isValid(sender: Sender, receiver?: MessageReceiver<never>): boolean;
-  /** By the newest state of the cluster. @param answer gets null if it is valid */
+  /** Checks the login after catching up with the cluster.
+   * @param answer gets null if the login is valid */
   check(
     sender: Sender,
     receiver: MessageReceiver<never> | undefined,
@@ -121,24 +138,27 @@ export interface LoginCheck {
   ): void;
 }
 
-/** Checks the login before a large message. A method without a check gets only small ones. */
+/** Checks the sender's login before a large message is read. A method without a login check accepts
+ * only small messages. */
 export function checkLogin({ login }: Method, ...args: Parameters<LoginCheck['check']>): void {
   const message = 'this method takes only small messages';
   if (login === undefined) args[2]({ code: statusCode.resourceExhausted, message });
   else login.check(...args);
 }
 
-/** A method of a service. */
+/** A method of a gRPC service: its handler, its message types and its options. */
 export type Method = (UnaryMethod | StreamMethod) & {
-  /** @default its calls are not counted */
+  /** Counts the method's calls for the metrics. @default they are not counted */
   readonly meter?: RequestMeter;
   /** The error for a request that cannot be decoded. @default INTERNAL, as in gRPC's libraries */
   readonly malformed?: ((reason: string) => GrpcError) | undefined;
-  /** @default no sender counts as logged in */
+  /** Checks whether a sender has logged in, and so may send large messages.
+   * @default no sender counts as logged in */
   readonly login?: LoginCheck;
-  /** Its small messages do not wait in the queue of an overloaded server. @default they do */
+  /** True if the method's small messages skip the queue of an overloaded server.
+   * @default they wait */
   readonly hasPriority?: boolean;
-  /** Largest request, bytes. @default that of all methods */
+  /** The largest request message, bytes. @default the server's limit for all methods */
   readonly requestBytesMax?: number;
 };
 
@@ -150,7 +170,7 @@ export function isStream(method: Method): boolean {
 /** The methods of a service by their names. */
 export type Service = Readonly<Record<string, Method>>;
 
-/** The generated description of a method. */
+/** The description of a method that ts-proto generates from a `.proto` file. */
 export interface MethodDefinition {
   readonly name: string;
   readonly requestType: MessageType;
@@ -159,7 +179,7 @@ export interface MethodDefinition {
   readonly responseStream: boolean;
 }
 
-/** The generated description of a service. */
+/** The description of a service that ts-proto generates from a `.proto` file. */
 export interface ServiceDefinition {
   readonly fullName: string;
   readonly methods: Readonly<Record<string, MethodDefinition>>;

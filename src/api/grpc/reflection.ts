@@ -15,7 +15,8 @@ import type { Writable } from '../../proto/protobuf.js';
 import type { Call, MessageReceiver, Service } from './methods.js';
 
 /** Both versions of the reflection service, by their full names.
- * @param names those of the services to describe. Their files import no others. */
+ * @param names the full names of the services to describe. Their `.proto` files must import no
+ *   other files */
 export function reflectionServices(names: readonly string[]): Readonly<Record<string, Service>> {
   const open = (call: Call<ReflectionResponse>): MessageReceiver<ReflectionRequest> => ({
     message: (request) => call.send({ original_request: request, ...answer(names, request) }),

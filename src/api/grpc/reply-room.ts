@@ -1,18 +1,19 @@
 /**
  * Decides when a call may produce its replies, by gRPC or as JSON. Source: docs/adr/0030.
  *
- * The size of a reply is known only when it is there, and thousands of reads may be under way by
- * then (CVE-2019-9517). So a reply without room is dropped, and its read is repeated when there is
- * room for that size.
+ * The size of a reply is known only when it has been built, and thousands of reads may be under way
+ * by then (CVE-2019-9517). So a reply for which there is no memory is dropped, and its read is
+ * repeated when that much memory is free.
  */
 
 import { catchFailure, type GrpcError } from '../../proto/grpc/grpc-status.js';
 import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
 import { replyDropped } from './methods.js';
 
-/** The room for the replies of one call. */
+/** Finds memory for the replies of one call, in the account of its connection. */
 export class ReplyRoom {
-  /** Serves the request again; null: that is not possible. It may throw GrpcFailure. */
+  /** Runs the call's handler again, and may throw GrpcFailure. Null: the call cannot be repeated,
+   * such as after a write. */
   repeat: (() => void) | null = null;
   readonly #account: Account;
   readonly #fail: (error: GrpcError) => void;
@@ -25,7 +26,8 @@ export class ReplyRoom {
     this.#reserved = new Reservation(account, 'transit');
   }
 
-  /** See `Call.mustWait`. */
+  /** Whether the call should send nothing now, because the memory for clients is used up. If so,
+   * `drained` is called when there is memory again. */
   mustWait(drained: () => void): boolean {
     if (this.#account.hasRoom()) return false;
     this.#stopWaiting ??= this.#account.wait(undefined, () => {
@@ -35,10 +37,12 @@ export class ReplyRoom {
     return true;
   }
 
-  /** Whether the only reply may be sent now. If not, the call is repeated later, or has failed. */
+  /** Whether the call's only reply, of `bytes`, may be sent now. If not, the call is repeated
+   * later, or has been failed. */
   admits(bytes: number): boolean {
     const account = this.#account;
-    // Small replies, such as those of writes, are limited by the number of calls.
+    // Small replies, such as those of writes, are always sent. The limit on open calls bounds their
+    // memory.
     const isCovered = bytes <= this.#reserved.bytes + smallMessageBytes;
     this.close();
     if (isCovered || account.hasRoom(bytes)) return true;
@@ -49,7 +53,8 @@ export class ReplyRoom {
     return false;
   }
 
-  /** Holds memory until the reply is there, as soon as there is room. */
+  /** Reserves `bytes` as soon as there is room, and then calls `reserved`. The memory is held until
+   * `admits` or `close`. */
   reserve(bytes: number, reserved: () => void): void {
     const hold = (): void => {
       this.#stopWaiting = null;
@@ -60,14 +65,14 @@ export class ReplyRoom {
     else this.#stopWaiting = this.#account.wait(bytes, hold);
   }
 
-  /** Ends its wait, and frees its memory. */
+  /** Cancels any wait for memory, and frees the reserved memory. */
   close(): void {
     this.#stopWaiting?.();
     this.#stopWaiting = null;
     this.#reserved.resize(0);
   }
 
-  /** Serves the request again. */
+  /** Runs the call's handler again, and fails the call if the handler throws GrpcFailure. */
   retry(): void {
     catchFailure(() => this.repeat?.(), this.#fail);
   }

@@ -14,7 +14,7 @@ import { frameHeaderBytes, headersType, prefaceBytes } from './held-handshake.js
 /** nghttp2 rejects a longer frame, bytes: the default of SETTINGS_MAX_FRAME_SIZE. */
 const payloadBytesMax = 16_384;
 
-/** Flags of HEADERS that put bytes before the fields. */
+/** The flags of a HEADERS frame that put extra bytes before its header fields (RFC 9113, 6.2). */
 const paddedFlag = 0x08;
 const priorityFlag = 0x20;
 const priorityBytes = 5;
@@ -22,17 +22,19 @@ const priorityBytes = 5;
 /** The index of `:authority` in HPACK's static table. */
 const authorityIndex = 1;
 
-/** The bit before the length of a string that marks it as Huffman-coded. */
+/** The bit before the length of an HPACK string that marks the string as Huffman-coded. */
 const huffmanFlag = 0x80;
 
-/** How many of HPACK's Huffman codes have 0, 1, 2, … bits. The code is canonical, so this tells
- * where each symbol ends. No character of a URL has more bits. */
+/** How many of HPACK's Huffman codes have 0, 1, 2, … bits. The code is canonical, so these counts
+ * tell where each symbol ends. No character of a URL has a longer code than the table covers. */
 const codesByLength = [0, 0, 0, 0, 0, 10, 26, 32, 6, 0, 5, 3, 2, 6];
 
-/** The Huffman codes of `/` and `#`. Codes of different lengths never have the same number. */
+/** HPACK's Huffman codes of `/` and `#`. Codes of different lengths never have the same value, so
+ * the value alone identifies a code. */
 const invalidCodes = [0x18, 0xffa];
 
-/** The stream that `node:http2` must use instead of the socket. It ends with the socket.
+/** Wraps a socket in a stream that overwrites invalid values of `:authority`. `node:http2` must use
+ * this stream instead of the socket. The stream ends with the socket.
  * @param socket paused, with its first bytes unread */
 export function withRepairedAuthority(socket: Socket): Duplex {
   const repair = new AuthorityRepair();
@@ -47,21 +49,24 @@ export function withRepairedAuthority(socket: Socket): Duplex {
   return stream;
 }
 
-/** Repairs the bytes that the client of one connection sends. */
+/** Overwrites invalid values of `:authority` in the HTTP/2 bytes that one client sends. */
 export class AuthorityRepair {
-  /** The start of a frame that cannot be passed on yet. */
+  /** The start of an incomplete frame, which is held back until the rest arrives. */
   #held: Buffer = Buffer.alloc(0);
-  /** How many of the next bytes come before the next frame. */
+  /** How many of the next received bytes pass unchanged before the next frame header begins. */
   #skippedBytes = prefaceBytes;
 
-  /** @param next the next bytes, which may be changed. @returns the bytes to pass on now */
+  /** Processes the next bytes from the client.
+   * @param next may be changed in place
+   * @returns the bytes to pass on to nghttp2 now */
   take(next: Buffer): Buffer {
     const bytes = this.#held.length === 0 ? next : Buffer.concat([this.#held, next]);
     let at = this.#skippedBytes;
     while (at + frameHeaderBytes <= bytes.length) {
       const length = bytes.readUIntBE(at, 3);
       const end = at + frameHeaderBytes + length;
-      // Pseudo-headers come first, so CONTINUATION does not have them in practice.
+      // CONTINUATION frames are not searched: pseudo-headers come first, so in practice
+      // `:authority` is in the HEADERS frame.
       if (bytes[at + 3] === headersType && length <= payloadBytesMax) {
         if (end > bytes.length) break;
         repairFields(bytes.subarray(at + frameHeaderBytes, end), bytes[at + 4] as number);
@@ -69,7 +74,8 @@ export class AuthorityRepair {
       at = end;
     }
     this.#skippedBytes = Math.max(0, at - bytes.length);
-    // A copy, so that an idle connection does not keep its whole last read.
+    // The rest is copied. As a view, it would keep the whole last read of an idle connection in
+    // memory.
     this.#held = Buffer.from(bytes.subarray(at));
     return bytes.subarray(0, at);
   }
@@ -79,7 +85,8 @@ export class AuthorityRepair {
 function repairFields(payload: Buffer, flags: number): void {
   let at = (flags & paddedFlag ? 1 : 0) + (flags & priorityFlag ? priorityBytes : 0);
   const end = payload.length - (flags & paddedFlag ? (payload[0] ?? 0) : 0);
-  /** Reads an integer. A huge one may give NaN, which ends the loop below like any bad length. */
+  /** Reads an HPACK integer (RFC 7541, 5.1). A huge integer may give NaN, which ends the loop below
+   * like any bad length. */
   const integer = (prefixBits: number): number => {
     const prefixMax = 2 ** prefixBits - 1;
     let value = (payload[at++] ?? 0) & prefixMax;
@@ -94,7 +101,7 @@ function repairFields(payload: Buffer, flags: number): void {
     const first = payload[at] as number;
     const isIndexed = first >= 0x80;
     if (isIndexed || first >> 5 === 1) {
-      // A field from a table, or a new size of the table: neither has a string.
+      // An indexed field and a dynamic table size update are only an integer, without a string.
       integer(isIndexed ? 7 : 5);
       continue;
     }
@@ -112,8 +119,8 @@ function repairFields(payload: Buffer, flags: number): void {
     const isInvalid =
       lengthByte & huffmanFlag ? hasInvalidCode(value) : value.includes('/') || value.includes('#');
     if (!isInvalid) return;
-    // Without Huffman's code the value is shorter. So our table of HPACK drops its entries no
-    // sooner than the client's, and all indexes stay valid.
+    // The value is overwritten as plain text, which decodes to fewer bytes than Huffman code. So
+    // our HPACK table evicts its entries no sooner than the client's, and all indexes stay valid.
     payload[lengthAt] = lengthByte & ~huffmanFlag;
     value.fill('x');
     return;

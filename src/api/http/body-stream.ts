@@ -1,8 +1,9 @@
 /**
- * The bodies of a call on a stream of Node.js: one of HTTP/2, or a TLS socket.
+ * The request and response bodies of a call on a Node.js stream, which is an HTTP/2 stream or a TLS
+ * socket.
  *
  * Invariant: Node buffers at most one piece of a response, and nothing of a request. So the memory
- * for clients counts all the rest.
+ * budget for clients counts all the rest.
  */
 
 import { type Duplex, Readable } from 'node:stream';
@@ -10,15 +11,16 @@ import { Queue } from '../../base/collections/queue.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
 import { clientWriteBytesMax } from '../../base/limits.js';
 
-/** How long a client may take to read its last messages, milliseconds. */
+/** How long a client may take to read its last messages before the server closes the connection,
+ * milliseconds. */
 export const lingerMillis = 1000;
 
-/** Writes a response piece by piece, and pauses a request. */
+/** Writes the body of a response piece by piece, and can pause the body of the request. */
 export abstract class BodyStream<Stream extends Duplex> {
   protected readonly stream: Stream;
   readonly #unsent = new Queue<Uint8Array>();
   #isWriting = false;
-  /** Ends the response; null: more of it may come. */
+  /** The callback that ends the response after its last piece; null: more of the body may come. */
   #finish: (() => void) | null = null;
 
   constructor(stream: Stream) {
@@ -30,10 +32,10 @@ export abstract class BodyStream<Stream extends Duplex> {
   /** Whether the client may still send. */
   protected abstract get isReadable(): boolean;
 
-  /** A piece of this many bytes has left. */
+  /** Called when Node has written a piece of the response with this many bytes. */
   protected abstract sent(bytes: number): void;
 
-  /** A piece of this many bytes is about to leave. */
+  /** Called before a piece of the response with this many bytes is written. */
   protected sending(_bytes: number): void {}
 
   send(bytes: Uint8Array): void {
@@ -44,8 +46,9 @@ export abstract class BodyStream<Stream extends Duplex> {
     if (!this.#isWriting) this.#write();
   }
 
-  /** With `pause`, Node would buffer what still arrives where no budget sees it. So that is passed
-   * on, and Node is only told that the stream is full. */
+  /** Pauses or resumes the request. With Node's own `pause`, Node would buffer the bytes that still
+   * arrive, where no budget counts them. So these bytes are still emitted as `data`, and Node is
+   * only told that the stream is full. */
   setPaused(isPaused: boolean): void {
     const { stream } = this;
     const { push } = Readable.prototype;
@@ -58,11 +61,12 @@ export abstract class BodyStream<Stream extends Duplex> {
       return;
     }
     stream.push = push;
-    // Completes the read in progress, so that the stream begins the next one.
+    // An empty push completes Node's read in progress. Without it, the stream would not read again.
     if (this.isReadable) stream.push(Buffer.alloc(0));
   }
 
-  /** Calls `finish` when Node has the last piece, unless the stream closes before. */
+  /** Calls `finish` when the last piece of the response has been handed to Node, unless the stream
+   * closes first. */
   protected afterBody(finish: () => void): void {
     this.#finish = finish;
     if (this.#unsent.length === 0 && !this.isClosed) finish();

@@ -1,6 +1,7 @@
 /**
  * Serves APIs by gRPC over HTTP/2, and as JSON over both versions of HTTP. The first bytes of a
- * connection show which of them it speaks. Our library names its own protocol in TLS's handshake.
+ * connection show which version the client speaks. Our library selects its own protocol by ALPN in
+ * the TLS handshake.
  *
  * Invariant: after `leave` no request reaches the replica any more. Clients are asked to leave
  * first, and resume their watches elsewhere.
@@ -35,27 +36,31 @@ import { Http2Session } from './http2-session.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
 import { SocketCall } from './socket-call.js';
 
-/** After this silence, TCP finds out whether the client is still there, milliseconds. */
+/** After this time without data, TCP keepalive probes whether the client is still there,
+ * milliseconds. */
 const keepAliveMillis = 60_000;
 
-/** A new or JSON connection is closed after this time without data, milliseconds. */
+/** A connection that has sent nothing yet, or that speaks HTTP/1.1, is closed after this time
+ * without data, milliseconds. */
 const silentMillisMax = 30_000;
 
-/** A client that is not served has this long to ask and to read why, milliseconds. */
+/** A rejected client has this long to send a request and to read the reason, milliseconds. Then its
+ * connection is closed. */
 const rejectedMillisMax = 2000;
 
-/** A server that must catch up but finds no leader in this time takes calls, so that their errors
- * can say what it waits for. Milliseconds. */
+/** A server that is catching up holds back HTTP/2 handshakes. After this time without a leader,
+ * milliseconds, it accepts calls anyway, so that their errors can say what it waits for. */
 const searchMillisMax = 10_000;
 
-/** The most that Node reads from a socket at once, bytes. */
+/** The most bytes that Node reads from a socket at once. */
 const socketReadBytes = 64 * 1024;
 
-/** Largest message, bytes: etcd's limit of 1.5 MiB, and the 512 KiB that it allows in addition. */
+/** The default for the largest gRPC message, bytes: etcd's request limit of 1.5 MiB, plus the
+ * 512 KiB that etcd allows in addition. */
 const messageBytesDefault = 2 * 1024 * 1024;
 const additionalBytes = 512 * 1024;
 
-/** What the front works with. */
+/** The dependencies and settings of the front end for gRPC and JSON. */
 export interface GrpcFrontDeps extends HostRules {
   readonly clock: Clock;
   readonly log: Log;
@@ -63,13 +68,15 @@ export interface GrpcFrontDeps extends HostRules {
   readonly apis: (backend: Backend) => readonly Api[];
   readonly logins: LoginOptions;
   readonly memory: ClientMemory;
-  /** @default there is no audit log */
+  /** The audit log, for changes and rejected requests. @default there is no audit log */
   readonly audit?: Audit | undefined;
-  /** @default calls are not counted */
+  /** Counts calls and connections for the metrics. @default nothing is counted */
   readonly meters?: Meters;
-  /** Answers requests for pages that belong to no API. @returns false: it is none of them */
+  /** Answers HTTP requests for pages that belong to no API, such as the metrics.
+   * @returns false: the request is for no such page */
   readonly pages?: (exchange: Exchange, gateway: JsonGatewayDeps) => boolean;
-  /** etcd's limit for requests, if it raises that for messages. @default etcd's */
+  /** The configured limit for etcd requests, bytes. It can only raise the limit for gRPC messages.
+   * @default etcd's default */
   readonly requestBytesMax?: number;
   /** Whether to accept the invalid `:authority` of old etcd clients. @default false */
   readonly repairsAuthority?: boolean;
@@ -78,22 +85,22 @@ export interface GrpcFrontDeps extends HostRules {
 /** The replica in use, and the APIs that use it. */
 interface Served extends Backend {
   readonly apis: readonly Api[];
-  /** By path, such as `/etcdserverpb.KV/Range`. */
+  /** The methods of all APIs by their gRPC path, such as `/etcdserverpb.KV/Range`. */
   readonly methods: ReadonlyMap<string, Method>;
 }
 
-/** A connection of HTTP/2, as the front sees it. */
+/** What the front end needs in order to close a connection that carries gRPC calls. */
 export interface Http2Connection {
-  /** Sends GOAWAY, and closes it after what is queued. */
+  /** Sends GOAWAY, and closes the connection after the queued responses. */
   leave(): void;
   destroy(): void;
 }
 
-/** Serves the calls of such a connection. */
+/** Serves the gRPC calls of one connection. */
 export interface CallServer {
   readonly account: Account;
   open(stream: Http2Stream): StreamListener;
-  /** Call it when the connection has closed. */
+  /** Ends the calls and frees their memory. Call this when the connection has closed. */
   closed(): void;
 }
 
@@ -105,7 +112,8 @@ export class GrpcFront implements Front {
   readonly #http: Server;
   /** The HTTP/1.1 connections. */
   readonly #sockets = new Map<Socket, Pick<Exchange, 'client' | 'account'>>();
-  /** Those that came during a drain. Their clients may know no other server, so they stay. */
+  /** The HTTP/1.1 connections that were opened while this server was drained. Their clients may
+   * know no other server, so these connections are not closed after a response. */
   readonly #cameDrained = new WeakSet<Socket>();
   #served: Served | null = null;
 
@@ -136,7 +144,7 @@ export class GrpcFront implements Front {
     return this.#connections.size + this.#sockets.size;
   }
 
-  /** Decides what the clients of this port may do; null: none is served now. */
+  /** Decides what the clients of this port may do; null: no replica is served now. */
   get authorizer(): Authorizer | null {
     return this.#served?.authorizer ?? null;
   }
@@ -152,7 +160,7 @@ export class GrpcFront implements Front {
     const local = new LocalState(replica, session, clock);
     const parts = { replica, clock, session, local };
     const backend = { ...parts, authorizer: new Authorizer({ ...parts, log, audit }, logins) };
-    // Scripts that start etcd wait for these words.
+    // Scripts that start etcd wait for exactly this log message.
     local.start(() => log.info({}, 'ready to serve client requests'));
     const apis = this.#deps.apis(backend);
     const methods = new Map<string, Method>();
@@ -166,7 +174,8 @@ export class GrpcFront implements Front {
     this.#served = { ...backend, apis, methods };
   }
 
-  /** Clients resume their watches at another server. */
+  /** Stops serving the replica, and asks all clients to leave. They resume their watches at another
+   * server. */
   leave(): void {
     for (const api of this.apis) api.leave?.();
     this.#served?.session.stop();
@@ -189,13 +198,14 @@ export class GrpcFront implements Front {
   accept(socket: Socket, path: ClientPath): void {
     const address = formatAddress({ host: path.host ?? 'unknown', port: socket.remotePort ?? 0 });
     const disconnect = (): void => void socket.destroy();
-    // The event `close` may be over.
+    // A destroyed socket may have emitted `close` already, so its meter would never be closed.
     const activity = socket.destroyed ? undefined : this.#deps.meters?.activity;
     const meter = activity?.open({ address, disconnect, socket });
     const client = { ...path, meter };
     socket.once('close', () => meter?.close());
     socket.on('error', () => undefined);
-    // A watch may be silent for ever, and the machine of its client may be gone.
+    // A watch may be silent for ever, so only TCP keepalive can find out that the client's machine
+    // is gone.
     socket.setKeepAlive(true, keepAliveMillis);
     const isBatch = 'alpnProtocol' in socket && socket.alpnProtocol === batchProtocol;
     if (isBatch) return this.#acceptBatch(socket, client);
@@ -248,21 +258,23 @@ export class GrpcFront implements Front {
     if (this.#isDrained()) this.#cameDrained.add(socket);
     const account = this.#deps.memory.open(() => socket.destroy());
     this.#sockets.set(socket, { client, account });
-    // Each open request listens for its end.
+    // Each open request listens for the socket's `close`, and Node would warn of more than ten
+    // listeners.
     socket.setMaxListeners(0);
     socket.once('close', () => {
       this.#sockets.delete(socket);
       account.close();
     });
     this.#http.emit('connection', socket);
-    // Otherwise Node's parser reads by itself, and floods of tiny reads are not seen.
+    // Without a `data` listener, Node's HTTP parser reads from the socket directly, and the
+    // detection of floods does not see tiny reads.
     socket.on('data', () => undefined);
     socket.setTimeout(silentMillisMax);
     socket.resume();
   }
 
   #acceptBatch(socket: Socket, client: ClientPath): void {
-    // The event `close` may be over.
+    // A destroyed socket may have emitted `close` already, so its account would never be closed.
     if (this.#served === null || socket.destroyed) return void socket.destroy();
     const call = new SocketCall(socket, this.#deps);
     const { open, closed } = this.acceptCalls(call, client);
@@ -289,7 +301,7 @@ export class GrpcFront implements Front {
     socket.once('close', () => session.guard(server.closed));
   }
 
-  /** Answers a request that is not gRPC. See `admit`. */
+  /** Answers an HTTP request that is not gRPC, as soon as `admit` has found memory for it. */
   #answer(exchange: Exchange, readAheadBytes: number): void {
     const { request, response, client, account } = exchange;
     const { log, pages } = this.#deps;
@@ -303,7 +315,7 @@ export class GrpcFront implements Front {
     admit(exchange, readAheadBytes, () => {
       if (pages?.(exchange, this.#options)) return;
       answerJson(exchange, this.#options).catch((error: Error) => {
-        // A client may leave before it has sent its whole request.
+        // A client may leave before it has sent its whole request, which is no error worth logging.
         if (!request.socket.destroyed) {
           log.error({ error: error.stack ?? error.message }, 'a request could not be answered');
         }

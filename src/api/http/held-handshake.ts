@@ -1,30 +1,32 @@
 /**
  * Delays the server's part of the handshake of HTTP/2. A gRPC client spreads its calls over all
- * servers that have sent their settings, so it does not use this one meanwhile. Our own clients
- * send their first request without waiting (RFC 9113, 3.4), and are served at once.
+ * servers that have sent their settings, so the client avoids this server meanwhile. Our own
+ * clients send their first request without waiting (RFC 9113, 3.4), and are served at once.
  * Source: docs/adr/0025.
  */
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.js';
 
-/** How often the reason for the delay is checked, milliseconds. */
+/** How often a held handshake checks whether it may go on, milliseconds. */
 const checkMillis = 20;
 
-/** What a client sends before its first frame, bytes (RFC 9113, 3.4). */
+/** The length of the connection preface, which an HTTP/2 client sends before its first frame, bytes
+ * (RFC 9113, 3.4). */
 export const prefaceBytes = 24;
-/** What comes before the payload of a frame, bytes (RFC 9113, 4.1). */
+/** The length of an HTTP/2 frame header, bytes (RFC 9113, 4.1). */
 export const frameHeaderBytes = 9;
 /** The type of the frame HEADERS (RFC 9113, 6.2). */
 export const headersType = 1;
 
-/** A client that only waits sends much less. The limits of a session apply to all others. */
+/** The most bytes that are buffered during a held handshake. A client that only waits sends much
+ * less. Any other client is served at once, so that the limits of an HTTP/2 session apply to it. */
 const heldBytesMax = 256;
 
 /**
- * Calls `begin` when the reason has gone, or the client does not wait. If the client leaves before
- * that, it is never called.
- * @param socket paused, with its first bytes unread. `begin` finds it like that, too
+ * Calls `begin` when `isHeld` returns false, or when the client sends a request without waiting. If
+ * the client disconnects first, `begin` is never called.
+ * @param socket paused, with its first bytes unread. `begin` finds the socket in the same state
  */
 export function holdHandshake(
   socket: Socket,

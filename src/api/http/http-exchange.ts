@@ -2,8 +2,8 @@
  * Admits a request that is not gRPC, over both versions of HTTP: JSON, metrics and the console.
  * Source: docs/adr/0030.
  *
- * Invariant: whoever answers it, its body and its response are counted in the account of its
- * connection.
+ * Invariant: whichever handler answers a request, its body and its response are counted in the
+ * account of its connection.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -13,7 +13,8 @@ import { type ClientPath, noMemory } from '../grpc/methods.js';
 /** Estimated memory of a request and its response, without their bodies, bytes. */
 const requestCost = 8192;
 
-/** A request, its response and its client. For HTTP/2, they are Node's compatible objects. */
+/** A request, its response and its client. For HTTP/2, `request` and `response` are the objects of
+ * Node's compatibility API. */
 export interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
@@ -21,8 +22,9 @@ export interface Exchange {
   readonly account: Account;
 }
 
-/** Calls `serve` when its client has room. Rejects the request if it has too many open ones.
- * @param readAheadBytes what Node may read of a body before we ask for it */
+/** Calls `serve` when there is memory for the client's request. Rejects the request if the client
+ * is not allowed in, or has too many open requests.
+ * @param readAheadBytes how much of the body Node may read before we ask for it */
 export function admit(exchange: Exchange, readAheadBytes: number, serve: () => void): void {
   const { request, response, client, account } = exchange;
   const announced = Number(request.headers['content-length'] ?? readAheadBytes);
@@ -33,7 +35,8 @@ export function admit(exchange: Exchange, readAheadBytes: number, serve: () => v
   request.once('end', () => kept.resize(Math.min(kept.bytes, requestCost)));
   const releaseWrites = countWrites(response, account);
   let stopWaiting: (() => void) | undefined;
-  // One read from a socket may bring thousands of requests.
+  // One read from a socket may bring thousands of requests. Without the queue, serving them would
+  // block the event loop.
   const cancel = account.pace(() => {
     if (account.hasRoom(0)) serve();
     else stopWaiting = account.wait(0, serve);
@@ -55,7 +58,8 @@ export function whenOver({ request: { socket }, response }: Exchange, then: () =
     isClosed = true;
   };
   if (socket.destroyed) return then();
-  // A response that waits behind another one on its connection gets no event when that closes.
+  // A pipelined response that waits behind another response gets no event when the connection
+  // closes, so the socket is watched too.
   socket.once('close', over);
   response.once('finish', over);
 }
@@ -65,7 +69,8 @@ function reject({ request, response }: Exchange, status: number, message: string
   response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' }).end(`${message}\n`);
 }
 
-/** Counts what is written to a response until it has left. @returns a function that ends this */
+/** Counts the bytes that are written to a response in the account, until they are sent.
+ * @returns a function that releases the bytes and stops counting */
 function countWrites(response: ServerResponse, account: Account): () => void {
   const unsent = new Reservation(account, 'transit');
   let isClosed = false;
@@ -78,7 +83,7 @@ function countWrites(response: ServerResponse, account: Account): () => void {
   let isEnding = false;
   response.write = (chunk: unknown) => {
     const bytes = lengthOf(chunk);
-    // In HTTP/2, `end` calls `write`.
+    // In HTTP/2, Node's `end` calls `write`, so the last chunk would be counted twice.
     if (isEnding) return write(chunk, () => undefined);
     hold(bytes);
     return write(chunk, () => hold(-bytes));

@@ -1,7 +1,7 @@
 /**
  * One connection of HTTP/2, served by `node:http2`. Node and nghttp2 limit header blocks,
- * CONTINUATION, empty and invalid frames, and unanswered pings. This adds what they do not limit:
- * early resets, tiny pieces of data, and frames without any effect. Source: docs/adr/0023.
+ * CONTINUATION, empty and invalid frames, and unanswered pings. This file limits the rest: early
+ * resets, tiny pieces of data, and frames without any effect. Source: docs/adr/0023.
  *
  * Invariant: an error in our code ends only the connection, not the server.
  */
@@ -26,70 +26,77 @@ import { BodyStream, lingerMillis } from './body-stream.js';
 
 const options = {
   settings: {
-    // Clients wait when they reach this number, so it is high. Node opens all streams of a read at
-    // once, and this many take about as long as an election timeout.
+    // Clients wait when they reach this number of streams, so it is high. It is no higher because
+    // Node opens all streams of one read at once, and this many take about as long as an election
+    // timeout.
     maxConcurrentStreams: 16_384,
     maxHeaderListSize: 16 * 1024,
   },
   maxHeaderListPairs: 100,
-  // Megabytes. Above it Node resets new streams, where the budget for clients lets them wait.
+  // In megabytes, and never reached. Above this limit Node resets new streams, whereas our memory
+  // budget for clients lets them wait.
   maxSessionMemory: 1_000_000,
-  // Since Node 22.10. nghttp2's own limit also counts the resets by which clients end a watch.
+  // Turns off nghttp2's limit on resets (options since Node 22.10), because that limit also counts
+  // the resets by which clients end a watch.
   streamResetBurst: 1_000_000,
   streamResetRate: 1_000_000,
 };
 
-/** Bytes that a client may send before we have read them: on a stream before its login (the
- * default of HTTP/2), and on all streams together. */
+/** The HTTP/2 flow-control windows, bytes: of each stream until its client has logged in (the
+ * default of HTTP/2), and of all streams together. */
 const firstWindowBytes = 65_535;
 const connectionWindowBytes = 16 * 1024 * 1024;
 
-/** Limits early resets, which cost us more than clients (CVE-2023-44487, CVE-2025-8671). Resets of
- * streams that were open for this long do not count: calls may time out together. */
+/** The allowed rate of early stream resets, which cost the server more than the client
+ * (CVE-2023-44487, CVE-2025-8671). Resets of streams that were open for `briefMillis` do not count:
+ * calls may time out together. */
 const resetRate = { burst: 1000, perSecond: 33 };
 const briefMillis = 1000;
 
-/** A connection is closed when it has this many more tiny pieces of data than others. A piece is
- * tiny if it is shorter than the prefix of a message. */
+/** A connection is closed as a flood when it has sent this many more tiny chunks of data than
+ * normal chunks. A chunk is tiny if it is shorter than the prefix of a gRPC message. */
 const tinyPiecesMax = 256;
 const tinyBytes = 5;
 
-/** How often a connection is checked, milliseconds. */
+/** How often a connection is checked for floods, for silence and for a reason to leave,
+ * milliseconds. */
 const checkMillis = 500;
 
-/** Limits frames without effect (CVE-2019-9511 to -9518), bytes: between two checks, and in
- * addition for each piece of a request or a response. Clients answer data with window updates, and
- * measure the network by a PING. */
+/** The bytes that a client may send besides its requests: between two checks, and in addition for
+ * each piece of a request or response. This limits frames without effect (CVE-2019-9511 to -9518).
+ * Honest clients answer data with window updates, and measure the network by a PING. */
 const overheadBytes = { perCheck: 64 * 1024, perPiece: 256 };
 
-/** A connection is probed when it has been silent for half of its age, or this long,
- * milliseconds. */
+/** A connection is probed with a PING when it has been silent for half of its age, or for this
+ * long, milliseconds. */
 const probeMillisMax = 10_000;
 
-/** The length of a PING, and of its answer, bytes. */
+/** The length of an HTTP/2 PING frame, and of its acknowledgement, bytes. */
 const pingBytes = 17;
 
-/** What a session works with. */
+/** The dependencies and callbacks of an `Http2Session`. */
 export interface Http2SessionDeps {
   readonly clock: Clock;
   readonly log: Log;
   /** Whether to accept an invalid `:authority`. Node then no longer reads the socket natively. */
   readonly repairsAuthority: boolean;
-  /** Whether clients should use other servers, because this one is drained or catches up. */
+  /** Whether clients should use other servers, because this one is drained or is catching up. */
   readonly shouldBeLeft: () => boolean;
   /** Serves a call of gRPC. */
   readonly call: (stream: Http2Stream) => StreamListener;
-  /** Serves any other request. */
+  /** Serves a request that is not gRPC. */
   readonly request: (request: Http2ServerRequest, response: Http2ServerResponse) => void;
 }
 
-/** Node's own methods that end a connection. Never call them during a read. */
+/** Node's original methods that end a connection. Never call them during a read from the socket, or
+ * Node may crash. */
 type Originals = Readonly<Record<'closeSession' | 'destroySocket', () => void>>;
 
-/** Node's native part of a socket. */
+/** Node's internal native handle of a socket. */
 interface SocketHandle {
   readonly writeQueueSize: number;
-  /** With TLS: that of TCP. The queue of TLS never empties after a reset. */
+  /** With TLS, the handle of the underlying TCP socket. Its write queue is used, because the queue
+   * of the TLS handle never empties after a reset. */
   readonly _parent?: SocketHandle;
 }
 
@@ -99,7 +106,7 @@ const nothing = (): void => undefined;
  * ends with its last stream. */
 type Phase = 'open' | 'goingAway' | 'closing';
 
-/** The server's end of one connection. */
+/** The server's end of one HTTP/2 connection. */
 export class Http2Session {
   windowBytes = firstWindowBytes;
   readonly #socket: Socket;
@@ -109,12 +116,14 @@ export class Http2Session {
   readonly #resets: KeyedTokenBucket;
   readonly #openedAt: number;
   #timer: Timer;
-  /** How much the socket had read when that last changed, and when. */
+  /** The socket's `bytesRead` at the last check that found new bytes, and the time of that check in
+   * monotonic milliseconds. */
   #readBytes = 0;
   #readAt = 0;
-  /** The first PING may only push out other frames, so an unanswered one is sent again. */
+  /** How many more PINGs may be sent during this silence. The first PING may only push out other
+   * frames, so an unanswered PING is sent once more. */
   #probesLeft = 0;
-  /** How much it had written before a probe; null: none is under way. */
+  /** The socket's `bytesWritten` before the current PING probe; null: no probe is under way. */
   #probeWrittenBytes: number | null = null;
   #tinyPieces = 0;
   #hadReasonToLeave: boolean;
@@ -122,7 +131,8 @@ export class Http2Session {
   #phase: Phase = 'open';
   #isDestroyed = false;
   readonly #streams = new Set<ServerHttp2Stream>();
-  /** How much the socket may have read by now. */
+  /** The most bytes that the client may have sent by now. A client that has sent more is
+   * flooding. */
   #allowedBytes = overheadBytes.perCheck;
 
   /** @param socket paused, with its first bytes unread */
@@ -135,13 +145,14 @@ export class Http2Session {
     this.#timer = deps.clock.after(checkMillis, this.#check);
     socket.once('close', () => this.#timer.cancel());
     const transport = deps.repairsAuthority ? withRepairedAuthority(socket) : socket;
-    // Unlike a server of Node, this accepts any name of ALPN, and none.
+    // Unlike Node's HTTP/2 server, `performServerHandshake` accepts any ALPN protocol name, and
+    // none.
     const session = performServerHandshake(transport, options);
     this.#session = session;
     this.#originals = this.#deferEnds();
     session.setLocalWindowSize(connectionWindowBytes);
     session.on('error', nothing);
-    // Node would wait for the client to close its side.
+    // Without this, Node would keep the socket open until the client closes its side.
     session.on('close', () => socket.destroy());
     session.on('stream', (stream, headers, _flags, rawHeaders: string[] = []) => {
       this.guard(() => this.#open(stream, headers, rawHeaders));
@@ -149,7 +160,8 @@ export class Http2Session {
   }
 
   /** Node 20 and 22 crash if a session or its socket ends in the middle of a read, and a client can
-   * make Node itself do that. So these methods are replaced. Source: docs/adr/0023. */
+   * make Node itself do that. So their `close` and `destroy` are replaced by methods that act after
+   * the read. Source: docs/adr/0023. */
   #deferEnds(): Originals {
     const [session, socket] = [this.#session, this.#socket];
     const closeSession = session.close.bind(session);
@@ -170,7 +182,8 @@ export class Http2Session {
     return { closeSession, destroySocket };
   }
 
-  /** Ends the connection if it has sent much more than its requests. */
+  /** The periodic check. Ends the connection if the client has sent much more than its requests
+   * explain, probes a silent connection, and sends the client away if it should leave. */
   readonly #check = (): void => {
     const nowMillis = this.#deps.clock.monotonicMillis();
     this.#timer = this.#deps.clock.after(checkMillis, this.#check);
@@ -181,7 +194,8 @@ export class Http2Session {
       [this.#readBytes, this.#readAt, this.#probesLeft] = [bytesRead, nowMillis, 2];
     }
     for (const stream of this.#phase === 'closing' ? this.#streams : []) {
-      // Node 20 may keep a stream that nghttp2 has forgotten.
+      // Node 20 may keep a stream that nghttp2 has forgotten, and the closing session would wait
+      // for it for ever.
       if (stream.closed && stream.state.state === constants.NGHTTP2_STREAM_STATE_IDLE)
         stream.destroy();
     }
@@ -189,25 +203,29 @@ export class Http2Session {
     this.#checkLeaving();
   };
 
-  /** When a reason to leave begins, asks the client to use a new connection for new calls. Open
-   * calls go on. A client that comes later may know no other server, so it stays. */
+  /** When this server becomes drained or begins to catch up, sends GOAWAY, so that the client uses
+   * a new connection for new calls. Open calls go on. A client that connects later may know no
+   * other server, so it is not sent away. */
   #checkLeaving(): void {
     const hasReason = this.#deps.shouldBeLeft();
-    // It ends with its last call. Not at the first check: a new call may be on its way.
+    // The session ends with its last call, but only from the check after the GOAWAY on: a new call
+    // may still have been on its way.
     if (this.#isSentAway) this.#close();
     this.#isSentAway = hasReason && !this.#hadReasonToLeave && !this.#session.destroyed;
     if (this.#isSentAway) this.#goAway();
     this.#hadReasonToLeave = hasReason;
   }
 
-  /** After some errors of a client, nghttp2 sends GOAWAY, and Node stops reading without any event.
-   * The socket would stay open for ever. Such a session does not write a PING any more. */
+  /** Finds dead sessions by a PING. After some errors of a client, nghttp2 sends GOAWAY, and Node
+   * stops reading without any event. The socket would stay open for ever. Such a session does not
+   * write the PING, and is then destroyed. */
   #probe(nowMillis: number): void {
     const [socket, session] = [this.#socket, this.#session];
     if (socket.writableFinished) return;
     if (this.#probeWrittenBytes !== null) {
       const { _handle: handle } = socket as { _handle?: SocketHandle | null };
-      // A PING also waits behind bytes that the client has not read.
+      // A PING also stays unwritten behind bytes that the client has not read, so the probe proves
+      // nothing yet.
       if ((handle?._parent ?? handle)?.writeQueueSize) return;
       if (socket.bytesWritten === this.#probeWrittenBytes) this.destroy();
       this.#probeWrittenBytes = null;
@@ -224,7 +242,7 @@ export class Http2Session {
     });
   }
 
-  /** Sends GOAWAY, and closes the connection after what is queued. */
+  /** Sends GOAWAY, and closes the connection after the queued responses. */
   leave(): void {
     const late = this.#deps.clock.after(lingerMillis, () => this.destroy());
     this.#socket.once('close', () => late.cancel());
@@ -249,7 +267,8 @@ export class Http2Session {
     });
   }
 
-  /** Ends it after this turn. The session goes first: Node 20 aborts if it outlives its TLS. */
+  /** Closes the connection after this turn of the event loop. The session is destroyed first,
+   * because Node 20 aborts if a session outlives its TLS socket. */
   destroy(): void {
     if (this.#isDestroyed) return;
     this.#isDestroyed = true;
@@ -259,19 +278,20 @@ export class Http2Session {
     });
   }
 
-  /** For streams: the client has a reason to send this many bytes. */
+  /** Raises the flood limit, because a request or response gives the client a reason to send
+   * `bytes` more. */
   allow(bytes: number): void {
     this.#allowedBytes += bytes + overheadBytes.perPiece;
   }
 
-  /** See `Http2Stream.widen`. */
+  /** Raises the flow-control window of all streams of the connection to at least `bytes`. */
   widen(bytes: number): void {
     if (bytes <= this.windowBytes || this.#session.destroyed) return;
     this.windowBytes = bytes;
     this.#session.settings({ initialWindowSize: bytes });
   }
 
-  /** For streams: runs the handler of an event. */
+  /** Runs the handler of an event. An exception is logged, and ends only this connection. */
   guard(handle: () => void): void {
     try {
       handle();
@@ -292,15 +312,17 @@ export class Http2Session {
     this.#streams.add(stream);
     const openedAt = clock.monotonicMillis();
     this.allow(rawHeaders.reduce((sum, { length }) => sum + length, 0));
-    // Unlike a reader, this does not resume the stream.
+    // Unlike `on('data')`, `prependListener` does not make the stream flow before it has a reader.
     stream.prependListener('data', this.#count);
-    // After a reset without an error, Node would wait for ever for a write that is blocked.
+    // After a reset without an error code, Node would wait for ever for a blocked write, so the
+    // stream is destroyed.
     stream.on('end', () => stream.closed && setImmediate(() => stream.destroy()));
     stream.on('close', () => {
       this.#streams.delete(stream);
       if (this.#phase === 'closing') this.#close();
       if (stream.readableEnded && stream.headersSent) return;
-      // The rest of its window may be under way.
+      // The client may have sent the rest of the stream's window already, which must not count as a
+      // flood.
       if (stream.readableDidRead || stream.headersSent) this.allow(this.windowBytes);
       if (!stream.headersSent && clock.monotonicMillis() - openedAt < briefMillis)
         this.#countReset();
@@ -309,9 +331,10 @@ export class Http2Session {
       new NodeStream(this, stream, headers as Headers, rawHeaders).listen(call);
       return;
     }
-    // The checks of the host are those of HTTP/1.1.
+    // The checks of the host name read the header `host`, as in HTTP/1.1.
     headers.host = headers[':authority'] ?? headers.host;
-    // The body is read only when the request has its turn.
+    // The body is read only when the request's turn has come. Until then, a window of its bytes
+    // must not count as a flood.
     if (!stream.endAfterHeaders) this.allow(this.windowBytes);
     stream.once('finish', () => closeEarly(stream));
     request(
@@ -330,21 +353,24 @@ export class Http2Session {
     if (!this.#session.destroyed && this.#resets.take('', resetRate) > 0) this.#destroyAsFlood();
   }
 
-  /** Ends it as a flood. Its client may not read a reason, and would go on sending. */
+  /** Closes the connection, and reports its host as flooding. No reason is sent: the client might
+   * not read it, and would go on sending. */
   #destroyAsFlood(): void {
     this.#socket.emit('flood');
     this.destroy();
   }
 }
 
-/** The response is complete, so we do not need the rest of the request (RFC 9113, section 8.1). */
+/** Closes a stream whose response is complete, without waiting for the rest of the request (RFC
+ * 9113, section 8.1). */
 function closeEarly(stream: ServerHttp2Stream): void {
   if (stream.readableEnded) return;
-  // Node sends trailers in the next turn. It keeps a stream until all its data was read.
+  // The close waits until Node has sent the trailers, which it does in the next turn of the event
+  // loop. `resume` is needed because Node keeps a stream until all its data was read.
   setImmediate(() => setImmediate(() => stream.resume().close()));
 }
 
-/** A call on a stream of Node. */
+/** Adapts an HTTP/2 stream of Node to the interface that gRPC calls use. */
 class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
   readonly headers: Headers;
   readonly rawHeaders: readonly string[];
@@ -367,7 +393,8 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
     const [session, stream, listener] = [this.#session, this.stream, open(this)];
     this.#listener = listener;
     stream.on('data', (bytes: Uint8Array) => session.guard(() => listener.data(bytes)));
-    // Node also ends the body of a request that was cancelled.
+    // Node also emits `end` for a cancelled request, which must not be taken for a complete
+    // request.
     stream.on('end', () => this.isClosed || session.guard(() => listener.ended()));
     stream.on('close', () => session.guard(() => listener.closed()));
   }

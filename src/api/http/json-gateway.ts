@@ -1,8 +1,8 @@
 /**
- * Serves gRPC methods as JSON over HTTP, like etcd's gateway: each method is a POST to a path
- * of its own, such as `/v3/kv/range`. The body of a stream may have several requests. Its responses
- * are lines of `{"result":…}`. With `?text` after the path, bytes are UTF-8 text instead of base64.
- * Each request is translated to a call of gRPC, so it has the same checks and limits.
+ * Serves gRPC methods as JSON over HTTP, like etcd's gateway: each method is a POST to a path of
+ * its own, such as `/v3/kv/range`. The body of a stream may have several requests. A stream's
+ * responses are lines of `{"result":…}`. With `?text` after the path, bytes are UTF-8 text instead
+ * of base64. Each request is translated to a call of gRPC, so it has the same checks and limits.
  */
 
 import type { ServerResponse } from 'node:http';
@@ -45,12 +45,12 @@ const httpStatus: Readonly<Record<number, number>> = {
   [statusCode.unauthenticated]: 401,
 };
 
-/** What the gateway needs from its front. */
+/** What the JSON gateway needs from the front end for gRPC and JSON. */
 export interface JsonGatewayDeps extends HostRules, GrpcOptions {
   readonly apis: () => readonly Api[];
 }
 
-/** Answers one request. */
+/** Answers one HTTP request for a JSON method or for a page of an API. */
 export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Promise<void> {
   const { request, response } = exchange;
   const [path = '', search] = (request.url ?? '').split('?');
@@ -70,7 +70,8 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   if (api === undefined || method === undefined) {
     return sendError(response, { code: statusCode.notFound, message: 'Not Found' });
   }
-  // A page in a browser can send a GET request from an image, without Origin.
+  // Only POST is served, because a web page can send a GET request from an image, without the
+  // header `Origin`.
   if (request.method !== 'POST') {
     return sendError(response, { code: statusCode.unimplemented, message: 'Method Not Allowed' });
   }
@@ -78,12 +79,12 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   const body = await bodyOf(exchange, method, requestBytesMax);
   if (typeof body !== 'string') {
     sendError(response, body);
-    // The rest is dropped, so that the connection can take the next request.
+    // The rest of the body is read and dropped, so that the connection can take the next request.
     request.resume();
     return;
   }
-  // The answer may take long, and a stream may be silent. Afterwards the server sets its time limit
-  // for idle connections again.
+  // The idle timeout is turned off, because the answer may take long, and a stream may be silent.
+  // Node's server sets its timeout again after the response.
   request.socket.setTimeout(0);
   const bytesAs = query.has('text') ? 'utf8' : 'base64';
   const style = { bytesAs, isStrict: api.isStrict } as const;
@@ -107,14 +108,15 @@ function malformed(message: string): GrpcError {
   return { code: statusCode.invalidArgument, message };
 }
 
-/** @param name such as `etcdserverpb.KV/Put` */
+/** The protobuf descriptor of a method. @param name such as `etcdserverpb.KV/Put` */
 function descriptorOf(name: string): DescMethod {
   const [service = '', method] = name.split('/');
   const methods = descriptors().getService(service)?.methods;
   return methods?.find((each) => each.name === method) as DescMethod;
 }
 
-/** Reads a body. A large one needs a login, and waits for its memory. */
+/** Reads the body of a request as text, or returns why it is rejected. A large body needs a login,
+ * and waits until there is memory for it. */
 async function bodyOf(
   exchange: Exchange,
   method: Method,
@@ -127,7 +129,7 @@ async function bodyOf(
   const announced = Math.min(Number(request.headers['content-length'] ?? bytesMax), bytesMax);
   let body = Buffer.allocUnsafe(Math.min(announced, smallMessageBytes));
   let length = 0;
-  // The client should get the error, so the request outlasts the loop.
+  // Leaving the loop early must not destroy the request, or the client would not get the error.
   for await (const part of request.iterator({ destroyOnReturn: false })) {
     if (length + part.length > bytesMax) {
       const message = `the request has more than ${bytesMax} bytes`;
@@ -146,7 +148,8 @@ async function bodyOf(
     length += part.copy(body, length);
     account.progress(part.length);
   }
-  // From here on, the call counts its messages.
+  // The body's reservation ends here, because the gRPC call counts the memory of its messages
+  // itself.
   room.close();
   return body.toString('utf8', 0, length);
 }
@@ -164,7 +167,7 @@ function send(
   response.end(body);
 }
 
-/** Answers with an error, and its HTTP status. */
+/** Answers with a gRPC error as JSON, under the matching HTTP status. */
 export function sendError(response: ServerResponse, error: GrpcError): void {
   send(response, httpStatus[error.code] ?? 500, errorJson(error));
 }
@@ -173,18 +176,19 @@ function errorJson({ code, message, details }: GrpcError): object {
   return { code, message, ...details };
 }
 
-/** Stands for the stream of a call, and sends its messages and its status as JSON. */
+/** Acts as the HTTP/2 stream of a gRPC call, and sends the call's messages and status as JSON. */
 class JsonStream implements Http2Stream {
   readonly headers: Headers;
   readonly rawHeaders: readonly string[];
   readonly #exchange: Exchange;
   readonly #textOf: (message: Uint8Array) => string;
   readonly #sendsMany: boolean;
-  /** Null after its last event. */
+  /** The gRPC call that gets the stream's events; null before `serve`, and after `closed`. */
   #listener: StreamListener | null = null;
-  /** The length of the messages that wait for the client. */
+  /** The encoded length of the messages that wait for the response's `drain` event, bytes. */
   #unsentBytes = 0;
-  /** What a reply in parts lacks to be complete. */
+  /** The text that completes the JSON of a reply that is sent in parts; empty: the reply has no
+   * parts. */
   #closing: '' | '}\n' | ']}\n' = '';
   #onTurn = (): void => undefined;
 
@@ -201,7 +205,7 @@ class JsonStream implements Http2Stream {
     return response.writableEnded || response.destroyed || request.socket.destroyed;
   }
 
-  /** Makes the call with these requests. */
+  /** Opens the gRPC call, and passes it these encoded requests. */
   serve(calls: GrpcCalls, messages: readonly Uint8Array[]): void {
     const { response } = this.#exchange;
     const listener = calls.open(this);
@@ -224,14 +228,15 @@ class JsonStream implements Http2Stream {
     if (isLast) this.end(status);
   }
 
-  /** @param bytes a message with its prefix, or a part of a reply */
+  /** Sends a response as JSON.
+   * @param bytes an encoded message with its prefix, or a part of a reply */
   send(bytes: Uint8Array): void {
     if (this.#isClosed) return;
     try {
       if (!this.#write(bytes)) this.#unsentBytes += bytes.length;
       else process.nextTick(() => this.#listener?.sent(bytes.length));
     } catch (error) {
-      // The changes of one revision can be longer than the longest string.
+      // The JSON of one revision's changes can exceed the longest string that V8 allows.
       if (!(error instanceof RangeError)) throw error;
       this.#fail(tooLarge);
     }
@@ -244,7 +249,7 @@ class JsonStream implements Http2Stream {
     else this.#fail({ code: Number(code), message: decodeURIComponent(text), details });
   }
 
-  /** The body has been read already. */
+  /** No effect: the whole body of the request has been read already. */
   setPaused(): void {}
 
   widen(): void {}
@@ -254,7 +259,8 @@ class JsonStream implements Http2Stream {
     return this.#exchange.response.socket === null;
   }
 
-  /** @returns false: the call must wait for `drain` */
+  /** Converts a message or a part of a reply to JSON, and writes it.
+   * @returns false: the call must wait for `drain` */
   #write(bytes: Uint8Array): boolean {
     const { response } = this.#exchange;
     if (this.#closing !== '') return this.#writePart(this.#textOf(bytes));
@@ -269,7 +275,8 @@ class JsonStream implements Http2Stream {
     return response.write(hasParts ? text.slice(0, -1) : `{"result":${text}}\n`);
   }
 
-  /** @param text `{"name":[…]}`, or `{}` if its list is empty */
+  /** Appends the items of one part of a reply to the list in the response.
+   * @param text the part as `{"name":[…]}`, or `{}` if its list is empty */
   #writePart(text: string): boolean {
     if (text === '{}') return true;
     const start = this.#closing === '}\n' ? 1 : text.indexOf('[') + 1;

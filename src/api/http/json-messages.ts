@@ -17,7 +17,7 @@ import {
 import { type ReflectMessage, reflect } from '@bufbuild/protobuf/reflect';
 import { ProtobufError } from '../../proto/protobuf.js';
 
-/** The choices of a call. */
+/** The options for converting the messages of one call to and from JSON. */
 export interface JsonStyle {
   readonly bytesAs: 'base64' | 'utf8';
   /** Whether unknown fields are an error. Otherwise they are ignored. */
@@ -38,8 +38,9 @@ export function jsonOf(type: DescMessage, bytes: Uint8Array, style: JsonStyle): 
 }
 
 /**
- * Moves all values of `bytes` to a list, and leaves their positions in it, as decimal text. The
- * library makes base64 one character at a time: each MiB would take 45 MiB of the heap.
+ * Moves the values of all `bytes` fields to `taken`, and replaces each by its position in that
+ * list, as decimal text. The protobuf library makes base64 one character at a time, so each MiB
+ * would take 45 MiB of the heap.
  */
 function takeBytes(message: ReflectMessage, taken: Buffer[]): void {
   const take = (value: unknown): Uint8Array => {
@@ -74,7 +75,8 @@ export function bytesOf(type: DescMessage, json: unknown, style: JsonStyle): Uin
   }
 }
 
-/** Maps all scalars of a message, and drops its unknown fields. @throws Error */
+/** Returns a copy of a JSON message with `map` applied to each scalar, and without unknown fields.
+ * @throws Error if the JSON does not fit the type */
 function mapScalars(
   type: DescMessage,
   json: JsonValue,
@@ -101,11 +103,13 @@ function mapScalars(
   return mapped;
 }
 
-/** A string as ProtoJSON has it. @throws Error */
+/** Checks a string value of a request, and converts it to standard ProtoJSON.
+ * @throws Error if the value is invalid */
 function standardText({ name, scalar }: DescField, text: string, style: JsonStyle): string {
   if (scalar === ScalarType.BYTES) {
     if (style.bytesAs === 'utf8') return Buffer.from(text).toString('base64');
-    // Padding is optional. One character alone encodes no byte.
+    // Base64 padding is optional. But a last group of one character encodes no byte, and is
+    // rejected.
     if (/^[\w+/-]*={0,2}$/.test(text) && text.replace(/=+$/, '').length % 4 !== 1) return text;
     throw new Error(`${name} is not base64: encode it, or add ?text to the path`);
   }
@@ -113,7 +117,8 @@ function standardText({ name, scalar }: DescField, text: string, style: JsonStyl
     throw new Error(`invalid value for ${name}: it has half of a surrogate pair`);
   }
   const is64Bits = scalar === ScalarType.INT64 || scalar === ScalarType.UINT64;
-  // As in etcd, no leading zero: it may be an id that was copied from a command, in hexadecimal.
+  // As in etcd, a 64-bit number with a leading zero is rejected: it may be a hexadecimal id that
+  // was copied from the output of a command.
   if (!is64Bits) return text;
   const number = /^-?(?:0|[1-9]\d{0,19})$/.test(text) ? BigInt(text) : null;
   const wrap = scalar === ScalarType.INT64 ? BigInt.asIntN : BigInt.asUintN;
@@ -121,16 +126,16 @@ function standardText({ name, scalar }: DescField, text: string, style: JsonStyl
   throw new Error(`invalid value for ${name}: write a decimal number of 64 bits`);
 }
 
-/** Most values in one text. */
+/** The most JSON requests in the body of one HTTP request. */
 const valuesMax = 1000;
 
-/** Most objects, lists and commas in one text. Each takes microseconds and hundreds of bytes to
- * convert. A transaction of `txnOpsMax` puts has 66,000. */
+/** The most objects, lists and commas in the body of one HTTP request. Each takes microseconds and
+ * hundreds of bytes to convert. A transaction of `txnOpsMax` puts has 66,000. */
 const itemsMax = 100_000;
 
 /**
- * Parses objects that follow each other. Long whole numbers become strings, because `JSON.parse`
- * would round them, and etcd's clients send ids of 64 bits as numbers.
+ * Parses a text with one or more JSON objects in a row. Long whole numbers become strings, because
+ * `JSON.parse` would round them, and etcd's clients send ids of 64 bits as numbers.
  * @throws SyntaxError
  */
 export function jsonValues(text: string): readonly unknown[] {
@@ -157,7 +162,7 @@ export function jsonValues(text: string): readonly unknown[] {
   return values.length > 0 && rest.trim() === '' ? values : [...values, JSON.parse(rest)];
 }
 
-/** The position behind the string whose characters begin at `from`. */
+/** The position after the closing quote of the JSON string whose characters begin at `from`. */
 function endOfString(text: string, from: number): number {
   const marks = /"|\\./gs;
   marks.lastIndex = from;

@@ -1,6 +1,7 @@
 /**
  * One call of `Batch` directly on a TLS socket, for our own library. Its messages are those of
- * gRPC, and take the same way through admission and permissions. Only HTTP/2 is left out.
+ * gRPC, and take the same way through admission and permissions. Only the HTTP/2 framing is left
+ * out.
  * Source: docs/adr/0023.
  *
  * Invariant: an error in our code ends only the connection, not the server.
@@ -13,8 +14,9 @@ import { batchHeaders, statusFrameOf } from '../../proto/grpc/batch-headers.js';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
 import { BodyStream, lingerMillis } from './body-stream.js';
 
-/** The server's end of one such connection. A client that ends its side has cancelled the call:
- * the end of its process looks the same. */
+/** The server's end of a TLS connection that carries one call of `Batch` without HTTP/2. A client
+ * that closes its sending side has cancelled the call, because the end of its process looks the
+ * same. */
 export class SocketCall extends BodyStream<Socket> implements Http2Stream {
   readonly headers: Headers = batchHeaders;
   readonly rawHeaders = [];
@@ -30,7 +32,8 @@ export class SocketCall extends BodyStream<Socket> implements Http2Stream {
   listen(open: (stream: Http2Stream) => StreamListener, closed: () => void): void {
     const socket = this.stream;
     socket.on('data', (bytes) => this.#guard(() => this.#listener?.data(bytes)));
-    // Node would first wait until the client has read everything.
+    // The socket is destroyed at once. Node would first wait until the client has read all
+    // responses.
     socket.once('end', () => this.destroy());
     socket.once('close', () => {
       this.#guard(() => this.#listener?.closed());
@@ -42,7 +45,8 @@ export class SocketCall extends BodyStream<Socket> implements Http2Stream {
     socket.resume();
   }
 
-  /** Only the status of a call that fails at once is sent. */
+  /** Sends the status of a call that fails before its first message. Other headers are not sent on
+   * this kind of connection. */
   respond(headers: Headers, isLast: boolean): void {
     if (!isLast || this.isClosed) return;
     this.stream.write(statusFrameOf(headers));
@@ -56,10 +60,10 @@ export class SocketCall extends BodyStream<Socket> implements Http2Stream {
     });
   }
 
-  /** TCP's own window applies. */
+  /** No effect: without HTTP/2, only TCP's flow control applies. */
   widen(): void {}
 
-  /** Closes the connection soon, if its client does not. */
+  /** Closes the connection after `lingerMillis`, unless the client closes it first. */
   leave(): void {
     if (this.stream.destroyed) return;
     const late = this.#deps.clock.after(lingerMillis, () => this.destroy());

@@ -1,18 +1,20 @@
 /**
- * Writes metrics in Prometheus' text format. The values are counted elsewhere (base/metrics/meters.ts), in
- * a form that costs less for each request than the counters of a library.
+ * Writes metrics in Prometheus' text format. The values are counted elsewhere
+ * (base/metrics/meters.ts), in a form that costs less for each request than the counters of a
+ * library.
  * Source: prometheus.io, "Exposition formats".
  */
 
 import { bucketBoundsMillis, type Histogram } from '../../base/metrics/meters.js';
 
-/** The labels of one series. */
+/** The labels of one Prometheus time series. */
 export type Labels = Readonly<Record<string, string>>;
 
-/** One value without labels, or one for each set of labels. */
+/** The values of a metric: one value without labels, or one value for each set of labels. */
 export type Series<T> = T | readonly (readonly [Labels, T])[];
 
-/** The text of one page. A name must be used only once. */
+/** Builds one page of metrics in Prometheus' text format. Each metric's name must be used only
+ * once. */
 export class Exposition {
   readonly #lines: string[] = [];
 
@@ -32,7 +34,7 @@ export class Exposition {
     }
   }
 
-  /** In seconds. */
+  /** Adds a histogram. Its times are converted from milliseconds to seconds. */
   histogram(name: string, help: string, series: Series<Histogram>): void {
     for (const [labels, { counts, sumMillis }] of this.#begin('histogram', name, help, series)) {
       let count = 0;

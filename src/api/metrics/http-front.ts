@@ -1,8 +1,9 @@
 /**
  * HTTP pages for monitoring: etcd's health checks, `/ready` for tools that start and replace
  * servers, `/metrics` for Prometheus, `/status` for programs. They are read-only and contain no
- * keys, values or records. While authentication is on, the last two need the action `metrics`. They
- * have a port of their own. `/metrics` is also served on the ports for clients.
+ * keys, values or records. While authentication is on, `/metrics` and `/status` need the permission
+ * for the action `metrics`. The pages have a port of their own. `/metrics` is also served on the
+ * ports for clients.
  *
  * Invariant: the number of open sockets is limited, and only the method and path of a request are
  * kept.
@@ -26,10 +27,11 @@ import { type Page as ApiPage, statusFor } from '../common/api.js';
 import type { Front } from '../common/front.js';
 import { Sampler } from './sampler.js';
 
-/** Maximum number of open sockets. */
+/** The most open connections to the port for monitoring. */
 const connectionsMax = 64;
 
-/** Most unanswered requests of a connection to the port. No budget counts their pages. */
+/** The most unanswered requests on one connection to the port for monitoring. The limit is needed
+ * because no memory budget counts their responses. */
 const pipelinedMax = 4;
 
 /** A request that is not complete after this time is dropped, milliseconds. */
@@ -44,7 +46,7 @@ const limits = {
 
 const toMonitor = [toRead(action('metrics'))];
 
-/** HTTP's status by the code of a denial. @default 401 */
+/** The HTTP status for a denied request, by the code of the error. @default 401 */
 const statusOf: Partial<Record<ErrorInfo['code'], number>> = {
   PERMISSION_DENIED: 403,
   OVERLOADED: 429,
@@ -54,46 +56,48 @@ const statusOf: Partial<Record<ErrorInfo['code'], number>> = {
 
 type Client = Partial<ClientPath> & { readonly isOnOwnPort?: true };
 
-/** The response for a page. */
+/** The HTTP response for a monitoring page. `code` is its status, and `type` its content type. */
 interface Page {
   readonly code: number;
   readonly type: string;
   readonly body: string | Buffer;
 }
 
-/** TLS for the port of these pages. */
+/** TLS for the port that serves metrics, health and status. */
 export interface MetricsTls {
-  /** Makes a server of HTTPS. */
+  /** Makes an HTTPS server with these limits. */
   createServer(options: typeof limits): Server;
-  /** Who a client is, after its handshake. */
+  /** Identifies the client of a socket whose TLS handshake is complete. */
   clientOf(socket: Socket): ClientPath;
 }
 
 export interface HttpFrontDeps extends HostRules {
-  /** @default the port has no TLS */
+  /** TLS for the port for monitoring. @default the port has no TLS */
   readonly tls?: MetricsTls;
   readonly clock: Clock;
   readonly log: Log;
   readonly meters: Meters;
-  /** That of the replica in use; null: there is none. */
+  /** Returns the authorizer of the replica that serves clients; null: no replica does now. */
   readonly authorizer: () => Authorizer | null;
-  /** The answer of the ports for clients to one of etcd's health checks; undefined: none. */
+  /** Answers one of etcd's health checks as the ports for clients would; undefined: there is no
+   * such check now. */
   readonly healthPage: (path: string, query: URLSearchParams) => ApiPage | undefined;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
 }
 
 export class HttpFront implements Front {
-  /** No client stays connected: each answer is complete. */
+  /** Always 0: monitoring requests are short, so nobody counts as a connected client. */
   readonly clients = 0;
   readonly #deps: HttpFrontDeps;
   #replica: ReplicaApi | null = null;
   readonly #sampler: Sampler;
   #server: Server | null = null;
   #address: Address | null = null;
-  /** The page of metrics for all requests of this turn, which may be thousands. */
+  /** The page of metrics that is about to be built; null: none is. All requests of one turn of the
+   * event loop share it, because there may be thousands. */
   #nextMetrics: Promise<Page> | null = null;
-  /** The connections to the port, also those in a handshake. */
+  /** The connections to the port for monitoring, including those in their TLS handshake. */
   readonly #sockets = new Set<Socket>();
 
   constructor(deps: HttpFrontDeps) {
@@ -106,7 +110,7 @@ export class HttpFront implements Front {
     this.#sampler.start();
   }
 
-  /** The pages show the old replica until there is a new one. */
+  /** No effect: the pages show the old replica until `serve` brings a new replica. */
   leave(): void {}
 
   usages(): readonly Usage[] {
@@ -126,12 +130,13 @@ export class HttpFront implements Front {
     }
   }
 
-  /** Counts the bytes of a client's connection. */
+  /** Includes the bytes of a client's connection in the traffic metrics. */
   count(socket: Socket): void {
     this.#sampler.count(socket);
   }
 
-  /** Answers a request on a port for clients. @returns false: it is not for these pages. */
+  /** Serves `/metrics` on a port for clients.
+   * @returns false: the request is for another path, and was not answered */
   answers(request: IncomingMessage, response: ServerResponse, client: Client): boolean {
     if (request.url?.split('?', 1)[0] !== '/metrics') return false;
     void this.#answer(request, response, client);
@@ -205,7 +210,8 @@ export class HttpFront implements Front {
     response.end(request.method === 'HEAD' ? undefined : body);
   }
 
-  /** It needs no leader, since metrics matter most while there is none.
+  /** Why a request for `/status` or `/metrics` is denied; null: it is allowed. The check needs no
+   * leader, since metrics matter most while there is none.
    * @param token the header `authorization`: a token, or a name and a password (RFC 7617) */
   async #denial(path: string, { client, token }: Credentials): Promise<ErrorInfo | null> {
     const authorizer = this.#deps.authorizer();
@@ -243,7 +249,8 @@ export class HttpFront implements Front {
     const check = isCheck ? this.#deps.healthPage(path, new URLSearchParams(query)) : undefined;
     if (check !== undefined) return pageOf(check.status, check.body);
     switch (path) {
-      // Between two replicas there are no checks, but the process is alive.
+      // etcd's health checks get this far only while no replica serves clients. The process is
+      // alive then, but not ready.
       case '/livez':
         return plain(200, 'ok');
       case '/health':
@@ -266,7 +273,7 @@ export class HttpFront implements Front {
   async #metricsPage(): Promise<Page> {
     await new Promise<void>((later) => this.#deps.clock.afterTurn(later));
     this.#nextMetrics = null;
-    // Loaded only here, because many servers are never asked.
+    // The module is loaded only now, because many servers are never asked for metrics.
     const { metricsText, metricsType } = await import('./metrics.js');
     const replica = this.#served;
     const { roundTrips, traffic } = this.#sampler;
@@ -282,31 +289,35 @@ export class HttpFront implements Front {
     return { code: 200, type: metricsType, body: Buffer.from(body) };
   }
 
-  /** An error in a page affects only that page, not the server. */
+  /** Logs an exception of a page, and makes a response of it, so that the exception does not end
+   * the server. */
   readonly #error = (error: Error): Page => {
     this.#deps.log.error({ error: error.stack ?? error.message }, 'an HTTP request failed');
     return plain(500, 'internal error: see the log of the server');
   };
 
-  /** Ready is a member that can serve clients now and is not drained, or a bootstrap member that
-   * waits for others to start. */
+  /** The page `/ready`. A server is ready if it can serve clients now and is not drained, or if it
+   * is a bootstrap member that waits for the other bootstrap members to start. */
   #ready(): Page {
     if (this.#served.isDrained) {
       return plain(503, 'not ready: it is drained until "quorate members undrain"');
     }
     const { leader, members, self } = this.#served.status();
-    // An operator who replaces the disks of one server after another must wait for this. Otherwise
-    // most voters would be former members that never come back.
+    // A server with a new disk is not ready until it has replaced its former member. Otherwise an
+    // operator who replaces one disk after another would end with a majority of voters that never
+    // come back.
     const old = members.find(({ name, memberId, health }) => {
       return name === self.name && memberId !== self.memberId && health !== 'alive';
     });
     if (old !== undefined) {
       return plain(503, `not ready: it has not replaced its former member ${old.memberId} yet`);
     }
-    // A new member's log begins with configurations from before its admission.
+    // A new member's log begins with configurations from before its admission, so it may know a
+    // leader without being in the configuration yet.
     const isIn = members.some(({ memberId }) => memberId === self.memberId);
     if (leader !== null && isIn) {
-      // Meanwhile it holds back gRPC's handshakes, and a rolling restart must not go on.
+      // While it catches up, the server holds back gRPC handshakes, so a rolling restart must not
+      // go on.
       if (this.#deps.authorizer()?.local.isCatchingUp) {
         return plain(503, 'not ready: it is catching up');
       }

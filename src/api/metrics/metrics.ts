@@ -14,28 +14,30 @@ import { problems } from '../../proto/client/problems.js';
 import type { ReplicaDetails } from '../../replica/api.js';
 import { Exposition, type Labels } from './exposition.js';
 
-/** The state of a server at one moment. */
+/** The state of a server at one moment, from which its metrics are made. */
 export interface MetricValues {
   readonly status: ClusterStatus;
   readonly details: ReplicaDetails;
   readonly revision: number;
   readonly usages: readonly Usage[];
   readonly meters: Meters;
-  /** By the name of the other member. */
+  /** The round-trip times to the other members, by the name of the member. */
   readonly roundTrips: ReadonlyMap<string, Histogram>;
-  /** Bytes on connections for gRPC and HTTP. */
+  /** The bytes that were received and sent on the connections of gRPC and HTTP clients. */
   readonly traffic: { readonly received: number; readonly sent: number };
 }
 
 /** The MIME type of `metricsText`. */
 export const metricsType = Registry.PROMETHEUS_CONTENT_TYPE;
 
-/** Shared by all servers of a process, because its observers never stop. */
+/** The metrics of the Node.js process. All servers of a process share them, because prom-client's
+ * observers cannot be stopped. */
 const ofProcess = processMetrics();
 
 function processMetrics(): Registry {
   const register = new Registry();
-  // The library counts CPU time only from now on, which is the first scrape.
+  // prom-client counts CPU time only from now on, which is the first scrape. So the time that was
+  // used before is added.
   const { user, system } = process.cpuUsage();
   collectDefaultMetrics({ register });
   const earlierMicros = { cpu_user: user, cpu_system: system, cpu: user + system };
@@ -98,7 +100,8 @@ function addCluster(page: Exposition, { status, details, revision, meters }: Met
 }
 
 function addMembers(page: Exposition, { status, roundTrips }: MetricValues): void {
-  // While a member replaces its former self, two have one name. The later one counts.
+  // While a server replaces its former member, two members have one name. Only the later member is
+  // reported, because a series must not appear twice.
   const members = [...new Map(status.members.map((member) => [member.name, member])).values()];
   page.gauge(
     'quorate_member_up',
@@ -198,8 +201,8 @@ function addLimits(page: Exposition, { usages }: MetricValues): void {
   );
 }
 
-/** The names and labels of go-grpc-middleware, which etcd uses. Unused methods have counters too,
- * because dashboards subtract one from the other. */
+/** Adds gRPC's metrics with the names and labels of go-grpc-middleware, which etcd uses. Unused
+ * methods have counters too, because dashboards subtract handled calls from started calls. */
 function addGrpc(page: Exposition, { meters }: MetricValues): void {
   const all = meters.methods.filter(({ name }) => name.protocol === 'grpc');
   const labels = ({ name }: RequestMeter): Labels => {

@@ -1,6 +1,6 @@
 /**
- * Measures what no request causes, a few times a minute: the round trips to the other members. It
- * also sums up the bytes of connections, which their sockets count anyway.
+ * Samples the round-trip times to the other members for the metrics, a few times a minute. Also
+ * sums up the bytes of connections, which their sockets count anyway.
  */
 
 import type { Socket } from 'node:net';
@@ -8,7 +8,7 @@ import type { Clock, Timer } from '../../base/clock.js';
 import { Histogram } from '../../base/metrics/meters.js';
 import type { ReplicaDetails } from '../../replica/api.js';
 
-/** The time between two samples, milliseconds. */
+/** The time between two samples of the round-trip times, milliseconds. */
 const sampleMillis = 5000;
 
 export class Sampler {
@@ -24,7 +24,7 @@ export class Sampler {
     this.#details = details;
   }
 
-  /** By the name of the member. */
+  /** The sampled round-trip times to each other member, by the name of the member. */
   get roundTrips(): ReadonlyMap<string, Histogram> {
     return this.#roundTrips;
   }
@@ -48,7 +48,7 @@ export class Sampler {
     });
   }
 
-  /** No effect if it runs. */
+  /** Starts to take samples periodically. No effect if sampling has started already. */
   start(): void {
     this.#timer ??= this.#clock.after(sampleMillis, () => {
       this.#timer = null;
