@@ -9,7 +9,7 @@
 import type { Clock } from '../../base/clock.js';
 import { type ByteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
-import type { TopResponse_LargePrefix as LargePrefix } from '../../proto/generated/quorate/v1/quorate.js';
+import type { TopResponse_LargePrefix } from '../../proto/generated/quorate/v1/quorate.js';
 import type { Outcome, ReplicaApi, StreamsListed } from '../../replica/api.js';
 import { totalsOf } from '../../state/zookeeper/znode.js';
 import { heaviest, isDirectory, prefixesOf } from './prefixes.js';
@@ -54,7 +54,7 @@ interface NameSpace {
 export class LargestPrefixes {
   readonly #replica: ReplicaApi;
   readonly #clock: Clock;
-  #found: readonly LargePrefix[] | null = null;
+  #found: readonly TopResponse_LargePrefix[] | null = null;
   #search: Promise<void> | null = null;
   /** Until when the last result is used without a new search, monotonic milliseconds. */
   #cachedUntil = 0;
@@ -66,7 +66,7 @@ export class LargestPrefixes {
 
   /** Returns the largest prefixes, after a new search if the cached result is too old. Null: the
    * first search has not ended yet. */
-  async get(): Promise<readonly LargePrefix[] | null> {
+  async get(): Promise<readonly TopResponse_LargePrefix[] | null> {
     if (this.#clock.monotonicMillis() < this.#cachedUntil) return this.#found;
     this.#search ??= this.#find().finally(() => {
       this.#search = null;
@@ -91,7 +91,10 @@ export class LargestPrefixes {
   }
 }
 
-function rowsOf(space: string, sizes: ReadonlyMap<ByteText, Size>): readonly LargePrefix[] {
+function rowsOf(
+  space: string,
+  sizes: ReadonlyMap<ByteText, Size>,
+): readonly TopResponse_LargePrefix[] {
   return heaviest(sizes, ([, { bytes }]) => bytes, candidatesMax)
     .filter(([, { count }]) => count > 0)
     .map(([prefix, { count, bytes }]) => ({ space, prefix: textBytes(prefix), count, bytes }));
