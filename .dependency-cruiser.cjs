@@ -102,7 +102,15 @@ const table = [
   {
     name: 'cluster-rules',
     from: `(?:${rules})`,
-    files: [rules, 'base/', raftTypes, 'proto/', 'state/cluster/', 'transport/messages/'],
+    files: [
+      rules,
+      'base/',
+      raftTypes,
+      'raft/configuration/',
+      'proto/',
+      'state/cluster/',
+      'transport/messages/',
+    ],
   },
   {
     name: 'cluster',
