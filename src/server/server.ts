@@ -76,7 +76,7 @@ export interface ServerSurroundings {
   /** Called when a disk failed or an invariant broke. It must end the process at once, since
    * nothing more may be written. */
   readonly fatal: (reason: string) => void;
-  /** Aborts a start that waits for other servers, as the start of a damaged member does.
+  /** Aborts a start that waits for other servers. A damaged member waits so before its repair.
    * @default none */
   readonly giveUp?: AbortSignal | undefined;
 }

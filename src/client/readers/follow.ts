@@ -262,8 +262,8 @@ class Wait extends Reader<true> {
   }
 
   /**
-   * A move to another cluster needs no action here. The caller loses its lease in the move, and
-   * ends the wait itself.
+   * Called when the client has switched to another cluster. Nothing is to do here: the code that
+   * began this wait loses its lease in the switch, and then ends the wait itself.
    */
   moved(): void {}
 

@@ -43,8 +43,8 @@ export class RestoredDirectory {
   #isClosed = false;
 
   /** Creates a `RestoredDirectory` if the server must first look for other restored servers.
-   * Returns null if it starts at once: it was not just restored, cannot meet another server, or has
-   * --leader. */
+   * Returns null if the server starts at once: it was not just restored, cannot meet another
+   * server, or has --leader. */
   static of(config: ServerConfig, deps: RestoredDirectoryDeps): RestoredDirectory | null {
     const { membership, restored } = deps.directory.identity;
     if (membership === null || restored === undefined || config.leader) return null;

@@ -2,8 +2,8 @@
  * A view of the key-value store at one moment, with all versions that could still be read or
  * watched at that moment. The state machine goes on applying entries while the view is read.
  *
- * Invariant: what the view yields depends only on the log, except for the nulls in between, which
- * let the caller pause.
+ * Invariant: what the view yields depends only on the log. Its iterators also yield null now and
+ * then, so that the caller can pause.
  */
 
 import sortedBTree from 'sorted-btree';

@@ -82,9 +82,9 @@ export class KeyHistory {
    * removed. */
   readonly #starts = new Queue<BlockStart>();
   #open: Block = { entries: [], costs: [] };
-  /** The encoding of the block that is being filled, and how many of its bytes are already in its
-   * row. */
+  /** The encoded changes of the newest block of the history, which is still being filled. */
   readonly #writer = new ByteWriter(64 * 1024, 256);
+  /** How many bytes of `#writer` have already been saved in the table `history`. */
   #writtenBytes = 0;
   readonly #decoded = new RecentlyUsed<number, Block>(cachedBlocks * decodedBytes);
   #end = 1;

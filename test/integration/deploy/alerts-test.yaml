@@ -1,5 +1,5 @@
 # For `promtool test rules`. Each rule fires for the server `bad`, and not for the server `good`.
-rule_files: [../../docs/deploy/helm/monitoring/alerts.yaml]
+rule_files: [../../../docs/deploy/helm/monitoring/alerts.yaml]
 tests:
   - interval: 1m
     input_series:

@@ -85,7 +85,7 @@ soakWith(linux, tool('prlimit', 'system'))('a failed write leaves no half line i
   const module = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
   const program = `
     const { execFileSync } = await import('node:child_process');
-    const { openStore } = await import(${module('../../src/storage/store/lmdb-store.ts')});
+    const { openStore } = await import(${module('../../../src/storage/store/lmdb-store.ts')});
     const { close, numbered, tryWrite } = await import(${module('./store-fixture.ts')});
     const store = await openStore(${JSON.stringify(newDirectory())});
     execFileSync('prlimit', ['--pid', String(process.pid), '--fsize=8192']);

@@ -64,6 +64,10 @@ test('clients of ZooKeeper get what they are promised, while servers fail', asyn
     'zookeeper write of an old connection',
     'session command repeated',
   ] as const;
+  // Which seeds reach a rare event changes with every change of timing, so further worlds run.
+  for (let seed = 101; seed <= 130 && wanted.some((mark) => marks.count(mark) === 0); seed++) {
+    marks.add((await simulate(seed, mixes[seed % mixes.length] ?? [])).entries());
+  }
   for (const mark of wanted) assert.ok(marks.count(mark) > 0, mark);
 });
 
