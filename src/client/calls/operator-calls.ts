@@ -16,8 +16,8 @@ import type {
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Decoded, Writable } from '../../proto/protobuf.js';
 import { decodeEntries } from '../../storage/codecs/entry-codec.js';
+import type { TransferMessage } from '../../transport/messages/transfer-codec.js';
 import { decodeTransfer } from '../../transport/messages/transfer-codec.js';
-import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
 import {
   isLastPart,
   positionAfter,

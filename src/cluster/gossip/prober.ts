@@ -11,7 +11,7 @@
 
 import { afterEvents, type Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
-import type { Ack } from '../../transport/messages/gossip-messages.js';
+import type { Ack } from '../../transport/messages/gossip-codec.js';
 import type { PeerId } from '../../transport/transport.js';
 import { gossipTiming } from './gossip-options.js';
 import { shuffled, type UpdatesDeps } from './gossip-sender.js';

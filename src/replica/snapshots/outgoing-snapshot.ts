@@ -18,7 +18,7 @@ import { StateChunks } from '../../state/snapshots/state-codec.js';
 import type { RetainedRecords } from '../../state/streams/retained-records.js';
 import type { DiskError } from '../../storage/disk/disk.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
-import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
+import type { TransferMessage } from '../../transport/messages/transfer-codec.js';
 import type { TransferPosition } from '../../transport/messages/transfer-position.js';
 import {
   type ReadFailure,

@@ -16,7 +16,7 @@ import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
 import type { CoreStatus, RaftCore } from '../../raft/core.js';
 import type { Index, MemberId } from '../../raft/types.js';
 import type { MemberRecord } from '../../transport/messages/member-record.js';
-import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-messages.js';
+import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-codec.js';
 import type { PartDeps } from '../part-deps.js';
 
 /** How often the leader repeats its messages to followers that need a snapshot, milliseconds. */

@@ -18,7 +18,7 @@ import {
   type SnapshotStore,
   waitingBytesMax,
 } from '../../storage/snapshots/snapshot-store.js';
-import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-messages.js';
+import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-codec.js';
 import {
   isLastPart,
   positionAfter,

@@ -24,7 +24,7 @@ import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
 import type { Done } from '../../storage/disk/disk.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
-import type { TransferMessage } from '../../transport/messages/transfer-messages.js';
+import type { TransferMessage } from '../../transport/messages/transfer-codec.js';
 import type { TransferPart } from '../../transport/messages/transfer-position.js';
 import { temporaryPath } from '../temporary-path.js';
 import { withTemporaryStore } from '../temporary-store.js';

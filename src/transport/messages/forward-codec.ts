@@ -1,30 +1,33 @@
 /**
- * Encodes the channel `forward`, which every write through a follower uses: type u8 · ref u64 ·
- * body.
+ * The messages of the channel `forward`, which every write through a follower uses. Layout: type
+ * u8 · ref u64 · body.
  */
 
-import { type Format, record, rest, u64, union } from '../../base/encoding/format.js';
+import { type Format, record, rest, type UnionOf, u64, union } from '../../base/encoding/format.js';
 import { error } from '../../base/encoding/rejection-format.js';
 import { withinSize } from '../../base/encoding/schemas.js';
 import { commandBytesMax, frameBytesMax } from '../../base/limits.js';
 import { reply } from '../../state/reply-format.js';
 import { frameCodec } from './frame-codec.js';
-import type { ForwardMessage } from './peer-messages.js';
 
 const command: Format<Uint8Array> = {
   write: (writer, value) => rest.write(writer, withinSize(value, commandBytesMax, 'a command')),
   read: (reader) => withinSize(rest.read(reader), commandBytesMax, 'a command'),
 };
 
-const message = union<ForwardMessage, 'type'>(
-  'type',
-  {
-    execute: { code: 1, body: record({ ref: u64, command }) },
-    executed: { code: 2, body: record({ ref: u64, index: u64, term: u64, reply }) },
-    notExecuted: { code: 3, body: record({ ref: u64, error }) },
-  },
-  'a forward message',
-);
+const messages = {
+  execute: { code: 1, body: record({ ref: u64, command }) },
+  /** The leader has applied the command. `index` and `term` identify the log entry that gave this
+   * reply. */
+  executed: { code: 2, body: record({ ref: u64, index: u64, term: u64, reply }) },
+  notExecuted: { code: 3, body: record({ ref: u64, error }) },
+};
+
+/** A write that a follower forwards to the leader, or the leader's answer. The follower chooses
+ * `ref`, which is unique among its open requests, and the answer repeats it. */
+export type ForwardMessage = UnionOf<'type', typeof messages>;
+
+const message = union<ForwardMessage, 'type'>('type', messages, 'a forward message');
 
 const codec = frameCodec(message, 'a forward message', frameBytesMax);
 

@@ -1,7 +1,6 @@
 /**
- * The messages between servers other than Raft's: requests passed to the leader (channel
- * `forward`), and joins, removals and addresses (channel `control`). They are plain data;
- * forward-codec.ts and control-codec.ts encode them.
+ * The messages of the channel `control`: joins, removals, addresses, and requests of operators.
+ * They are plain data; control-codec.ts encodes them.
  */
 
 import * as v from 'valibot';
@@ -23,24 +22,8 @@ import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js
 import { leaderMethods } from '../../proto/client/operator-methods.js';
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import { hexId, name, peerId, server, signedBootstrap } from '../../proto/peer/rare-messages.js';
-import type { Index, LogBase, Term } from '../../raft/types.js';
-import type { Reply } from '../../state/commands/commands.js';
+import type { LogBase } from '../../raft/types.js';
 import { clusterRelations, startupStates } from './discovery-answers.js';
-
-/** A write that a follower forwards to the leader, or the leader's answer. The follower chooses
- * `ref`, which is unique among its open requests, and the answer repeats it. */
-export type ForwardMessage =
-  | { readonly type: 'execute'; readonly ref: number; readonly command: Uint8Array }
-  /** The leader has applied the command. `index` and `term` identify the log entry that gave this
-   * reply. */
-  | {
-      readonly type: 'executed';
-      readonly ref: number;
-      readonly index: Index;
-      readonly term: Term;
-      readonly reply: Reply;
-    }
-  | { readonly type: 'notExecuted'; readonly ref: number; readonly error: ErrorInfo };
 
 /** A message on the channel `control`: about discovery, creating or joining a cluster, removals,
  * addresses, or a request of an operator. */

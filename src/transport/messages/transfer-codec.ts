@@ -1,7 +1,13 @@
 /**
- * Encodes the channel `snapshot`: type u8 · transfer u64 · body, little-endian. Entries have the
- * same bytes as in the log (entry-codec), and the file is sent as it is. Messages that no correct
- * server sends are rejected: entries out of order or range.
+ * The messages of the channel `snapshot`. A leader tells a follower that it needs a snapshot, and
+ * the follower asks one of the servers that the leader names. That sender sends first the log
+ * entries with the stream records that the follower lacks, in the order of the log, then the
+ * snapshot's file. Each frame contains its position, so a lost or late one is noticed. Each answer
+ * reports how much is on the follower's disk.
+ *
+ * Layout: type u8 · body, little-endian. Entries have the same bytes as in the log (entry-codec),
+ * and the file is sent as it is. Messages that no correct server sends are rejected: entries out of
+ * order or range.
  */
 
 import type { ByteWriter } from '../../base/encoding/byte-writer.js';
@@ -11,6 +17,7 @@ import {
   list,
   record,
   rest,
+  type UnionOf,
   u8,
   u64,
   union,
@@ -23,9 +30,6 @@ import type { Entry } from '../../raft/types.js';
 import { decodeEntries, encodeEntry } from '../../storage/codecs/entry-codec.js';
 import { snapshotHeader as header } from '../../storage/codecs/snapshot-codec.js';
 import { frameCodec } from './frame-codec.js';
-import type { TransferMessage } from './transfer-messages.js';
-
-const reason = line(1024, 'reason');
 
 const senders = list(u8, u64, 0xff, 'senders');
 
@@ -34,22 +38,61 @@ const entries: Format<readonly Entry[]> = {
   read: (reader) => decodeEntries(rest.read(reader)),
 };
 
-const message = union<TransferMessage, 'type'>(
-  'type',
-  {
-    offer: { code: 1, body: record({ transfer: u64, id: u64, estimatedBytes: u64, header }) },
-    entries: { code: 2, body: record({ transfer: u64, after: u64, upTo: u64, entries }) },
-    piece: { code: 3, body: record({ transfer: u64, offset: u64, bytes: rest }) },
-    taken: { code: 4, body: record({ transfer: u64, entriesAfter: u64, fileOffset: u64 }) },
-    declined: { code: 5, body: record({ transfer: u64, isNeedless: flag, reason }) },
-    needed: { code: 6, body: record({ index: u64, term: u64, senders }) },
-    receiving: { code: 7, body: record({ index: u64, bytes: u64, percent: u8 }) },
-    keep: { code: 8, body: record({ index: u64 }) },
-    wanted: { code: 9, body: record({ index: u64 }) },
-    failed: { code: 10, body: record({}) },
+/** The sender's number for one attempt to transfer a snapshot. The number is never used again. */
+const transfer = u64;
+
+const messages = {
+  /** The sender offers this snapshot. The follower answers with what it already has. */
+  offer: {
+    code: 1,
+    body: record({
+      transfer,
+      /** Identifies the snapshot's file: offers with the same id have the same bytes. */
+      id: u64,
+      /** The approximate length of the snapshot's file, bytes. The exact length is unknown, because
+       * the file is encoded while it is sent. */
+      estimatedBytes: u64,
+      header,
+    }),
   },
-  'a snapshot transfer',
-);
+  /** All log entries that the sender has with an index above `after`, up to `upTo`. */
+  entries: { code: 2, body: record({ transfer, after: u64, upTo: u64, entries }) },
+  /** The bytes of the snapshot's file from `offset` on. An empty piece ends the transfer. */
+  piece: { code: 3, body: record({ transfer, offset: u64, bytes: rest }) },
+  /** The follower's acknowledgement: it has the entries up to `entriesAfter` on disk, and the first
+   * `fileOffset` bytes of the snapshot's file. */
+  taken: { code: 4, body: record({ transfer, entriesAfter: u64, fileOffset: u64 }) },
+  /** The follower accepts nothing more of this transfer, and gives the reason in one line.
+   * `isNeedless` is true if nothing has failed: the follower has the whole snapshot, or does not
+   * need it. */
+  declined: { code: 5, body: record({ transfer, isNeedless: flag, reason: line(1024, 'reason') }) },
+  /** The leader tells a follower that it needs a snapshot: the leader's log begins after this
+   * entry, which the follower lacks. `senders` are the ids of the members that the follower may ask
+   * for a snapshot, the best first. */
+  needed: { code: 6, body: record({ index: u64, term: u64, senders }) },
+  /** The follower's answer to `needed`: how much of the snapshot it has received, in bytes and in
+   * percent. The follower will need the log entries after `index`; 0: no server is sending it a
+   * snapshot now. */
+  receiving: { code: 7, body: record({ index: u64, bytes: u64, percent: u8 }) },
+  /** The leader tells the voters to keep their log entries after this index, because a follower
+   * will need them; 0: no follower does. */
+  keep: { code: 8, body: record({ index: u64 }) },
+  /** The follower asks for a snapshot that reaches at least to this entry. */
+  wanted: { code: 9, body: record({ index: u64 }) },
+  /** The sender has given up, so the follower must ask another server. */
+  failed: { code: 10, body: record({}) },
+};
+
+/** A message about a snapshot transfer. */
+export type TransferMessage = UnionOf<'type', typeof messages>;
+
+/** Selects the transfer messages that have one of the given types. */
+export type MessageOf<Type extends TransferMessage['type']> = Extract<
+  TransferMessage,
+  { type: Type }
+>;
+
+const message = union<TransferMessage, 'type'>('type', messages, 'a snapshot transfer');
 
 const codec = frameCodec(message, 'a snapshot transfer', frameBytesMax);
 
@@ -72,7 +115,7 @@ function writeEntries(into: ByteWriter, entries: readonly Entry[]): void {
   for (const bytes of encoded) into.raw(bytes);
 }
 
-function checkEntries({ after, upTo, entries }: Extract<TransferMessage, { type: 'entries' }>) {
+function checkEntries({ after, upTo, entries }: MessageOf<'entries'>) {
   let last = after;
   let lastTerm = 0;
   for (const { index, term } of entries) {

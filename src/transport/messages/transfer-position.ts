@@ -5,7 +5,7 @@
  */
 
 import type { Index } from '../../raft/types.js';
-import type { TransferMessage } from './transfer-messages.js';
+import type { TransferMessage } from './transfer-codec.js';
 
 /** A position in a snapshot transfer: everything before it has been transferred. */
 export interface TransferPosition {

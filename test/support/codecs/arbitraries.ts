@@ -14,11 +14,9 @@ import {
   clusterRelations,
   startupStates,
 } from '../../../src/transport/messages/discovery-answers.js';
+import type { ForwardMessage } from '../../../src/transport/messages/forward-codec.js';
 import type { Handshake } from '../../../src/transport/messages/handshake.js';
-import type {
-  ControlMessage,
-  ForwardMessage,
-} from '../../../src/transport/messages/peer-messages.js';
+import type { ControlMessage } from '../../../src/transport/messages/peer-messages.js';
 import { authCommand, authReply } from './auth-arbitraries.js';
 import { addresses, bytes, counter, hexId, label, line, positive } from './basic-arbitraries.js';
 import { clusterCommand, clusterReply } from './cluster-arbitraries.js';

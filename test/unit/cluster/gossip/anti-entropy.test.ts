@@ -9,7 +9,7 @@ import { AntiEntropy, type GossipSender } from '../../../../src/cluster/gossip/g
 import { OwnRecord } from '../../../../src/cluster/gossip/record-verifier.js';
 import { Liveness } from '../../../../src/cluster/gossip/rules/liveness.js';
 import { RecordTable } from '../../../../src/cluster/gossip/rules/table.js';
-import type { GossipBody } from '../../../../src/transport/messages/gossip-messages.js';
+import type { GossipBody } from '../../../../src/transport/messages/gossip-codec.js';
 import type {
   MemberRecord,
   MembershipUpdate,

@@ -11,7 +11,7 @@ import {
   type SenderReport,
   SnapshotOrders,
 } from '../../../../src/replica/snapshots/snapshot-orders.js';
-import type { TransferMessage } from '../../../../src/transport/messages/transfer-messages.js';
+import type { TransferMessage } from '../../../../src/transport/messages/transfer-codec.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 
 const baseIndex = 100;

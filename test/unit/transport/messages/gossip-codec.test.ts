@@ -17,16 +17,13 @@ import { WireError } from '../../../../src/base/encoding/wire-error.js';
 import { problems } from '../../../../src/proto/client/problems.js';
 import * as proto from '../../../../src/proto/generated/quorate/peer/v1/peer.js';
 import { encode } from '../../../../src/proto/protobuf.js';
+import type { GossipBody, GossipFrame } from '../../../../src/transport/messages/gossip-codec.js';
 import {
   decodeGossip,
   digestRowsMax,
   encodeGossip,
   recordsMax,
 } from '../../../../src/transport/messages/gossip-codec.js';
-import type {
-  GossipBody,
-  GossipFrame,
-} from '../../../../src/transport/messages/gossip-messages.js';
 import {
   type MemberRecord,
   type MembershipUpdate,
