@@ -3,9 +3,8 @@
  * limits are checked by a schema, after each decoding.
  */
 
-import * as v from 'valibot';
 import { addressBytesMax, addressesMax } from '../../base/encoding/address-list.js';
-import { counter, hex, label, line, list, withinSize } from '../../base/encoding/schemas.js';
+import { hex, label, line, list, withinSize } from '../../base/encoding/schemas.js';
 import { hexIdDigits, nameBytesMax, peerIdBytesMax } from '../../base/encoding/text-limits.js';
 import { WireError } from '../../base/encoding/wire-error.js';
 import { decode, encode, type MessageType, type Writable } from '../protobuf.js';
@@ -59,25 +58,3 @@ export const version = label(64);
 
 /** The schema for the addresses of one server. */
 export const addresses = list(line(addressBytesMax), addressesMax);
-
-/** The schema for a server that creates or joins a cluster. */
-export const server = v.object({ peerId, incarnation: hexId, name });
-
-/** The most servers in a bootstrap record. The setting EXPECT allows up to 99. */
-const bootstrapMembersMax = 128;
-
-/**
- * The schema for a bootstrap record with its signatures, in a message or a file. It checks only the
- * shape: cluster/bootstrap checks whether the record may be signed, and whether a signature is
- * valid.
- */
-export const signedBootstrap = v.object({
-  record: v.object({
-    format: counter,
-    clusterName: name,
-    bootstrapMembers: list(server, bootstrapMembersMax),
-    nonce: hexId,
-  }),
-  // An Ed25519 signature has 128 hexadecimal digits, and an RSA signature up to 1024.
-  signatures: list(v.object({ peerId, signature: hex(2, 2048) }), bootstrapMembersMax),
-});

@@ -5,7 +5,15 @@
  */
 
 import { ByteReader } from '../../base/encoding/byte-reader.js';
-import { encode, type Format, record, text, u32, u64 } from '../../base/encoding/format.js';
+import {
+  encode,
+  type Format,
+  record,
+  text,
+  u32,
+  u64,
+  type ValueOf,
+} from '../../base/encoding/format.js';
 import type { LogBase } from '../../raft/types.js';
 import { logBaseFromJson, logBaseToJson } from './configuration-codec.js';
 
@@ -18,19 +26,6 @@ const baseBytesMax = 4 * 1024 * 1024;
 /** The maximum length of a header, bytes. */
 export const snapshotHeaderBytesMax = baseBytesMax + 1024;
 
-/** A snapshot's header. */
-export interface SnapshotHeader {
-  readonly clusterId: string;
-  /** The index and term of the last entry that the snapshot covers, and the configuration at that
-   * entry, which may be a joint configuration. */
-  readonly base: LogBase;
-  /** The state machine's clock at the snapshot, milliseconds since 1970. */
-  readonly timeMillis: number;
-  /** The version of the rules by which the state machine applies entries (state/versions.ts). A
-   * program that does not know this version cannot use the snapshot. */
-  readonly version: number;
-}
-
 const baseText = text(baseBytesMax, 'base');
 
 /** The binary format of a log base (the position before a log's first entry): a length, then
@@ -41,12 +36,20 @@ export const baseFormat: Format<LogBase> = {
 };
 
 /** The binary format of a snapshot's header. */
-export const snapshotHeader = record<SnapshotHeader>({
+export const snapshotHeader = record({
+  /** The version of the rules by which the state machine applies entries (state/versions.ts). A
+   * program that does not know this version cannot use the snapshot. */
   version: u32,
+  /** The state machine's clock at the snapshot, milliseconds since 1970. */
   timeMillis: u64,
   clusterId: text(clusterIdBytesMax, 'clusterId'),
+  /** The index and term of the last entry that the snapshot covers, and the configuration at that
+   * entry, which may be a joint configuration. */
   base: baseFormat,
 });
+
+/** A snapshot's header. */
+export type SnapshotHeader = ValueOf<typeof snapshotHeader>;
 
 /** Encodes a snapshot's header. */
 export function encodeSnapshotHeader(header: SnapshotHeader): Uint8Array {

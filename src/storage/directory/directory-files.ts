@@ -19,8 +19,7 @@ import { withAddressList } from '../../base/encoding/address-list.js';
 import { counter, hex, line, list } from '../../base/encoding/schemas.js';
 import type { Log } from '../../base/log.js';
 import { fromHex, toHex } from '../../base/text/hex.js';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
-import { signedBootstrap } from '../../proto/peer/rare-messages.js';
+import { type SignedBootstrap, signedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import {
   type CheckedDirectory,
   type CheckedDone,

@@ -1,7 +1,8 @@
 /**
  * The handshake: what a server reports about itself first on each connection. The type is in a file
  * of its own, so that the codecs need not import the transport's interface. transport/transport.ts
- * exports it again.
+ * exports it again. The type is not derived from its schema, because the published types include it
+ * and cannot name valibot.
  */
 
 /** Identifies one run of a server: its process, from start to end. */

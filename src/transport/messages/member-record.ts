@@ -3,8 +3,15 @@
  * member is suspect or dead. cluster/gossip/rules/table.ts decides which records a server keeps.
  */
 
-import type { DiskFitness, Problem } from '../../proto/client/problems.js';
-import type { Index } from '../../raft/types.js';
+import * as v from 'valibot';
+import { counter, hex, line, list, positive } from '../../base/encoding/schemas.js';
+import {
+  backupErrorBytesMax,
+  settingsBytesMax,
+  zoneBytesMax,
+} from '../../base/encoding/text-limits.js';
+import { diskFitnesses, problems } from '../../proto/client/problems.js';
+import { addresses, hexId, name, peerId, version } from '../../proto/peer/rare-messages.js';
 
 /** The values of the setting `role`. A `follower` votes, but gives the leadership away at once. A
  * `replica` never votes. With `any`, a server may vote and lead. */
@@ -17,88 +24,95 @@ export type ServerRole = (typeof serverRoles)[number];
  * the best. */
 export const localHealthMax = 8;
 
-/** The standbys (learners that have caught up and can replace a voter), as a leader reports
- * them. */
-export interface Standbys {
-  /** The leader's term. */
-  readonly term: number;
-  /** Member ids of learners that are ready to vote. */
-  readonly ids: readonly number[];
-}
-
 /** The most standbys that a leader lists in its gossip record, and also the most unhealthy
  * members. */
 export const standbysMax = 64;
 
-/** The hash of a server's state at one log entry (replica/health/state-check). */
-export interface StateHash {
-  readonly index: Index;
-  /** The hash of the state, as 32 hexadecimal digits. */
-  readonly hash: string;
-}
+const standbys = v.object({ term: positive, ids: list(positive, standbysMax) });
 
-/** What a server reports about itself to all others, by gossip. */
-export interface MemberRecord {
-  readonly peerId: string;
-  readonly incarnation: string;
+/** The member ids of the standbys (learners that have caught up and can replace a voter), as the
+ * leader of `term` reports them. */
+export type Standbys = Readonly<v.InferOutput<typeof standbys>>;
+
+const stateHash = v.object({ index: counter, hash: hex(32, 32) });
+
+/** The hash of a server's state at one log entry (replica/health/state-check), as 32 hexadecimal
+ * digits. */
+export type StateHash = Readonly<v.InferOutput<typeof stateHash>>;
+
+const loopDelayMillisMax = 3_600_000;
+
+/** The highest sequence number that a member record may have. Above it, there would be little space
+ * to raise the number. Sequences start at the clock, which will not get there for 280,000 years. */
+const sequenceMax = Number.MAX_SAFE_INTEGER - 2 ** 32;
+
+const cappedAt = (max: number) => v.pipe(counter, v.toMaxValue(max));
+
+/** The fields of a member record, with the limits that a received record must keep. */
+export const memberRecord = v.object({
+  peerId,
+  incarnation: hexId,
   /** The version of this record: higher is newer. It begins at the wall clock's milliseconds, so
    * that records after a restart are newer than those before. */
-  readonly sequence: number;
-  readonly clusterName: string;
+  sequence: v.pipe(positive, v.maxValue(sequenceMax, 'is beyond all clocks')),
+  clusterName: name,
   /** The id of the server's cluster; null while it is in no cluster. */
-  readonly clusterId: string | null;
-  readonly memberId: number | null;
-  readonly name: string;
-  readonly version: string;
+  clusterId: v.nullish(hexId, null),
+  memberId: v.nullish(positive, null),
+  name,
+  version,
   /** The newest version of the state machine that the server supports (state/versions.ts). */
-  readonly machineVersion: number;
+  machineVersion: positive,
   /** The addresses at which the server can be dialled, `host:port`. */
-  readonly addresses: readonly string[];
+  addresses,
   /** The zone that the operator configured; null: none. */
-  readonly zone: string | null;
+  zone: v.nullish(line(zoneBytesMax), null),
   /** An id of the server's machine, equal for all servers on that machine; null: unknown. */
-  readonly host: string | null;
-  readonly role: ServerRole;
+  host: v.nullish(line(zoneBytesMax), null),
+  role: v.nullish(v.picklist(serverRoles), 'any'),
   /** When the server's process started, by its own clock. Only a change of the value matters: it
    * shows a restart. */
-  readonly startedAt: number;
+  startedAt: counter,
   /** Roughly how long a write to the server's log takes, milliseconds; 0: a few milliseconds. */
-  readonly writeMillis: number;
+  writeMillis: counter,
   /** Roughly the server's round-trip time to a majority of the voters, milliseconds.
    * @default the server does not vote, or has not measured yet */
-  readonly majorityMillis?: number | undefined;
+  majorityMillis: v.optional(counter),
   /** The number of voters to which the server has no link. */
-  readonly unlinkedVoters: number;
+  unlinkedVoters: counter,
   /** How late the server's event loop runs, milliseconds. */
-  readonly loopDelayMillis: number;
+  loopDelayMillis: cappedAt(loopDelayMillisMax),
   /** The server's estimate of its own health, as in Lifeguard: from 0 (healthy) to
    * `localHealthMax`. */
-  readonly localHealth: number;
-  readonly disk: DiskFitness;
+  localHealth: cappedAt(localHealthMax),
+  disk: v.picklist(diskFitnesses),
   /** How full the server's disk is, in percent, for operators. @default not known */
-  readonly diskPercent?: number;
+  diskPercent: v.exactOptional(counter),
   /** The learners that are ready to replace a voter; null if the server does not lead, or has no
    * such learner. */
-  readonly standbys: Standbys | null;
+  standbys: v.nullish(standbys, null),
   /** The members that the server, as leader, considers unhealthy, and why. Empty unless it
    * leads. */
-  readonly unhealthy: readonly { readonly id: number; readonly problem: Problem }[];
+  unhealthy: list(v.object({ id: positive, problem: v.picklist(problems) }), standbysMax),
   /** The latest hash of the server's state, to compare with other members; null: none was computed
    * since the server started. */
-  readonly stateHash: StateHash | null;
+  stateHash: v.nullish(stateHash, null),
   /** Time of the newest full backup that the server knows, milliseconds since 1970; 0: none yet.
    * @default the server takes no backups */
-  readonly backupAt?: number;
+  backupAt: v.exactOptional(counter),
   /** Why the server fails to ship backups, in one line.
    * @default it does not fail, or does not try */
-  readonly backupError?: string | undefined;
+  backupError: v.optional(line(backupErrorBytesMax)),
   /** The server's settings for backups and security that differ from the default, as words `name`
    * or `name=hash`, so that servers can compare them.
    * @default not reported yet */
-  readonly settings?: string | undefined;
+  settings: v.optional(line(settingsBytesMax)),
   /** True if the server is shutting down normally. */
-  readonly leaving: boolean;
-}
+  leaving: v.boolean(),
+});
+
+/** What a server reports about itself to all others, by gossip. */
+export type MemberRecord = Readonly<v.InferOutput<typeof memberRecord>>;
 
 /** A member record as gossip sends it. `payload` has exactly the bytes that were signed. */
 export interface SignedRecord {

@@ -20,8 +20,8 @@ import {
 import { nameBytesMax } from '../../base/encoding/text-limits.js';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
 import { leaderMethods } from '../../proto/client/operator-methods.js';
-import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
-import { hexId, name, peerId, server, signedBootstrap } from '../../proto/peer/rare-messages.js';
+import { server, signedBootstrap } from '../../proto/peer/bootstrap-record.js';
+import { hexId, name, peerId } from '../../proto/peer/rare-messages.js';
 import type { LogBase } from '../../raft/types.js';
 import { clusterRelations, startupStates } from './discovery-answers.js';
 
@@ -92,7 +92,7 @@ export function controlSchema({ line, list }: Limits, base: Schema<LogBase>) {
     }),
     // A proposed bootstrap record (the founding members of a new cluster), with the signatures that
     // the sender has. The receiver may sign the record, or take the signatures.
-    of('bootstrapOffer', { bootstrap: signedBootstrap as Schema<SignedBootstrap> }),
+    of('bootstrapOffer', { bootstrap: signedBootstrap }),
     // The sender refuses to sign the bootstrap record with this hash: for now, or with `never` for
     // good.
     of('bootstrapRejected', { recordId: hexId, never: v.boolean(), reason: text }),

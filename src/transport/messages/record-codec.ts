@@ -5,45 +5,16 @@
  * the signature.
  */
 
-import * as v from 'valibot';
 import { withAddressList } from '../../base/encoding/address-list.js';
 import type { Format } from '../../base/encoding/format.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
-import {
-  counter,
-  hex,
-  line,
-  list,
-  positive,
-  type Schema,
-  validated,
-} from '../../base/encoding/schemas.js';
-import {
-  backupErrorBytesMax,
-  settingsBytesMax,
-  zoneBytesMax,
-} from '../../base/encoding/text-limits.js';
+import { validated } from '../../base/encoding/schemas.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
-import { diskFitnesses, problems } from '../../proto/client/problems.js';
 import * as proto from '../../proto/generated/quorate/peer/v1/peer.js';
-import {
-  addresses,
-  decodeRare,
-  encodeRare,
-  hexId,
-  name,
-  peerId,
-  version,
-} from '../../proto/peer/rare-messages.js';
+import { decodeRare, encodeRare } from '../../proto/peer/rare-messages.js';
 import { copyOf, encode } from '../../proto/protobuf.js';
 import { frameCodec } from './frame-codec.js';
-import {
-  localHealthMax,
-  type MemberRecord,
-  type SignedRecord,
-  serverRoles,
-  standbysMax,
-} from './member-record.js';
+import { type MemberRecord, memberRecord, type SignedRecord } from './member-record.js';
 
 /** Largest encoded member record, without its signature, bytes. */
 export const recordBytesMax = 4096;
@@ -51,53 +22,11 @@ export const recordBytesMax = 4096;
 /** Largest signature, bytes: Ed25519 has 64. */
 const signatureBytesMax = 128;
 
-/** Hexadecimal digits of a state's hash. */
-const hashDigits = 32;
-
-const loopDelayMillisMax = 3_600_000;
-
-/** The highest sequence number that a member record may have. Above it, there would be little space
- * to raise the number. Sequences start at the clock, which will not get there for 280,000 years. */
-const sequenceMax = Number.MAX_SAFE_INTEGER - 2 ** 32;
-
 /** Precedes a member record's bytes when they are signed, so that a signature which the key made
  * for another purpose is never valid for a record. */
 const signedPrefix = utf8Bytes('quorate member record 1\n');
 
 const message = { type: proto.MemberRecord, name: 'record', bytesMax: recordBytesMax };
-
-const cappedAt = (max: number) => v.pipe(counter, v.toMaxValue(max));
-
-const schema: Schema<MemberRecord> = v.object({
-  peerId,
-  incarnation: hexId,
-  sequence: v.pipe(positive, v.maxValue(sequenceMax, 'is beyond all clocks')),
-  clusterName: name,
-  clusterId: v.nullish(hexId, null),
-  memberId: v.nullish(positive, null),
-  name,
-  version,
-  machineVersion: positive,
-  addresses,
-  zone: v.nullish(line(zoneBytesMax), null),
-  host: v.nullish(line(zoneBytesMax), null),
-  role: v.nullish(v.picklist(serverRoles), 'any'),
-  startedAt: counter,
-  writeMillis: counter,
-  majorityMillis: v.exactOptional(counter),
-  unlinkedVoters: counter,
-  loopDelayMillis: cappedAt(loopDelayMillisMax),
-  localHealth: cappedAt(localHealthMax),
-  disk: v.picklist(diskFitnesses),
-  diskPercent: v.exactOptional(counter),
-  standbys: v.nullish(v.object({ term: positive, ids: list(positive, standbysMax) }), null),
-  unhealthy: list(v.object({ id: positive, problem: v.picklist(problems) }), standbysMax),
-  stateHash: v.nullish(v.object({ index: counter, hash: hex(hashDigits, hashDigits) }), null),
-  backupAt: v.exactOptional(counter),
-  backupError: v.exactOptional(line(backupErrorBytesMax)),
-  settings: v.exactOptional(line(settingsBytesMax)),
-  leaving: v.boolean(),
-});
 
 /** Encodes a member record into the payload that its author then signs.
  * @throws WireError if a peer would reject it */
@@ -116,7 +45,7 @@ export function encodeRecord(record: MemberRecord): Uint8Array {
 /** Decodes the payload of a member record.
  * @throws WireError if it is malformed or exceeds a limit */
 export function decodeRecord(payload: Uint8Array): MemberRecord {
-  return validated(schema, decodeRare(message, payload), message.name);
+  return validated(memberRecord, decodeRare(message, payload), message.name);
 }
 
 /** The bytes that a signature of `payload` covers. */
