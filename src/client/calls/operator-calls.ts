@@ -16,8 +16,7 @@ import type {
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Decoded, Writable } from '../../proto/protobuf.js';
 import { decodeEntries } from '../../storage/codecs/entry-codec.js';
-import type { TransferMessage } from '../../transport/messages/transfer-codec.js';
-import { decodeTransfer } from '../../transport/messages/transfer-codec.js';
+import { decodeTransfer, type TransferMessage } from '../../transport/messages/transfer-codec.js';
 import {
   isLastPart,
   positionAfter,

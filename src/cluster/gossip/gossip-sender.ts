@@ -11,8 +11,13 @@ import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Rng } from '../../base/rng.js';
 import { hashOf } from '../../replica/links/probe-topology.js';
-import type { DigestRow, GossipBody } from '../../transport/messages/gossip-codec.js';
-import { digestRowsMax, encodeGossip, recordsMax } from '../../transport/messages/gossip-codec.js';
+import {
+  type DigestRow,
+  digestRowsMax,
+  encodeGossip,
+  type GossipBody,
+  recordsMax,
+} from '../../transport/messages/gossip-codec.js';
 import type { MembershipUpdate, SignedRecord } from '../../transport/messages/member-record.js';
 import type { PeerId, Transport } from '../../transport/transport.js';
 import type { OwnRecord } from './record-verifier.js';

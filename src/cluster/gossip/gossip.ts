@@ -19,8 +19,7 @@ import type { Configuration, MemberId } from '../../raft/types.js';
 import { ClusterClock } from '../../replica/leases/cluster-clock.js';
 import type { Peers } from '../../replica/links/peers.js';
 import { probeTopology } from '../../replica/links/probe-topology.js';
-import type { GossipBody } from '../../transport/messages/gossip-codec.js';
-import { decodeGossip } from '../../transport/messages/gossip-codec.js';
+import { decodeGossip, type GossipBody } from '../../transport/messages/gossip-codec.js';
 import type {
   MemberRecord,
   RecordSource,

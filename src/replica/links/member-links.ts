@@ -11,8 +11,11 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { errorForRemote } from '../../proto/client/remote-view.js';
 import type { Message } from '../../raft/messages.js';
 import { type MemberId, type Membership, noMember } from '../../raft/types.js';
-import type { ForwardMessage } from '../../transport/messages/forward-codec.js';
-import { decodeForward, encodeForward } from '../../transport/messages/forward-codec.js';
+import {
+  decodeForward,
+  encodeForward,
+  type ForwardMessage,
+} from '../../transport/messages/forward-codec.js';
 import { decodeMessage, encodeMessage } from '../../transport/messages/message-codec.js';
 import type { PeerId, Transport } from '../../transport/transport.js';
 import type { CommandOutcome } from '../api.js';

@@ -12,8 +12,11 @@ import type { DiskError } from '../../storage/disk/disk.js';
 import { type LogStore, type Scrub, segmentBytesMaxDefault } from '../../storage/log/log-store.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import type { RecordSource } from '../../transport/messages/member-record.js';
-import type { TransferMessage } from '../../transport/messages/transfer-codec.js';
-import { decodeTransfer, encodeTransfer } from '../../transport/messages/transfer-codec.js';
+import {
+  decodeTransfer,
+  encodeTransfer,
+  type TransferMessage,
+} from '../../transport/messages/transfer-codec.js';
 import type { PeerId } from '../../transport/transport.js';
 import type { LogRead, Outcome } from '../api.js';
 import {

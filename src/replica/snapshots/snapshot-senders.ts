@@ -10,8 +10,7 @@
 import type { Timer } from '../../base/clock.js';
 import { type Rate, TokenBucket } from '../../base/token-bucket.js';
 import type { Index, MemberId } from '../../raft/types.js';
-import type { MessageOf } from '../../transport/messages/transfer-codec.js';
-import { encodeTransfer } from '../../transport/messages/transfer-codec.js';
+import { encodeTransfer, type MessageOf } from '../../transport/messages/transfer-codec.js';
 import type { PeerId, Transport } from '../../transport/transport.js';
 import type { Peers } from '../links/peers.js';
 import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';

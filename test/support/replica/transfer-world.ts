@@ -27,8 +27,11 @@ import type {
   SnapshotOffer,
   Spool,
 } from '../../../src/storage/snapshots/snapshot-store.js';
-import type { TransferMessage } from '../../../src/transport/messages/transfer-codec.js';
-import { decodeTransfer, encodeTransfer } from '../../../src/transport/messages/transfer-codec.js';
+import {
+  decodeTransfer,
+  encodeTransfer,
+  type TransferMessage,
+} from '../../../src/transport/messages/transfer-codec.js';
 import { entry } from '../../unit/raft/lone-core.js';
 import { base } from '../storage/wal-fixture.js';
 import { CollectedLog } from '../transport/transport-world.js';

@@ -22,10 +22,10 @@ import type { DiskError } from '../../../../src/storage/disk/disk.js';
 import type { LogAppend, LogStore } from '../../../../src/storage/log/log-store.js';
 import type { SnapshotStore } from '../../../../src/storage/snapshots/snapshot-store.js';
 import { decodeMessage, encodeMessage } from '../../../../src/transport/messages/message-codec.js';
-import type { TransferMessage } from '../../../../src/transport/messages/transfer-codec.js';
 import {
   decodeTransfer,
   encodeTransfer,
+  type TransferMessage,
 } from '../../../../src/transport/messages/transfer-codec.js';
 import { MemoryStore } from '../../../sim/env/memory-store.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';

@@ -17,11 +17,12 @@ import { WireError } from '../../../../src/base/encoding/wire-error.js';
 import { problems } from '../../../../src/proto/client/problems.js';
 import * as proto from '../../../../src/proto/generated/quorate/peer/v1/peer.js';
 import { encode } from '../../../../src/proto/protobuf.js';
-import type { GossipBody, GossipFrame } from '../../../../src/transport/messages/gossip-codec.js';
 import {
   decodeGossip,
   digestRowsMax,
   encodeGossip,
+  type GossipBody,
+  type GossipFrame,
   recordsMax,
 } from '../../../../src/transport/messages/gossip-codec.js';
 import {

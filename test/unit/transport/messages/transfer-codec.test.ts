@@ -9,10 +9,10 @@ import * as assert from 'uvu/assert';
 import { WireError } from '../../../../src/base/encoding/wire-error.js';
 import type { Entry } from '../../../../src/raft/types.js';
 import { decodeEntries, encodeEntry } from '../../../../src/storage/codecs/entry-codec.js';
-import type { TransferMessage } from '../../../../src/transport/messages/transfer-codec.js';
 import {
   decodeTransfer,
   encodeTransfer,
+  type TransferMessage,
 } from '../../../../src/transport/messages/transfer-codec.js';
 import { logBase } from '../../../support/codecs/arbitraries.js';
 import { bytes, counter, line } from '../../../support/codecs/basic-arbitraries.js';
