@@ -1,6 +1,6 @@
 /**
- * The record that the first servers sign to create a cluster, and their signatures. They are defined
- * here because cluster, transport and storage all use them.
+ * The record that the first servers sign to create a cluster, and their signatures. They are
+ * defined here because cluster, transport and storage all use them.
  *
  * Invariant: equal records have equal bytes (cluster/bootstrap/rules/bootstrap-record.ts), and the
  * hash of these bytes is the cluster's id.
