@@ -18,7 +18,7 @@ import { Targets } from './connection/search.js';
 import { ServerChoice } from './connection/server-choice.js';
 import { Session } from './connection/session.js';
 import type { ClientSettings } from './options.js';
-import { Follows } from './readers/follow.js';
+import type { Reader } from './readers/reader.js';
 import { Watches } from './readers/watch.js';
 import { AbortWatch } from './support/abort.js';
 import { RunningClock } from './support/running-clock.js';
@@ -56,7 +56,8 @@ export class ClientCore {
   readonly link: Link;
   readonly session: Session;
   readonly requests: Requests;
-  readonly follows: Follows;
+  /** The open follows, watches and waiting calls, which may last forever. */
+  readonly readers = new Set<Reader<unknown>>();
   readonly watches: Watches;
   readonly binding: ClusterBinding;
   readonly serverChoice: ServerChoice;
@@ -111,9 +112,7 @@ export class ClientCore {
     const parts = { link, clock: runningClock, rng };
     this.session = new Session(settings, parts, () => this.requests.doubtsEnded());
     this.requests = new Requests(parts, this.session);
-    this.follows = new Follows({ link, clock, rng });
-    const { session, requests } = this;
-    this.watches = new Watches({ link, clock, rng, session, requests });
+    this.watches = new Watches(this);
     this.serverChoice = new ServerChoice(settings, { link, clock, targets, rng });
   }
 
@@ -203,8 +202,7 @@ export class ClientCore {
     const error = closedError();
     this.session.failAll(error);
     this.requests.end(error);
-    this.follows.close();
-    this.watches.close();
+    for (const reader of this.readers) reader.close();
     const { link, session } = this;
     for (const lease of leases) this.#unrevoked.add(lease);
     if (leases.length > 0) await this.#revokeAll();
@@ -250,13 +248,14 @@ export class ClientCore {
     });
   }
 
-  get #isBusy(): boolean {
-    return this.session.isBusy || this.requests.size > 0 || this.#hasReaders;
+  /** Whether the process must stay alive. A write whose caller gave up is sent, but not awaited. */
+  get #isAwaited(): boolean {
+    for (const reader of this.readers) if (reader.isAwaited) return true;
+    return this.session.isAwaited || this.requests.size > 0 || this.#holds > 0;
   }
 
-  /** Whether a follow or watch is open, which may last forever. */
-  get #hasReaders(): boolean {
-    return this.follows.size > 0 || this.watches.size > 0;
+  get #isBusy(): boolean {
+    return this.session.isBusy || this.requests.size > 0 || this.readers.size > 0;
   }
 
   #postLast(call: EncodedCall): void {
@@ -284,8 +283,7 @@ export class ClientCore {
     this.#firstOpening?.(true);
     this.session.resume();
     this.requests.sendAll();
-    this.follows.opened();
-    this.watches.opened();
+    for (const reader of this.readers) reader.ask();
     this.serverChoice.opened();
     this.#tickSoon();
   }
@@ -312,16 +310,14 @@ export class ClientCore {
     this.#unrevoked.clear();
     if (this.#isEnded) this.session.failAll(closedError());
     this.session.moved(move);
-    this.follows.moved(move);
-    this.watches.moved(move);
+    for (const reader of this.readers) reader.moved(move);
   }
 
   #closed(isReplaced: boolean): void {
     if (this.#isConnected && !isReplaced) this.#reportConnection(false);
     this.session.closed();
     this.requests.closed();
-    this.follows.closed();
-    this.watches.closed();
+    for (const reader of this.readers) reader.forgetStream();
     this.serverChoice.closed(isReplaced);
   }
 
@@ -337,10 +333,7 @@ export class ClientCore {
     this.session.expire(runningMillis);
     this.requests.expire(runningMillis);
     this.watches.check();
-    const { session, requests, follows, watches } = this;
-    // A write whose caller gave up is still sent, but does not keep the process alive.
-    const isAwaited = session.isAwaited || follows.isAwaited || requests.size + watches.size > 0;
-    this.#awaited(isAwaited || this.#holds > 0);
+    this.#awaited(this.#isAwaited);
     if (!this.#isBusy) return;
     this.serverChoice.check(nowMillis);
     this.#tickSoon();
@@ -351,10 +344,8 @@ export class ClientCore {
    * forever.
    */
   #endLostReaders(): void {
-    const error = this.#hasReaders ? this.link.lostCluster : null;
-    if (error === null) return;
-    this.follows.end(error);
-    this.watches.end(error);
+    const error = this.readers.size > 0 ? this.link.lostCluster : null;
+    if (error !== null) for (const reader of this.readers) reader.fail(error);
   }
 
   #tickSoon(): void {

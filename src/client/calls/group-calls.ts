@@ -9,6 +9,7 @@ import { QuorateError } from '../../base/errors.js';
 import { counterMax, leaseTtlMillisDefault } from '../../base/limits.js';
 import { callOf, methods } from '../../proto/client/api.js';
 import { takes } from '../arguments.js';
+import { awaitCall } from '../readers/follow.js';
 import { AbortWatch, FirstAbort, until } from '../support/abort.js';
 import { recordOf } from '../support/messages.js';
 import type { LeaseOptions, StreamOptions, StreamReadOptions } from '../types/calls.js';
@@ -202,7 +203,7 @@ export class GroupCalls {
       },
       wait: (then) => {
         this.#caller.begin();
-        return this.#caller.core.follows.await(callOf(methods.awaitGroup, { stream, group }), then);
+        return awaitCall(this.#caller.core, callOf(methods.awaitGroup, { stream, group }), then);
       },
     };
   }

@@ -7,6 +7,7 @@ import { QuorateError } from '../../base/errors.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
 import { methods } from '../../proto/client/api.js';
 import { leadershipTakes, takes } from '../arguments.js';
+import { LeaderFollow } from '../readers/follow.js';
 import { untilClosed } from '../readers/reader.js';
 import { holderOf, leaderOf } from '../support/messages.js';
 import type {
@@ -210,7 +211,7 @@ export class LockCalls {
    */
   async *#leaders(name: string, signal: AbortSignal | undefined): AsyncIterable<Leader | null> {
     this.#caller.begin();
-    yield* this.#caller.core.follows.startLeader(name, signal);
+    yield* new LeaderFollow(name, signal, this.#caller.core);
   }
 
   /**

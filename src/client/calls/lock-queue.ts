@@ -13,6 +13,7 @@ import { callOf, methods } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Writable } from '../../proto/protobuf.js';
 import type { ClientCore } from '../core.js';
+import { awaitCall } from '../readers/follow.js';
 import { AbortWatch, abortReason, FirstAbort } from '../support/abort.js';
 import type { CallOptions, Leader } from '../types/calls.js';
 import { remainingLimits } from './caller.js';
@@ -214,7 +215,7 @@ export class LockQueue {
       signal.throwIfAborted();
       const call = callOf(methods.awaitTurn, { ...this.#name, position: { token } });
       core.startTicking();
-      const cancel = core.follows.await(call, (error) => {
+      const cancel = awaitCall(core, call, (error) => {
         watch.stop();
         if (error === undefined) resolve();
         else reject(error);
@@ -241,7 +242,7 @@ export class LockQueue {
       if (lease.remainingMillis === 0) return;
       const call = callOf(methods.awaitRelease, { key: utf8Bytes(key), token });
       core.startTicking();
-      cancel = core.follows.await(call, (error) => (error ? readLater() : released()), true);
+      cancel = awaitCall(core, call, (error) => (error ? readLater() : released()), true);
     };
     // The server may reject the wait, for example at its limit of watches. Then the key is read
     // after a pause, so that a deletion is still noticed.

@@ -10,6 +10,7 @@ import { type ApiMethod, methods } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Writable } from '../../proto/protobuf.js';
 import { takes } from '../arguments.js';
+import { Follow, PrefixFollow } from '../readers/follow.js';
 import { copied } from '../support/bytes.js';
 import { recordOf } from '../support/messages.js';
 import type {
@@ -131,15 +132,9 @@ export class StreamCalls {
       throw new QuorateError('BAD_REQUEST', message);
     }
     this.#caller.begin();
-    if (prefix !== undefined)
-      return this.#caller.core.follows.startPrefix({ prefix, after, signal });
-    return this.#caller.core.follows.start({
-      stream: stream ?? 'log',
-      streamId,
-      fromSeq: from ?? 0,
-      key,
-      signal,
-    });
+    const { core } = this.#caller;
+    if (prefix !== undefined) return new PrefixFollow({ prefix, after, signal }, core);
+    return new Follow({ stream: stream ?? 'log', streamId, fromSeq: from ?? 0, key, signal }, core);
   }
 
   /**

@@ -14,11 +14,9 @@ import type {
   PrefixPosition,
   StreamRecord,
 } from '../../proto/client/client-messages.js';
-import type { ClusterMove } from '../connection/cluster-binding.js';
-import type { LinkUserDeps } from '../connection/link.js';
 import { leaderOf, recordOf } from '../support/messages.js';
-import type { Leader, PrefixRecord, StreamFollow } from '../types/calls.js';
-import { Reader, Readers } from './reader.js';
+import type { Leader, PrefixRecord } from '../types/calls.js';
+import { Reader, type ReaderDeps } from './reader.js';
 
 /** The estimated memory of a received record besides its data, bytes. */
 const recordBytes = 128;
@@ -40,72 +38,8 @@ interface PrefixPlan {
   readonly signal: AbortSignal | undefined;
 }
 
-type Open = Follow | PrefixFollow | LeaderFollow | Wait;
-type Ended = (gone: Open) => void;
-
-/**
- * All follows of a client, and its long-running calls that wait for an event, such as a free lock.
- */
-export class Follows extends Readers<Open> {
-  readonly #deps: LinkUserDeps;
-  readonly #inBackground = new Set<Open>();
-
-  constructor(deps: LinkUserDeps) {
-    super();
-    this.#deps = deps;
-  }
-
-  /** Whether any follow or waiting call keeps the process alive. */
-  get isAwaited(): boolean {
-    return this.size > this.#inBackground.size;
-  }
-
-  start(plan: FollowPlan): StreamFollow {
-    return this.#started(new Follow(plan, this.#deps, this.ended));
-  }
-
-  startPrefix(plan: PrefixPlan): StreamFollow<PrefixRecord> {
-    return this.#started(new PrefixFollow(plan, this.#deps, this.ended));
-  }
-
-  /** Yields the leader of an election, now and whenever it or its value changes. */
-  startLeader(name: string, signal: AbortSignal | undefined): AsyncIterable<Leader | null> {
-    return this.#started(new LeaderFollow({ name, signal }, this.#deps, this.ended));
-  }
-
-  /**
-   * Makes a call that may wait for a long time. Calls `then` once: after its response, or with an
-   * error.
-   * @param isInBackground the process may exit meanwhile
-   * @returns a function that cancels the wait.
-   */
-  await(call: EncodedCall, then: (error?: unknown) => void, isInBackground = false): () => void {
-    const wait = new Wait(call, this.#deps, (gone) => {
-      this.#inBackground.delete(gone);
-      this.ended(gone);
-    });
-    if (isInBackground) this.#inBackground.add(wait);
-    this.#started(wait);
-    wait.next().then(({ done }) => {
-      wait.close();
-      if (done !== true) then();
-    }, then);
-    return () => wait.close();
-  }
-
-  /** Tells all follows that the client has moved to another cluster. */
-  moved(move: ClusterMove): void {
-    for (const follow of this.open) follow.moved(move);
-  }
-
-  #started<Started extends Open>(reader: Started): Started {
-    if (reader.isOpen) this.open.add(reader);
-    reader.ask();
-    return reader;
-  }
-}
-
-class Follow extends Reader<StreamRecord> {
+/** Yields the records of one stream. */
+export class Follow extends Reader<StreamRecord> {
   readonly #plan: FollowPlan;
   /**
    * The sequence number of the next record to receive. 0: the follow begins at the first record
@@ -122,20 +56,17 @@ class Follow extends Reader<StreamRecord> {
    */
   #sharedIndex: number | null = null;
 
-  constructor(plan: FollowPlan, deps: LinkUserDeps, ended: Ended) {
-    super(deps, plan.signal, ended);
+  constructor(plan: FollowPlan, deps: ReaderDeps) {
+    super(deps, plan.signal);
     this.#plan = plan;
     this.#nextSeq = plan.fromSeq;
     this.#streamId = plan.streamId;
+    this.ask();
   }
 
-  /**
-   * Called when the client has moved to another cluster. The next request lets that cluster check
-   * whether it has the records that were already received.
-   */
-  moved({ reason, sharedIndex }: ClusterMove): void {
-    if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
-    else if (this.#nextSeq > 1) {
+  /** The next request lets the restored cluster check that it has the records already received. */
+  protected override restored(sharedIndex: number): void {
+    if (this.#nextSeq > 1) {
       this.#sharedIndex = Math.min(sharedIndex, this.#sharedIndex ?? sharedIndex);
     } else if ((this.#streamId ?? 0) > sharedIndex) this.#streamId = undefined;
   }
@@ -166,24 +97,22 @@ class Follow extends Reader<StreamRecord> {
   }
 }
 
-class PrefixFollow extends Reader<PrefixRecord> {
+/** Yields the records of all streams with a prefix. */
+export class PrefixFollow extends Reader<PrefixRecord> {
   readonly #prefix: string;
   #position: PrefixPosition;
 
-  constructor({ prefix, after, signal }: PrefixPlan, deps: LinkUserDeps, ended: Ended) {
-    super(deps, signal, ended);
+  constructor({ prefix, after, signal }: PrefixPlan, deps: ReaderDeps) {
+    super(deps, signal);
     this.#prefix = prefix;
     this.#position = after ?? { index: 0, stream: '', seq: 0, beganAt: null };
+    this.ask();
   }
 
-  /**
-   * Called when the client has moved to another cluster. The follow continues only if both clusters
-   * have the same log up to its position.
-   */
-  moved({ reason, sharedIndex }: ClusterMove): void {
+  /** The follow continues only if both clusters have the same log up to its position. */
+  protected override restored(sharedIndex: number, reason: string): void {
     const { index, beganAt } = this.#position;
-    if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
-    else if (index > sharedIndex) {
+    if (index > sharedIndex) {
       const message = `${reason}; records after log entry ${sharedIndex} are lost: discard them`;
       this.fail(new QuorateError('TRIMMED', message));
     } else if (beganAt !== null) {
@@ -207,7 +136,8 @@ class PrefixFollow extends Reader<PrefixRecord> {
   }
 }
 
-class LeaderFollow extends Reader<Leader | null> {
+/** Yields the leader of an election, now and whenever the leader or its value changes. */
+export class LeaderFollow extends Reader<Leader | null> {
   readonly #name: string;
   /** The revision of the server's last message; 0: there was none in this cluster. */
   #revision = 0;
@@ -216,17 +146,13 @@ class LeaderFollow extends Reader<Leader | null> {
    */
   #given: Leader | null | undefined;
 
-  constructor(
-    plan: { readonly name: string; readonly signal: AbortSignal | undefined },
-    deps: LinkUserDeps,
-    ended: Ended,
-  ) {
-    super(deps, plan.signal, ended);
-    this.#name = plan.name;
+  constructor(name: string, signal: AbortSignal | undefined, deps: ReaderDeps) {
+    super(deps, signal);
+    this.#name = name;
+    this.ask();
   }
 
-  moved({ reason, sharedIndex }: ClusterMove): void {
-    if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
+  protected override restored(): void {
     this.#revision = 0;
   }
 
@@ -250,22 +176,44 @@ function isSame(now: Leader | null, before: Leader | null | undefined): boolean 
 }
 
 /**
+ * Makes a call that may wait for a long time, such as for a free lock. Calls `then` once: after its
+ * response, or with an error.
+ * @param isInBackground the process may exit meanwhile
+ * @returns a function that cancels the wait.
+ */
+export function awaitCall(
+  deps: ReaderDeps,
+  call: EncodedCall,
+  then: (error?: unknown) => void,
+  isInBackground = false,
+): () => void {
+  const wait = new Wait(call, deps);
+  wait.isAwaited = !isInBackground;
+  wait.next().then(({ done }) => {
+    wait.close();
+    if (done !== true) then();
+  }, then);
+  return () => wait.close();
+}
+
+/**
  * A long-running call that waits for an event. As a reader, it yields one item: when the response
  * arrives.
  */
 class Wait extends Reader<true> {
   readonly #call: EncodedCall;
 
-  constructor(call: EncodedCall, deps: LinkUserDeps, ended: Ended) {
-    super(deps, undefined, ended);
+  constructor(call: EncodedCall, deps: ReaderDeps) {
+    super(deps, undefined);
     this.#call = call;
+    this.ask();
   }
 
   /**
    * Called when the client has switched to another cluster. Nothing is to do here: the code that
    * began this wait loses its lease in the switch, and then ends the wait itself.
    */
-  moved(): void {}
+  override moved(): void {}
 
   protected request(): EncodedCall {
     return this.#call;

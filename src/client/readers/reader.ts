@@ -12,6 +12,7 @@
 import { Queue } from '../../base/collections/queue.js';
 import { QuorateError } from '../../base/errors.js';
 import type { EncodedCall } from '../../proto/client/api.js';
+import type { ClusterMove } from '../connection/cluster-binding.js';
 import type { LinkUserDeps, Receiver, Reply } from '../connection/link.js';
 import { isFinalForReader, nextStep } from '../connection/routing.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
@@ -26,39 +27,17 @@ type Result<Item> = IteratorResult<Item, undefined>;
 
 /** A call of `next` that waits for an item. */
 interface Waiting<Item> {
-  readonly resolve: (result: Result<Item>) => void;
-  readonly reject: (error: unknown) => void;
+  resolve(result: Result<Item>): void;
+  reject(error: unknown): void;
 }
 
-/** The open follows, or the open watches, of a client. */
-export class Readers<Open extends Pick<Reader<never>, 'ask' | 'forgetStream' | 'fail' | 'close'>> {
-  protected readonly open = new Set<Open>();
-  protected readonly ended = (gone: Open): void => {
-    this.open.delete(gone);
-  };
-
-  get size(): number {
-    return this.open.size;
-  }
-
-  /** A new stream is open: sends the request of each reader. */
-  opened(): void {
-    for (const reader of this.open) reader.ask();
-  }
-
-  closed(): void {
-    for (const reader of this.open) reader.forgetStream();
-  }
-
-  /** Fails all readers. */
-  end(error: QuorateError): void {
-    for (const reader of this.open) reader.fail(error);
-  }
-
-  /** The client was closed: ends all readers without an error. */
-  close(): void {
-    for (const reader of this.open) reader.close();
-  }
+/** What the readers of one client work with. */
+export interface ReaderDeps extends LinkUserDeps {
+  /**
+   * The client's open follows, watches and waiting calls. Each reader is in this set from its
+   * creation to its end, and so gets the events of the connection.
+   */
+  readonly readers: Set<Reader<unknown>>;
 }
 
 /**
@@ -79,10 +58,12 @@ export async function* untilClosed<Item>(
   }
 }
 
+/** A follow, a watch or a waiting call. The constructor of each subclass ends by calling `ask`. */
 export abstract class Reader<Item> implements Receiver {
   readonly kind = 'follow';
-  protected readonly deps: LinkUserDeps;
-  readonly #ended: (gone: this) => void;
+  /** Whether the process must not exit while this reader is open. */
+  isAwaited = true;
+  protected readonly deps: ReaderDeps;
   readonly #abort: AbortWatch | null = null;
   readonly #items = new Queue<Item>();
   /** The size of each item in `#items`, bytes. `#itemsBytes` is their sum. */
@@ -95,12 +76,10 @@ export abstract class Reader<Item> implements Receiver {
   /** The id of the request on the stream in use; 0: the server has no such request. */
   #id = 0;
   #failures = 0;
-  #isOpen = true;
 
-  /** @param ended called once, when the reader has ended. */
-  constructor(deps: LinkUserDeps, signal: AbortSignal | undefined, ended: (gone: never) => void) {
+  constructor(deps: ReaderDeps, signal: AbortSignal | undefined) {
     this.deps = deps;
-    this.#ended = ended as (gone: this) => void;
+    deps.readers.add(this);
     if (signal?.aborted) this.fail(abortReason(signal));
     else if (signal) this.#abort = new AbortWatch(signal, () => this.fail(abortReason(signal)));
   }
@@ -111,8 +90,15 @@ export abstract class Reader<Item> implements Receiver {
   /** Decodes a response, and passes its items to `give`. @throws ProtobufError */
   protected abstract take(response: Uint8Array): void;
 
+  /**
+   * Adjusts the reader's position after a move to a cluster that was restored from the former one.
+   * @param sharedIndex the last log index that both clusters share
+   * @param reason describes the move, for error messages
+   */
+  protected restored?(sharedIndex: number, reason: string): void;
+
   get isOpen(): boolean {
-    return this.#isOpen;
+    return this.deps.readers.has(this);
   }
 
   /** The number of items that the program has not read yet. */
@@ -123,7 +109,7 @@ export abstract class Reader<Item> implements Receiver {
   /** Sends the request to the server in use. */
   ask(): void {
     const { link } = this.deps;
-    if (!this.#isOpen || this.#id !== 0) return;
+    if (!this.isOpen || this.#id !== 0) return;
     if (!link.isOpen) {
       link.open();
       return;
@@ -136,6 +122,12 @@ export abstract class Reader<Item> implements Receiver {
   /** Called when the connection has ended, and with it this reader's request on the server. */
   forgetStream(): void {
     this.#id = 0;
+  }
+
+  /** Called when the client has moved to another cluster. Fails if that cluster is unrelated. */
+  moved({ reason, sharedIndex }: ClusterMove): void {
+    if (sharedIndex === null) this.fail(new QuorateError('WRONG_CLUSTER', reason));
+    else this.restored?.(sharedIndex, reason);
   }
 
   replied({ error, response }: Reply, id: number): void {
@@ -225,16 +217,14 @@ export abstract class Reader<Item> implements Receiver {
       this.#error = null;
       return Promise.reject(error);
     }
-    if (!this.#isOpen) return Promise.resolve({ done: true, value: undefined });
+    if (!this.isOpen) return Promise.resolve({ done: true, value: undefined });
     return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
   }
 
   /** Marks the reader as ended, and cancels its request. @returns false if it had already ended. */
   #finish(): boolean {
-    if (!this.#isOpen) return false;
-    this.#isOpen = false;
+    if (!this.deps.readers.delete(this)) return false;
     this.#abort?.stop();
-    this.#ended(this);
     if (this.#id === 0) return true;
     const { link } = this.deps;
     link.post({ id: this.#id, cancel: true });

@@ -9,17 +9,14 @@
  * from one that may be compacted.
  */
 
-import { QuorateError } from '../../base/errors.js';
 import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Decoded, Writable } from '../../proto/protobuf.js';
-import type { ClusterMove } from '../connection/cluster-binding.js';
-import type { LinkUserDeps } from '../connection/link.js';
 import type { Requests } from '../connection/requests.js';
 import type { Session } from '../connection/session.js';
 import { keyValueOf } from '../support/messages.js';
 import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.js';
-import { Reader, Readers } from './reader.js';
+import { Reader, type ReaderDeps } from './reader.js';
 
 /** How often the server reports its progress, unless a watch wants that more often,
  * milliseconds. */
@@ -38,6 +35,10 @@ export interface WatchPlan {
   readonly signal: AbortSignal | undefined;
 }
 
+/**
+ * One watch. After a restore it needs no adjustment: a cluster that has lost revisions ends the
+ * affected watches itself.
+ */
 class OpenWatch extends Reader<WatchedRevision> implements Watch {
   readonly #progressMillis: number;
   readonly #request: WatchPlan['request'];
@@ -56,16 +57,13 @@ class OpenWatch extends Reader<WatchedRevision> implements Watch {
   /** When the program was last given an item, monotonic milliseconds. */
   #givenMillis: number;
 
-  constructor(
-    { request, revision, progressMillis, signal }: WatchPlan,
-    deps: LinkUserDeps,
-    ended: (gone: OpenWatch) => void,
-  ) {
-    super(deps, signal, ended);
+  constructor({ request, revision, progressMillis, signal }: WatchPlan, deps: ReaderDeps) {
+    super(deps, signal);
     this.#request = request;
     this.#next = revision;
     this.#progressMillis = progressMillis;
     this.#givenMillis = deps.clock.monotonicMillis();
+    this.ask();
   }
 
   /** Starts a watch that named no revision, after the store's current `revision`. */
@@ -122,73 +120,59 @@ function eventOf({ key, deleted, previous }: Decoded<v1.Change>): KeyEvent {
 }
 
 /** What watches work with. */
-interface WatchesDeps extends LinkUserDeps {
+interface WatchesDeps extends ReaderDeps {
   readonly requests: Requests;
   readonly session: Session;
 }
 
-/** All watches of a client. */
-export class Watches extends Readers<OpenWatch> {
+/** Starts the watches of a client, and finds the revision for watches that name none. */
+export class Watches {
   readonly #deps: WatchesDeps;
   /** Watches that begin at the store's current revision, and wait for that to be requested. */
   #atNewest: OpenWatch[] = [];
-  #isAskingNow = false;
+  /** The watches for which the current revision is being requested; empty: there is no request. */
+  #asked: OpenWatch[] = [];
   /** Ends the request for the current revision when no watch needs it any more. */
   #asking = new AbortController();
 
   constructor(deps: WatchesDeps) {
-    super();
     this.#deps = deps;
   }
 
   /** Starts a watch. */
   start(plan: WatchPlan): Watch {
-    const watch = new OpenWatch(plan, this.#deps, this.ended);
-    if (!watch.isOpen) return watch;
-    this.open.add(watch);
-    if (plan.revision > 0) watch.ask();
-    else {
-      // Later writes are held back until the revision is known, or the watch might miss them. Each
-      // request for it has its own hold, so a write does not wait for watches that began after it.
-      if (this.#atNewest.length === 0) this.#deps.session.hold();
-      this.#atNewest.push(watch);
-      if (!this.#isAskingNow) void this.#askNow();
-    }
+    const watch = new OpenWatch(plan, this.#deps);
+    if (!watch.isOpen || plan.revision > 0) return watch;
+    // Later writes are held back until the revision is known, or the watch might miss them. Each
+    // request for it has its own hold, so a write does not wait for watches that began after it.
+    if (this.#atNewest.length === 0) this.#deps.session.hold();
+    this.#atNewest.push(watch);
+    if (this.#asked.length === 0) void this.#askNow();
     return watch;
   }
 
-  /** Called regularly: aborts the request for the current revision if no watch is left. */
+  /** Called regularly: aborts the request for the current revision if its watches have ended. */
   check(): void {
-    // `#isAskingNow` is checked because `abort` is slow: each call makes an error with a stack
-    // trace.
-    if (this.open.size === 0 && this.#isAskingNow) this.#asking.abort();
-  }
-
-  /**
-   * Called when the client has moved to another cluster. Fails all watches if the two clusters are
-   * unrelated. A restored cluster that has lost revisions ends the affected watches itself.
-   */
-  moved({ reason, sharedIndex }: ClusterMove): void {
-    if (sharedIndex === null) this.end(new QuorateError('WRONG_CLUSTER', reason));
+    // The length is checked because `abort` is slow: each call makes an error with a stack trace.
+    if (this.#asked.length > 0 && !this.#asked.some(({ isOpen }) => isOpen)) this.#asking.abort();
   }
 
   /** Asks for the current revision until no watch waits for it. Each request is sent after the
    * watches that it is for were begun. */
   async #askNow(): Promise<void> {
-    this.#isAskingNow = true;
     while (this.#atNewest.length > 0) {
-      const begun = this.#atNewest;
+      this.#asked = this.#atNewest;
       this.#atNewest = [];
       this.#asking = new AbortController();
       try {
         const revision = await this.#revisionNow();
-        for (const watch of begun) watch.beginBehind(revision);
+        for (const watch of this.#asked) watch.beginBehind(revision);
       } catch (error) {
-        for (const watch of begun) watch.fail(error);
+        for (const watch of this.#asked) watch.fail(error);
       }
       this.#deps.session.release();
     }
-    this.#isAskingNow = false;
+    this.#asked = [];
   }
 
   async #revisionNow(): Promise<number> {
