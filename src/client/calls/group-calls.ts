@@ -12,23 +12,20 @@ import { takes } from '../arguments.js';
 import { awaitCall } from '../readers/follow.js';
 import { AbortWatch, FirstAbort, until } from '../support/abort.js';
 import { recordOf } from '../support/messages.js';
-import type { LeaseOptions, StreamOptions, StreamReadOptions } from '../types/calls.js';
+import type { StreamOptions, StreamReadOptions } from '../types/calls.js';
 import type { ConsumeOptions, Job, JobHandler } from '../types/group-shapes.js';
 import { type Caller, unexpectedReply } from './caller.js';
 import {
   Consumer,
   type ConsumerDeps,
   type ConsumerSettings,
-  isTemporary,
   type RunningHandlers,
 } from './consumer.js';
 import { deadLetterStreamOf } from './dead-letters.js';
 import type { FenceOrigins } from './fence-origins.js';
+import { runWhileHolding } from './holding-loop.js';
 import type { Lease } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
-
-/** The pause before a consumer continues under a new lease, milliseconds. */
-const restartMillis = 100;
 
 /** How long `close` waits for the last acknowledgements, milliseconds. */
 const closeMillisMax = 1000;
@@ -75,32 +72,28 @@ export class GroupCalls {
     const fail = (error: unknown): void => failed.abort(error);
     const handlers: RunningHandlers = { count: 0, onFree: () => {}, fail };
     let createAt: number | null = read.from === 'end' ? counterMax : read.from;
-    this.#caller.core.holdProcess(true);
-    while (!signal.aborted) {
-      await this.#withLease({ ttlMillis, signal }, async (lease) => {
-        const deps = this.#depsOf(settings, lease);
-        const create = {
-          stream: settings.stream,
-          group: settings.group,
-          lease: `${lease.id}`,
-          createAt,
-        };
-        if (createAt !== null) await deps.consume(create);
-        createAt = null;
-        if (!signal.aborted)
-          await this.#consumers.keep(new Consumer(settings, run, handlers, deps), signal);
-      }).catch((error: unknown) => {
-        if (!signal.aborted && !isTemporary(error)) fail(error);
-        return until(signal, (done) => this.#caller.core.clock.after(restartMillis, done));
-      });
-    }
+    const acquire = () => this.#leases.lease({ ttlMillis, signal });
+    const runConsumer = async (lease: Lease): Promise<void> => {
+      const deps = this.#depsOf(settings, lease);
+      const { stream, group } = settings;
+      if (createAt !== null) await deps.consume({ stream, group, lease: `${lease.id}`, createAt });
+      createAt = null;
+      if (signal.aborted) return;
+      await this.#consumers.keep(new Consumer(settings, run, handlers, deps), signal);
+    };
+    const { core } = this.#caller;
+    core.holdProcess(true);
+    const loop = { acquire, handler: runConsumer, onError: undefined, stops: [signal] };
+    await runWhileHolding(core, loop).catch((error: unknown) => {
+      if (!signal.aborted) fail(error);
+    });
     // Handlers whose lease was lost may still run, and `consume` must not resolve before them.
     await until(this.#consumers.closing, (done) => {
       handlers.onFree = () => handlers.count === 0 && done();
       handlers.onFree();
     });
     stopped.stop();
-    this.#caller.core.holdProcess(false);
+    core.holdProcess(false);
     failed.signal.throwIfAborted();
   }
 
@@ -160,16 +153,6 @@ export class GroupCalls {
       const request = { stream: read.stream, group: takes[call].group(group) };
       return { request, options: read, result: () => undefined };
     });
-  }
-
-  async #withLease(options: LeaseOptions, work: (lease: Lease) => Promise<void>): Promise<void> {
-    const lease = await this.#leases.lease(options);
-    try {
-      await work(lease);
-    } finally {
-      // If the revocation fails, the lease expires by itself.
-      await lease.revoke().catch(() => {});
-    }
   }
 
   #depsOf({ stream, group }: ConsumerSettings, lease: Lease): ConsumerDeps {

@@ -1,6 +1,6 @@
 /**
  * Runs a program's function whenever the program holds a lock or leads, for `whileLocked` and
- * `whileLeading`.
+ * `whileLeading`. `consume` runs its consumers in the same way, with a lease in place of the lock.
  *
  * Invariants: the function never runs twice at once, and its signal is aborted as soon as the lock
  * may be lost. The lock is given up only after the function has ended, unless the client is closed.
@@ -17,7 +17,7 @@ import { isTemporary } from './consumer.js';
  */
 const restartMillis = 100;
 
-/** A lock or a leadership. */
+/** A lock, a leadership or a lease. */
 interface Held extends AsyncDisposable {
   readonly signal: AbortSignal;
 }
