@@ -75,7 +75,7 @@ export function createClient(core: ClientCore): Client {
     ...methodsOf(streams),
     ...methodsOf(keys),
     ...methodsOf(leases),
-    ...methodsOf(new LockCalls(caller, keys, leases, keeper, consumers.closing)),
+    ...methodsOf(new LockCalls({ caller, keys, leases, keeper }, consumers.closing)),
     ...methodsOf(groups),
     ...methodsOf(new DeadLetterCalls(streams, groups)),
     ...methodsOf(new OperatorCalls(caller)),

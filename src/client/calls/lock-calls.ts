@@ -9,7 +9,7 @@ import { methods } from '../../proto/client/api.js';
 import { leadershipTakes, takes } from '../arguments.js';
 import { LeaderFollow } from '../readers/follow.js';
 import { untilClosed } from '../readers/reader.js';
-import { holderOf, leaderOf } from '../support/messages.js';
+import { holderOf } from '../support/messages.js';
 import type {
   CallOptions,
   Data,
@@ -28,31 +28,20 @@ import type {
 import { type Caller, remainingLimits } from './caller.js';
 import { runWhileHolding } from './holding-loop.js';
 import type { KeyCalls } from './key-calls.js';
-import type { Lease, LeaseKeeper } from './lease.js';
-import type { LeaseCalls } from './lease-calls.js';
-import { type Acquired, LockQueue, type QueueName } from './lock-queue.js';
+import type { Lease } from './lease.js';
+import { type Acquired, firstHolder, LockQueue, type LockQueueDeps } from './lock-queue.js';
 
 /** Calls about locks and elections. */
 export class LockCalls {
   readonly #caller: Caller;
-  readonly #keys: KeyCalls;
-  readonly #leases: LeaseCalls;
-  readonly #keeper: LeaseKeeper;
+  readonly #deps: LockQueueDeps;
   readonly #closing: AbortSignal;
 
   /** @param closing aborted when the client is closed @internal */
-  constructor(
-    caller: Caller,
-    keys: KeyCalls,
-    leases: LeaseCalls,
-    keeper: LeaseKeeper,
-    closing: AbortSignal,
-  ) {
+  constructor(deps: LockQueueDeps, closing: AbortSignal) {
+    this.#caller = deps.caller;
+    this.#deps = deps;
     this.#closing = closing;
-    this.#caller = caller;
-    this.#keys = keys;
-    this.#leases = leases;
-    this.#keeper = keeper;
   }
 
   /**
@@ -71,9 +60,9 @@ export class LockCalls {
   async lock(name: string, options?: LockOptions): Promise<Lock> {
     const checked = takes.lock.name(name);
     const read = takes.lock.options(options);
-    const queue = this.#queue({ name: checked, isElection: false, holders: read.holders });
+    const queue = { name: checked, isElection: false, holders: read.holders };
     const value = read.value ?? utf8Bytes(this.#caller.core.processName);
-    return new Lock(await queue.acquire(value, read));
+    return new Lock(await new LockQueue(queue, this.#deps).acquire(value, read));
   }
 
   /**
@@ -146,10 +135,10 @@ export class LockCalls {
    * leadership.signal.addEventListener('abort', () => console.log('no longer the leader'));
    */
   async elect(name: string, value: Data, options?: ElectOptions): Promise<Leadership> {
-    const queue = this.#queue({ name: takes.elect.name(name), isElection: true, holders: 1 });
+    const queue = new LockQueue(electionOf(takes.elect.name(name)), this.#deps);
     const own = takes.elect.value(value);
     const acquired = await queue.acquire(own, takes.elect.options(options));
-    return new Leadership(acquired, this.#keys);
+    return new Leadership(acquired, this.#deps.keys);
   }
 
   /**
@@ -189,7 +178,8 @@ export class LockCalls {
    * if (leader !== null) console.log(new TextDecoder().decode(leader.value));
    */
   async leader(name: string, options?: CallOptions): Promise<Leader | null> {
-    return await this.#first(takes.leader.name(name), 0, takes.leader.options(options));
+    const election = electionOf(takes.leader.name(name));
+    return await firstHolder(this.#caller, election, takes.leader.options(options));
   }
 
   /**
@@ -213,27 +203,10 @@ export class LockCalls {
     this.#caller.begin();
     yield* new LeaderFollow(name, signal, this.#caller.core);
   }
+}
 
-  /**
-   * Reads the first holder of a lock, or the leader of an election; null: there is none.
-   * @param lockHolders how many may hold the lock; 0: the name is that of an election
-   */
-  async #first(name: string, lockHolders: number, limits: CallOptions): Promise<Leader | null> {
-    const how = { ...limits, consistency: 'linearizable' } as const;
-    return leaderOf(await this.#caller.ask(methods.getLeader, { name, lockHolders }, how));
-  }
-
-  #queue(queue: QueueName): LockQueue {
-    return new LockQueue(queue, {
-      keys: this.#keys,
-      leases: this.#leases,
-      keeper: this.#keeper,
-      core: this.#caller.core,
-      join: (request, options) =>
-        this.#caller.write(methods.joinQueue, () => ({ request, options, result: (done) => done })),
-      first: () => this.#first(queue.name, queue.isElection ? 0 : queue.holders, {}),
-    });
-  }
+function electionOf(name: string) {
+  return { name, isElection: true, holders: 1 };
 }
 
 /**

@@ -11,12 +11,11 @@ import { hasCode, QuorateError } from '../../base/errors.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
 import { callOf, methods } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { Writable } from '../../proto/protobuf.js';
-import type { ClientCore } from '../core.js';
 import { awaitCall } from '../readers/follow.js';
-import { AbortWatch, abortReason, FirstAbort } from '../support/abort.js';
+import { FirstAbort } from '../support/abort.js';
+import { leaderOf } from '../support/messages.js';
 import type { CallOptions, Leader } from '../types/calls.js';
-import { remainingLimits } from './caller.js';
+import { type Caller, remainingLimits } from './caller.js';
 import type { KeyCalls } from './key-calls.js';
 import type { Lease, LeaseKeeper } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
@@ -26,15 +25,11 @@ export interface LockQueueDeps {
   readonly keys: KeyCalls;
   readonly leases: LeaseCalls;
   readonly keeper: LeaseKeeper;
-  readonly core: ClientCore;
-  /** Adds a key at the end of the queue, as a write of the client's session. */
-  join(request: Writable<v1.QueueRequest>, limits: CallOptions): Promise<v1.JoinQueueResponse>;
-  /** Reads the current holder of the lock or leadership; null: there is none. */
-  first(): Promise<Leader | null>;
+  readonly caller: Caller;
 }
 
 /** What identifies the queue of a lock or an election. */
-export type QueueName = Pick<v1.QueueRequest, 'name' | 'isElection' | 'holders'>;
+type QueueName = Pick<v1.QueueRequest, 'name' | 'isElection' | 'holders'>;
 
 /** A lock or leadership that was acquired: its key, fencing token and lease. */
 export interface Acquired extends Omit<Waiter, 'hasTurn'> {
@@ -67,6 +62,17 @@ const decoder = new TextDecoder();
 const notFreeText = 'it did not become free in time';
 const releasedText = 'it is lost: someone else has released it, or its lease has ended';
 
+/** Reads the first holder of a lock, or the leader of an election; null: there is none. */
+export async function firstHolder(
+  caller: Caller,
+  { name, isElection, holders }: QueueName,
+  limits: CallOptions,
+): Promise<Leader | null> {
+  const request = { name, lockHolders: isElection ? 0 : holders };
+  const how = { ...limits, consistency: 'linearizable' } as const;
+  return leaderOf(await caller.ask(methods.getLeader, request, how));
+}
+
 /** Acquires one lock or leadership, by waiting in its queue. */
 export class LockQueue {
   readonly #name: QueueName;
@@ -88,7 +94,7 @@ export class LockQueue {
     const waitLimit = new FirstAbort([options.signal]);
     const timeIsUp = () => waitLimit.abort(new QuorateError('LOCKED', notFreeText));
     if (waitMillis === 0) timeIsUp();
-    const timer = waitMillis ? this.#deps.core.clock.after(waitMillis, timeIsUp) : null;
+    const timer = waitMillis ? this.#deps.caller.core.clock.after(waitMillis, timeIsUp) : null;
     const { signal } = waitLimit;
     try {
       let waiter = await this.#enter(value, options, signal);
@@ -115,7 +121,7 @@ export class LockQueue {
     options: LockQueueOptions,
     waiting: AbortSignal,
   ): Promise<Waiter> {
-    const limits = remainingLimits(this.#deps.core, options);
+    const limits = remainingLimits(this.#deps.caller.core, options);
     let waiter = await this.#tryEnter(value, options, waiting);
     while (waiter === null) {
       waiter = await this.#tryEnter(value, { ...options, ...limits() }, waiting);
@@ -132,8 +138,8 @@ export class LockQueue {
     options: LockQueueOptions,
     waiting: AbortSignal,
   ): Promise<Waiter | null> {
-    const { keys, leases, keeper, core } = this.#deps;
-    const { rng } = core;
+    const { keys, leases, keeper, caller } = this.#deps;
+    const { rng } = caller.core;
     const { ttlMillis, timeoutMillis, signal } = options;
     const limits = { timeoutMillis, signal };
     // The client picks one of 2^52 lease ids itself, so that its key can use the lease before any
@@ -175,13 +181,15 @@ export class LockQueue {
     this.#persist(revoke, waiting).then(ended, ended);
   }
 
+  /** Adds a key at the end of the queue, as a write of the client's session. */
   async #put(
     value: Uint8Array,
     lease: number,
     limits: CallOptions,
   ): Promise<Omit<Waiter, 'lease'>> {
     const request = { ...this.#name, value, lease: String(lease) };
-    const { position, hasTurn } = await this.#deps.join(request, limits);
+    const write = { request, options: limits, result: (done: v1.JoinQueueResponse) => done };
+    const { position, hasTurn } = await this.#deps.caller.write(methods.joinQueue, () => write);
     return { key: decoder.decode(position?.key), token: position?.token ?? 0, hasTurn };
   }
 
@@ -199,7 +207,7 @@ export class LockQueue {
       );
     } catch (error) {
       this.#leave(() => lease.revoke(), waitLimit);
-      const isLost = hasCode(error, 'LEASE_NOT_FOUND') && !this.#deps.core.isEnded;
+      const isLost = hasCode(error, 'LEASE_NOT_FOUND') && !this.#deps.caller.core.isEnded;
       if (!isLost) throw error;
       waitLimit.throwIfAborted();
       return false;
@@ -210,26 +218,19 @@ export class LockQueue {
 
   /** Waits until the servers say that the waiter with this fencing token holds the lock. */
   #turn(token: number, signal: AbortSignal): Promise<void> {
-    const { core } = this.#deps;
+    const { core } = this.#deps.caller;
+    const call = callOf(methods.awaitTurn, { ...this.#name, position: { token } });
+    core.startTicking();
     return new Promise((resolve, reject) => {
-      signal.throwIfAborted();
-      const call = callOf(methods.awaitTurn, { ...this.#name, position: { token } });
-      core.startTicking();
-      const cancel = awaitCall(core, call, (error) => {
-        watch.stop();
-        if (error === undefined) resolve();
-        else reject(error);
-      });
-      const watch = new AbortWatch(signal, () => {
-        cancel();
-        reject(abortReason(signal));
+      awaitCall(core, call, (error) => (error === undefined ? resolve() : reject(error)), {
+        signal,
       });
     });
   }
 
   /** Watches the key of a holder, because someone else may delete it while the lease lives on. */
   #watched({ key, token, lease }: Waiter): Acquired {
-    const { core, keys } = this.#deps;
+    const { core } = this.#deps.caller;
     const lost = new FirstAbort([lease.signal]);
     let cancel = (): void => {};
     const released = (): void => {
@@ -242,14 +243,15 @@ export class LockQueue {
       if (lease.remainingMillis === 0) return;
       const call = callOf(methods.awaitRelease, { key: utf8Bytes(key), token });
       core.startTicking();
-      cancel = awaitCall(core, call, (error) => (error ? readLater() : released()), true);
+      const ended = (error: unknown) => (error ? readLater() : released());
+      cancel = awaitCall(core, call, ended, { isInBackground: true });
     };
     // The server may reject the wait, for example at its limit of watches. Then the key is read
     // after a pause, so that a deletion is still noticed.
     const readLater = (): void => {
       const seen = (found: unknown) => (!found && lease.remainingMillis > 0 ? released() : watch());
       const timer = core.clock.after(lease.ttlMillis / 3, () => {
-        keys.get(key).then(seen, watch);
+        this.#deps.keys.get(key).then(seen, watch);
       });
       cancel = () => timer.cancel();
     };
@@ -265,7 +267,7 @@ export class LockQueue {
       try {
         return await ask();
       } catch (error) {
-        const isClosed = signal?.aborted === true || this.#deps.core.isEnded;
+        const isClosed = signal?.aborted === true || this.#deps.caller.core.isEnded;
         if (isClosed || !(error instanceof QuorateError) || error.retry === 'never') throw error;
         // OVERLOADED may come at once, every time, so repeating the request would spin. The other
         // errors come after a delay.
@@ -275,7 +277,7 @@ export class LockQueue {
   }
 
   async #locked(): Promise<QuorateError> {
-    const holder = await this.#deps.first().catch(() => null);
+    const holder = await firstHolder(this.#deps.caller, this.#name, {}).catch(() => null);
     const name = holder === null ? '' : decoder.decode(holder.value);
     const why = name === '' ? notFreeText : `it is held by ${name}`;
     return new QuorateError('LOCKED', `${why}: nothing was done`);

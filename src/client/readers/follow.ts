@@ -175,19 +175,25 @@ function isSame(now: Leader | null, before: Leader | null | undefined): boolean 
   return now.token === before.token && Buffer.compare(now.value, before.value) === 0;
 }
 
+interface WaitOptions {
+  /** Ends the wait with the signal's reason as its error. */
+  readonly signal?: AbortSignal;
+  /** The process may exit during the wait. */
+  readonly isInBackground?: boolean;
+}
+
 /**
  * Makes a call that may wait for a long time, such as for a free lock. Calls `then` once: after its
  * response, or with an error.
- * @param isInBackground the process may exit meanwhile
  * @returns a function that cancels the wait.
  */
 export function awaitCall(
   deps: ReaderDeps,
   call: EncodedCall,
   then: (error?: unknown) => void,
-  isInBackground = false,
+  { signal, isInBackground = false }: WaitOptions = {},
 ): () => void {
-  const wait = new Wait(call, deps);
+  const wait = new Wait(call, signal, deps);
   wait.isAwaited = !isInBackground;
   wait.next().then(({ done }) => {
     wait.close();
@@ -203,8 +209,8 @@ export function awaitCall(
 class Wait extends Reader<true> {
   readonly #call: EncodedCall;
 
-  constructor(call: EncodedCall, deps: ReaderDeps) {
-    super(deps, undefined);
+  constructor(call: EncodedCall, signal: AbortSignal | undefined, deps: ReaderDeps) {
+    super(deps, signal);
     this.#call = call;
     this.ask();
   }
