@@ -63,7 +63,7 @@ export abstract class Reader<Item> implements Receiver {
   readonly kind = 'follow';
   /** Whether the process must not exit while this reader is open. */
   isAwaited = true;
-  protected readonly deps: ReaderDeps;
+  readonly #deps: ReaderDeps;
   readonly #abort: AbortWatch | null = null;
   readonly #items = new Queue<Item>();
   /** The size of each item in `#items`, bytes. `#itemsBytes` is their sum. */
@@ -78,7 +78,7 @@ export abstract class Reader<Item> implements Receiver {
   #failures = 0;
 
   constructor(deps: ReaderDeps, signal: AbortSignal | undefined) {
-    this.deps = deps;
+    this.#deps = deps;
     deps.readers.add(this);
     if (signal?.aborted) this.fail(abortReason(signal));
     else if (signal) this.#abort = new AbortWatch(signal, () => this.fail(abortReason(signal)));
@@ -98,7 +98,7 @@ export abstract class Reader<Item> implements Receiver {
   protected restored?(sharedIndex: number, reason: string): void;
 
   get isOpen(): boolean {
-    return this.deps.readers.has(this);
+    return this.#deps.readers.has(this);
   }
 
   /** The number of items that the program has not read yet. */
@@ -108,7 +108,7 @@ export abstract class Reader<Item> implements Receiver {
 
   /** Sends the request to the server in use. */
   ask(): void {
-    const { link } = this.deps;
+    const { link } = this.#deps;
     if (!this.isOpen || this.#id !== 0) return;
     if (!link.isOpen) {
       link.open();
@@ -132,7 +132,7 @@ export abstract class Reader<Item> implements Receiver {
 
   replied({ error, response }: Reply, id: number): void {
     if (id !== this.#id) return;
-    const { link, clock, rng } = this.deps;
+    const { link, clock, rng } = this.#deps;
     if (error === null) {
       this.#failures = 0;
       link.served();
@@ -205,7 +205,7 @@ export abstract class Reader<Item> implements Receiver {
     const credit = spaceBytes - this.#granted - this.#itemsBytes;
     if (this.#id === 0 || credit < spaceBytes / 2) return;
     this.#granted += credit;
-    this.deps.link.post({ id: this.#id, credit });
+    this.#deps.link.post({ id: this.#id, credit });
   }
 
   #next(): Promise<Result<Item>> {
@@ -223,10 +223,10 @@ export abstract class Reader<Item> implements Receiver {
 
   /** Marks the reader as ended, and cancels its request. @returns false if it had already ended. */
   #finish(): boolean {
-    if (!this.deps.readers.delete(this)) return false;
+    if (!this.#deps.readers.delete(this)) return false;
     this.#abort?.stop();
     if (this.#id === 0) return true;
-    const { link } = this.deps;
+    const { link } = this.#deps;
     link.post({ id: this.#id, cancel: true });
     link.forget(this.#id);
     this.#id = 0;

@@ -9,6 +9,7 @@
  * from one that may be compacted.
  */
 
+import type { Clock } from '../../base/clock.js';
 import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import type { Decoded, Writable } from '../../proto/protobuf.js';
@@ -40,6 +41,7 @@ export interface WatchPlan {
  * affected watches itself.
  */
 class OpenWatch extends Reader<WatchedRevision> implements Watch {
+  readonly #clock: Clock;
   readonly #progressMillis: number;
   readonly #request: WatchPlan['request'];
   /**
@@ -59,6 +61,7 @@ class OpenWatch extends Reader<WatchedRevision> implements Watch {
 
   constructor({ request, revision, progressMillis, signal }: WatchPlan, deps: ReaderDeps) {
     super(deps, signal);
+    this.#clock = deps.clock;
     this.#request = request;
     this.#next = revision;
     this.#progressMillis = progressMillis;
@@ -105,7 +108,7 @@ class OpenWatch extends Reader<WatchedRevision> implements Watch {
     this.#events = [];
     this.#eventsBytes = 0;
     this.#next = revision + 1;
-    const nowMillis = this.deps.clock.monotonicMillis();
+    const nowMillis = this.#clock.monotonicMillis();
     const isDue = this.#progressMillis > 0 && nowMillis - this.#givenMillis >= this.#progressMillis;
     // A program that has unread items needs no progress report.
     if (events.length === 0 && !(isDue && this.length === 0)) return;
