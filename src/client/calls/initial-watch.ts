@@ -11,16 +11,17 @@ import type { KeyValue } from '../../base/data.js';
 import { hasCode, QuorateError } from '../../base/errors.js';
 import { byteText } from '../../base/text/byte-text.js';
 import { untilClosed } from '../readers/reader.js';
+import type { WatchPlan } from '../readers/watch.js';
 import { FirstAbort } from '../support/abort.js';
 import type { CallOptions } from '../types/calls.js';
 import type { KeyEvent, Watch, WatchedRevision } from '../types/key-shapes.js';
+import type { Caller } from './caller.js';
 
 /** The keys of a watch, and how to get them. */
 export interface WatchedKeys {
-  readonly client: { readonly isEnded: boolean };
-  readonly signal: AbortSignal | undefined;
-  /** Whether events have the previous value. */
-  readonly previous: boolean;
+  readonly caller: Caller;
+  /** The plain watch of the same keys. Its revision is not used. */
+  readonly plan: WatchPlan;
   /**
    * Time limit and signal of the first read of the keys, which may fail. Null: the first read is
    * repeated until a server answers.
@@ -28,8 +29,6 @@ export interface WatchedKeys {
   readonly first: CallOptions | null;
   /** Reads the store's current revision, and the watched keys as of that revision. */
   read(limits: CallOptions): Promise<{ revision: number; pairs: AsyncIterable<KeyValue> }>;
-  /** Starts a plain watch of the same keys, from this revision on. */
-  watch(revision: number, signal: AbortSignal): Watch;
 }
 
 interface State {
@@ -62,7 +61,7 @@ export class InitialWatch implements Watch {
 
   /** Whether the watch or its client was closed. */
   get isEnded(): boolean {
-    return this.#closing.signal.aborted || this.#keys.client.isEnded;
+    return this.#closing.signal.aborted || this.#keys.caller.core.isEnded;
   }
 
   next(): Promise<Result> {
@@ -88,8 +87,8 @@ export class InitialWatch implements Watch {
   }
 
   async *#all(): AsyncGenerator<WatchedRevision, void, undefined> {
-    const { signal: own, first } = this.#keys;
-    const either = new FirstAbort([this.#closing.signal, own]);
+    const { plan, first } = this.#keys;
+    const either = new FirstAbort([this.#closing.signal, plan.signal]);
     const { signal } = either;
     try {
       for (let limits = first; ; limits = null) {
@@ -121,9 +120,11 @@ export class InitialWatch implements Watch {
 
   async *#from(state: State, signal: AbortSignal): AsyncGenerator<WatchedRevision> {
     const { revision } = state;
+    const { caller, plan } = this.#keys;
+    caller.begin();
     // The watch starts before the program gets the values. Otherwise the history could be compacted
     // while the program works on them.
-    const changes = this.#keys.watch(revision + 1, signal);
+    const changes = caller.core.watches.start({ ...plan, revision: revision + 1, signal });
     try {
       yield this.#noted({ revision, events: this.#difference(state) });
       for await (const item of changes) yield this.#noted(item);
@@ -136,7 +137,7 @@ export class InitialWatch implements Watch {
   #difference({ revision, pairs }: State): readonly KeyEvent[] {
     const gone = new Map(this.#known);
     const before = (previous: KeyValue | undefined) =>
-      previous && this.#keys.previous ? { previous } : {};
+      previous && this.#keys.plan.request.previous ? { previous } : {};
     const events: KeyEvent[] = [];
     for (const pair of pairs) {
       const name = byteText(pair.key);
@@ -164,7 +165,7 @@ export class InitialWatch implements Watch {
       if (type === 'delete') this.#known.delete(name);
       else {
         // Key and value are copied, because the program may change the arrays that it gets.
-        const value = this.#keys.previous ? new Uint8Array(pair.value) : nothing;
+        const value = this.#keys.plan.request.previous ? new Uint8Array(pair.value) : nothing;
         this.#known.set(name, { ...pair, key: new Uint8Array(pair.key), value });
       }
     }

@@ -267,24 +267,14 @@ export class KeyCalls {
   }
 
   #initialWatch(plan: WatchPlan, first: WatchedKeys['first']): Watch {
-    const { request } = plan;
-    const { key, prefix, end, previous = false } = request;
+    const { key, prefix, end } = plan.request;
+    const read: WatchedKeys['read'] = async (limits) => {
+      const { revision } = await this.txn({}, limits);
+      const all = { key, prefix, end, revision };
+      return { revision, pairs: this.#pages(all, takes.range.options(limits)) };
+    };
     this.#caller.begin();
-    return new InitialWatch({
-      client: this.#caller.core,
-      signal: plan.signal,
-      previous,
-      first,
-      read: async (limits) => {
-        const { revision } = await this.txn({}, limits);
-        const all = { key, prefix, end, revision };
-        return { revision, pairs: this.#pages(all, takes.range.options(limits)) };
-      },
-      watch: (revision, signal) => {
-        this.#caller.begin();
-        return this.#caller.core.watches.start({ ...plan, revision, signal });
-      },
-    });
+    return new InitialWatch({ caller: this.#caller, plan, first, read });
   }
 
   async *#pages(
