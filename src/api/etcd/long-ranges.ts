@@ -13,6 +13,7 @@ import type { Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import type { KeyValue } from '../../base/data.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { mebibyte } from '../../base/text/units.js';
 import type { RangeResponse, RangeStreamResponse } from '../../proto/generated/etcdserverpb/kv.js';
 import type { Writable } from '../../proto/protobuf.js';
@@ -72,22 +73,13 @@ interface LongRange {
   deadline: Timer | null;
 }
 
-/** A long range that is answered with a single response, whose length must be measured first. */
-interface MeasuredRange extends LongRange, ResponseOfKeys<object> {
-  /** The rest of the range that is not measured yet. `bytes` is the encoded length of the pages
-   * that are measured. */
-  unmeasured: RangeOp;
-  bytes: number;
-}
-
-/** Sends at most one page, and then calls `done`. */
-type Step = (done: () => void) => void;
-
 /** Answers the ranges of one server that do not fit one read of the store. */
 export class LongRanges {
   readonly #context: EtcdContext;
-  readonly #measuring = new Queue<MeasuredRange>();
-  readonly #steps = new Queue<Step>();
+  /** Lets one response be measured at a time. */
+  readonly #measuring = new Semaphore(1);
+  /** Lets one page be read and sent at a time. */
+  readonly #sending = new Semaphore(1);
 
   constructor(context: EtcdContext) {
     this.#context = context;
@@ -99,11 +91,30 @@ export class LongRanges {
   answer<Response extends object>(
     op: RangeOp,
     call: Call<Response>,
-    response: ResponseOfKeys<Response>,
+    { summary, part }: ResponseOfKeys<Response>,
   ): void {
-    const unmeasured: RangeOp = { ...op, local, page: 'next' };
-    this.#measuring.push({ ...this.#begin(op, call), ...response, unmeasured, bytes: 0 });
-    if (this.#measuring.length === 1) this.#measure();
+    const range = this.#begin(op, call);
+    let bytes = 0;
+    const reply = (more: boolean): void => {
+      this.#limitTime(range, readMillis.base + bytes * readMillis.perByte);
+      call.beginReply(summary(more), bytes);
+      this.#send(range, ({ keys }) => call.sendPart(part(keys)));
+    };
+    const measure = (unmeasured: RangeOp, done: () => void): void =>
+      this.#read(range, unmeasured, (page) => {
+        if (page !== null) {
+          const { keys, rest } = page;
+          const encoded = part(keys);
+          bytes += encoded.length;
+          if (bytes > responseBytesMax) call.fail(etcdErrors.tooManyBytes);
+          else keepIfRoom(range, encoded, unmeasured);
+          if (rest !== null) return this.#context.clock.afterTurn(() => measure(rest, done));
+        }
+        done();
+        if (page === null) this.#forget(range);
+        else reply(page.more);
+      });
+    this.#enqueue(this.#measuring, (done) => measure({ ...op, local, page: 'next' }, done));
   }
 
   /**
@@ -128,50 +139,15 @@ export class LongRanges {
     return { call, kept: new Queue(), unkept: null, release, deadline: null };
   }
 
-  #measure(): void {
-    const range = this.#measuring.at(0) as MeasuredRange;
-    this.#read(range, range.unmeasured, (page) => {
-      if (page !== null) this.#count(range, range.part(page.keys));
-      if (page?.rest) range.unmeasured = page.rest;
-      else {
-        this.#measuring.shift();
-        if (page === null) this.#forget(range);
-        else this.#reply(range, page.more);
-      }
-      if (this.#measuring.length > 0) this.#context.clock.afterTurn(() => this.#measure());
-    });
-  }
-
-  /** Adds an encoded page to the length of the response, and keeps the page if there is memory. */
-  #count(range: MeasuredRange, part: Uint8Array): void {
-    const bytes = part.length;
-    range.bytes += bytes;
-    if (range.bytes > responseBytesMax) return range.call.fail(etcdErrors.tooManyBytes);
-    // A page is kept only if twice its size is free, because the client's other calls need memory
-    // too.
-    const { account } = range.call;
-    if (range.unkept === null && account?.hasRoom(2 * bytes)) {
-      range.kept.push(part);
-      account.reserve(bytes);
-    } else range.unkept ??= range.unmeasured;
-  }
-
-  #reply(range: MeasuredRange, more: boolean): void {
-    const { call, bytes } = range;
-    this.#limitTime(range, readMillis.base + bytes * readMillis.perByte);
-    call.beginReply(range.summary(more), bytes);
-    this.#send(range, ({ keys }) => call.sendPart(range.part(keys)));
-  }
-
-  /** Sends all pages of a range, and ends the call.
+  /** Sends all pages of a range, and ends the call. The calls take turns, page by page.
    * @param sendPage sends a page that was not kept in memory, after it has been read */
   #send(range: LongRange, sendPage: (page: Page) => void): void {
     const { call, kept } = range;
     let isPaused = false;
-    const step: Step = (done) => {
+    const step = (done: () => void): void => {
       const sent = (): void => {
         if (kept.length === 0 && range.unkept === null) call.end();
-        this.#enqueue(step);
+        this.#enqueue(this.#sending, step);
         done();
       };
       if (call.isClosed) this.#forget(range);
@@ -190,24 +166,19 @@ export class LongRanges {
       done();
     };
     call.onDrained(() => {
-      if (isPaused) this.#enqueue(step);
+      if (isPaused) this.#enqueue(this.#sending, step);
       isPaused = false;
     });
     call.onCancelled(() => this.#forget(range));
-    this.#enqueue(step);
+    this.#enqueue(this.#sending, step);
   }
 
-  /** Queues a step behind the steps of the other calls. Each step runs in its own turn of the event
-   * loop. */
-  #enqueue(step: Step): void {
-    const [steps, { clock }] = [this.#steps, this.#context];
-    const runFirst = (): void =>
-      steps.at(0)?.(() => {
-        steps.shift();
-        if (steps.length > 0) clock.afterTurn(runFirst);
-      });
-    steps.push(step);
-    if (steps.length === 1) clock.afterTurn(runFirst);
+  /** Runs a task when the semaphore's earlier tasks have called their `done`. Each task begins in
+   * its own turn of the event loop. */
+  #enqueue(semaphore: Semaphore, task: (done: () => void) => void): void {
+    const begin = (): void => this.#context.clock.afterTurn(() => task(permit.release));
+    const permit = semaphore.permit(begin);
+    if (permit.acquire()) begin();
   }
 
   /** Sets a new deadline, `millis` from now, at which the call fails because its client has not
@@ -244,4 +215,15 @@ export class LongRanges {
     range.deadline?.cancel();
     range.release();
   }
+}
+
+/** Keeps a measured page in memory, but only if twice its size is free, because the client's other
+ * calls need memory too. Otherwise this page and all later pages will be read again.
+ * @param from the range that begins with this page */
+function keepIfRoom(range: LongRange, encoded: Uint8Array, from: RangeOp): void {
+  const { account } = range.call;
+  if (range.unkept === null && account?.hasRoom(2 * encoded.length)) {
+    range.kept.push(encoded);
+    account.reserve(encoded.length);
+  } else range.unkept ??= from;
 }
