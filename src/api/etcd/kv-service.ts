@@ -52,8 +52,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
           if (!isCutShort(op, result)) call.reply(rangeResponse(header, result));
           else if (op.sortBy !== 'key') {
             wholeRanges.complete({ op, result, revision }, call, (whole, readAt) => {
-              if (isCutShort(op, whole)) call.fail(etcdErrors.tooManyKeys);
-              else call.reply(rangeResponse(context.header(readAt), whole));
+              call.reply(rangeResponse(context.header(readAt), whole));
             });
           } else {
             const { count } = result;
@@ -134,16 +133,12 @@ function txnMethod(context: EtcdContext, wholeRanges: WholeRanges): KV['txn'] {
     rule: (request) => needOf(txnOp(request, Number.POSITIVE_INFINITY)),
     handle: (request, call) => {
       const op = txnOp(request, context.options.txnOpsMax);
-      const writes = !isReadOnly(op);
       const answer = (result: TxnResult, revision: number): void => {
         wholeRanges.complete({ op, result, revision }, call, (whole, readAt) => {
-          // A transaction that has written must not fail for an incomplete range: the error would
-          // tell the client that nothing was written.
-          if (!writes && isCutShort(op, whole)) return call.fail(etcdErrors.tooManyKeys);
           call.reply(txnResponse(context.header(readAt), whole, readAt));
         });
       };
-      if (writes) {
+      if (!isReadOnly(op)) {
         context.execute(limited(op, context), call, (reply) => {
           const result = replyOf(reply, 'txn');
           answer(result, result.revision);

@@ -10,7 +10,7 @@
 import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { keyAnswerBytesMax } from '../../base/limits.js';
-import { type Permit, Semaphore } from '../../base/semaphore.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { KeysRead, Outcome } from '../../replica/api.js';
 import {
   isReadOnly,
@@ -21,7 +21,7 @@ import {
 import { replyOf } from '../common/api.js';
 import { type Call, replyDropped, whileOpen } from '../grpc/methods.js';
 import { type EtcdContext, orFail } from './etcd-context.js';
-import { etcdError } from './etcd-errors.js';
+import { etcdError, etcdErrors } from './etcd-errors.js';
 
 /** The maximum number of keys that are read again for one response. The response is encoded in one
  * turn of the event loop, which must be shorter than an election timeout. */
@@ -49,9 +49,6 @@ interface Executed<Result> {
   readonly revision: number;
 }
 
-/** Receives a result whose ranges were completed as far as the limits allow. */
-type Completed<Result> = (result: Result, revision: number) => void;
-
 /** Completes ranges that the store has cut short, for a few responses at a time. */
 export class WholeRanges {
   readonly #context: EtcdContext;
@@ -66,76 +63,57 @@ export class WholeRanges {
   complete<Result extends KeyResult>(
     executed: Executed<Result>,
     call: Call<object>,
-    done: Completed<Result>,
+    done: (result: Result, revision: number) => void,
   ): void {
     const { op, result, revision } = executed;
     if (call.isClosed) return;
-    if (!isCutShort(op, result)) done(result, revision);
-    else if (isReadOnly(op)) this.#completeRead(executed, call, done);
-    else this.#completeWrite(executed, call, done);
-  }
-
-  /** Completes a read-only operation. If it must wait for a permit, its result is dropped and read
-   * again later. So no closure may refer to `executed`, or the result would stay in memory. */
-  #completeRead<Result extends KeyResult>(
-    executed: Executed<Result>,
-    call: Call<object>,
-    done: Completed<Result>,
-  ): void {
-    const { op } = executed;
-    const again = (outcome: Outcome<KeysRead>): void => {
-      if (outcome.ok)
-        return this.#finish({ op, ...outcome.value } as Executed<Result>, permit, call, done);
+    if (!isCutShort(op, result)) return done(result, revision);
+    const { replica, clock } = this.#context;
+    // A write cannot be repeated, so its result waits in memory for a permit, and counts against
+    // its client's limit. The result of a read is dropped during the wait, and read again. So no
+    // closure may refer to `executed` or `result`, or that result would stay in memory.
+    const written = isReadOnly(op) ? null : executed;
+    let endWait = (): void => undefined;
+    const finish = (first: Executed<Result>): void => {
+      const answer = orFail(call, (whole: Result) => {
+        // A transaction that has written must not fail for an incomplete range: the error would
+        // tell the client that nothing was written.
+        if (written === null && isCutShort(op, whole)) call.fail(etcdErrors.tooManyKeys);
+        else done(whole, first.revision);
+      });
+      withWholeRanges(this.#context, first, (outcome) => {
+        clock.afterTurn(permit.release);
+        answer(outcome);
+      });
+    };
+    const readAgain = (outcome: Outcome<KeysRead>): void => {
+      if (outcome.ok) return finish({ op, ...outcome.value } as Executed<Result>);
       permit.release();
       call.fail(etcdError(outcome.error));
     };
-    // A stale read is enough, because this server's state is at least as new as at the first read.
-    const permit = this.#completing.permit(() => {
-      call.onCancelled(() => undefined);
-      this.#context.replica.readKeys(op, 'stale', again, whileOpen(call));
-    });
-    if (permit.acquire()) this.#finish(executed, permit, call, done);
-    else call.onCancelled(permit.release);
-  }
-
-  /** Completes a transaction that has written. A write cannot be repeated, so its result waits in
-   * memory for a permit, and counts against its client's limit. */
-  #completeWrite<Result extends KeyResult>(
-    executed: Executed<Result>,
-    call: Call<object>,
-    done: Completed<Result>,
-  ): void {
     const permit = this.#completing.permit(() => {
       call.onCancelled(() => undefined);
       endWait();
-      this.#finish(executed, permit, call, done);
+      // A stale read is enough, because this server's state is at least as new as at the first
+      // read.
+      if (written === null) replica.readKeys(op, 'stale', readAgain, whileOpen(call));
+      else finish(written);
     });
-    if (permit.acquire()) return this.#finish(executed, permit, call, done);
-    if (call.account?.tryReserveKept(keyAnswerBytesMax) === false) {
-      permit.release();
-      return call.fail(replyDropped);
+    if (permit.acquire()) return finish(executed);
+    if (written !== null) {
+      if (call.account?.tryReserveKept(keyAnswerBytesMax) === false) {
+        permit.release();
+        return call.fail(replyDropped);
+      }
+      const endHold = replica.state?.keyChanges.hold(revision - 1);
+      endWait = () => {
+        endHold?.();
+        call.account?.releaseKept(keyAnswerBytesMax);
+      };
     }
-    const endHold = this.#context.replica.state?.keyChanges.hold(executed.revision - 1);
-    const endWait = (): void => {
-      endHold?.();
-      call.account?.releaseKept(keyAnswerBytesMax);
-    };
     call.onCancelled(() => {
       endWait();
       permit.release();
-    });
-  }
-
-  #finish<Result extends KeyResult>(
-    executed: Executed<Result>,
-    permit: Permit,
-    call: Call<object>,
-    done: Completed<Result>,
-  ): void {
-    const answer = orFail(call, (whole: Result) => done(whole, executed.revision));
-    withWholeRanges(this.#context, executed, (outcome) => {
-      this.#context.clock.afterTurn(permit.release);
-      answer(outcome);
     });
   }
 }

@@ -8,6 +8,7 @@ import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
 import { replyOf } from '../../../../src/api/common/api.js';
 import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
+import { etcdErrors } from '../../../../src/api/etcd/etcd-errors.js';
 import { WholeRanges, withWholeRanges } from '../../../../src/api/etcd/whole-ranges.js';
 import type { ErrorInfo } from '../../../../src/base/errors.js';
 import { mebibyte } from '../../../../src/base/text/units.js';
@@ -82,6 +83,26 @@ test('writes that wait for their turn count for their client, until they leave',
   clock.settle();
   assert.equal(ends, ['4 failed', '0: 7 keys', '1: 7 keys', '3: 7 keys']);
   assert.is(account.keptBytes, 0);
+});
+
+test('a range above the limits fails a read, also after a wait, but never a write', () => {
+  const [bench, clock] = [new Bench(), new HandClock()];
+  for (const key of 'abcdefgh') bench.put(key, 'v'.repeat(1_000_000));
+  const value = { machine: bench.machine, stopped: null } as unknown as Member;
+  const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
+  const ranges = new WholeRanges({ replica, clock, options: { responseBytesMax: 5e6 } } as never);
+  const read = txn([], [range('a', { end: text('z') })]);
+  const ends: string[] = [];
+  // Two responses are completed at once, so the last read has to wait.
+  for (const each of [op, read, read]) {
+    const result = replyOf(bench.apply({ ...each, tag: null }), 'txn');
+    const call = { fail: ({ message }: Error) => ends.push(message), onCancelled: () => {} };
+    const executed = { op: each, result, revision: result.revision };
+    ranges.complete(executed, call as never, () => ends.push('answered'));
+  }
+  clock.settle();
+  const { message } = etcdErrors.tooManyKeys;
+  assert.equal(ends, ['answered', message, message]);
 });
 
 test.run();
