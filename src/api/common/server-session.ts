@@ -13,6 +13,7 @@ import { Queue } from '../../base/collections/queue.js';
 import { WireError } from '../../base/encoding/wire-error.js';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import type { SessionTag } from '../../base/session-tag.js';
+import { TurnBatcher } from '../../base/turn-batcher.js';
 import { NumberedWrite, SessionSender } from '../../proto/client/session-sender.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
 import type { Caller } from '../../state/commands/auth-commands.js';
@@ -21,7 +22,6 @@ import { encodeCommand, retag } from '../../state/commands/command-codec.js';
 import type { Command, Reply } from '../../state/commands/commands.js';
 import { type PutOp, putsTogetherMax } from '../../state/commands/key-commands.js';
 import type { ClientMemory } from '../admission/client-memory.js';
-import { TurnBatcher } from './turn-batcher.js';
 
 /** How long a write is repeated before it fails, milliseconds. etcd gives up after the same
  * time. */

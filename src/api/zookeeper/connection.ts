@@ -18,6 +18,7 @@ import type { LeaseId } from '../../base/lease-id.js';
 import type { ClientMeter } from '../../base/metrics/activity.js';
 import type { RequestMeter } from '../../base/metrics/meters.js';
 import { ViewEndedError } from '../../base/store.js';
+import type { TurnBatcher } from '../../base/turn-batcher.js';
 import type { ZooKeeperPath } from '../../proto/client/client-path.js';
 import type { Znode } from '../../state/zookeeper/znode.js';
 import {
@@ -31,7 +32,6 @@ import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
 import { isPassword, passwordBytes, type ZnodeView } from '../../state/zookeeper/znodes.js';
 import type { Account } from '../admission/client-memory.js';
 import type { Authorizer } from '../auth/authorizer.js';
-import type { TurnBatcher } from '../common/turn-batcher.js';
 import { ZooKeeperAccess } from './access.js';
 import { Admission } from './admission.js';
 import { Authentication } from './authentication.js';

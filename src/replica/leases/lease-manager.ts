@@ -17,6 +17,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { leasesPerCommandMax } from '../../base/limits.js';
 import { textBytes } from '../../base/text/byte-text.js';
+import { TurnBatcher } from '../../base/turn-batcher.js';
 import type { LeaseStatus } from '../../proto/client/client-messages.js';
 import type { RaftCore } from '../../raft/core.js';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
@@ -245,14 +246,20 @@ interface KeepalivesDeps extends PartDeps<'clock'> {
  * next command. Each is answered once, with the TTLs of its own leases in their order. */
 export class Keepalives {
   readonly #deps: KeepalivesDeps;
-  #waiting: Keepalive[] = [];
-  #count = 0;
+  readonly #waiting: TurnBatcher<Keepalive>;
   #sentAt = Number.NEGATIVE_INFINITY;
   #next: Timer | null = null;
-  #isSending = false;
+  #stopped: ErrorInfo | null = null;
 
   constructor(deps: KeepalivesDeps) {
     this.#deps = deps;
+    const { clock } = deps;
+    const schedule = (flush: () => void): void => {
+      const waitMillis = this.#sentAt + gatherMillis - clock.monotonicMillis();
+      if (waitMillis > 0) this.#next = clock.after(waitMillis, flush);
+      else clock.afterTurn(flush);
+    };
+    this.#waiting = new TurnBatcher(clock, leasesPerCommandMax, (all) => this.#send(all), schedule);
   }
 
   /** Queues a keepalive, to be written to the log in one command with other keepalives. */
@@ -260,46 +267,29 @@ export class Keepalives {
     const keepalive = decodeCommand(command);
     assert(keepalive.op === 'renewLeases', 'only keepalives wait for each other');
     const { leases } = keepalive;
-    if (this.#count + leases.length > leasesPerCommandMax) this.#send();
-    this.#waiting.push({ leases, answer });
-    this.#count += leases.length;
-    if (this.#isSending || this.#next !== null) return;
-    const { clock } = this.#deps;
-    const waitMillis = this.#sentAt + gatherMillis - clock.monotonicMillis();
-    if (waitMillis > 0) {
-      this.#next = clock.after(waitMillis, () => this.#send());
-      return;
-    }
-    this.#isSending = true;
-    clock.afterTurn(() => this.#send());
+    this.#waiting.add({ leases, answer }, leases.length);
   }
 
   /** Ends all waiting keepalives with `error`. */
   stop(error: ErrorInfo): void {
-    this.#next?.cancel();
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const { answer } of waiting) answer({ ok: false, error });
+    this.#stopped = error;
+    this.#waiting.flush();
   }
 
-  #send(): void {
+  #send(waiting: readonly Keepalive[]): void {
     this.#next?.cancel();
-    this.#next = null;
-    this.#isSending = false;
-    const waiting = this.#waiting;
-    if (waiting.length === 0) return;
-    this.#waiting = [];
-    this.#count = 0;
     this.#sentAt = this.#deps.clock.monotonicMillis();
-    const leases = waiting.flatMap((keepalive) => keepalive.leases);
-    this.#deps.requests.execute(encodeCommand({ op: 'renewLeases', leases }), (outcome) => {
+    const answerAll = (outcome: CommandOutcome): void => {
       let from = 0;
       for (const keepalive of waiting) {
         const to = from + keepalive.leases.length;
         keepalive.answer(partOf(outcome, from, to));
         from = to;
       }
-    });
+    };
+    if (this.#stopped !== null) return answerAll({ ok: false, error: this.#stopped });
+    const leases = waiting.flatMap((keepalive) => keepalive.leases);
+    this.#deps.requests.execute(encodeCommand({ op: 'renewLeases', leases }), answerAll);
   }
 }
 

@@ -6,23 +6,26 @@
  * Invariant: each item is passed on once, in the order of the calls.
  */
 
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from './clock.js';
 
 /** Collects the items of one turn of the event loop into batches of a limited total weight. */
 export class TurnBatcher<Item> {
-  readonly #clock: Clock;
+  readonly #schedule: (flush: () => void) => void;
   readonly #weightMax: number;
   readonly #send: (items: readonly Item[], weight: number) => void;
   #items: Item[] = [];
   #weight = 0;
 
-  /** @param weightMax the most weight in a batch. A heavier item gets a batch of its own */
+  /** @param weightMax the most weight in a batch. A heavier item gets a batch of its own
+   * @param schedule called for the first item of each batch, to decide when the batch is sent;
+   * by default at the end of the turn */
   constructor(
     clock: Clock,
     weightMax: number,
     send: (items: readonly Item[], weight: number) => void,
+    schedule = (flush: () => void): void => clock.afterTurn(flush),
   ) {
-    this.#clock = clock;
+    this.#schedule = schedule;
     this.#weightMax = weightMax;
     this.#send = send;
   }
@@ -33,7 +36,7 @@ export class TurnBatcher<Item> {
 
   add(item: Item, weight = 1): void {
     if (this.#weight + weight > this.#weightMax) this.flush();
-    if (this.isEmpty) this.#clock.afterTurn(this.flush);
+    if (this.isEmpty) this.#schedule(this.flush);
     this.#items.push(item);
     this.#weight += weight;
   }
