@@ -9,6 +9,7 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import { TurnBatcher } from '../../base/turn-batcher.js';
 import type { Event, WatchResponse } from '../../proto/generated/etcdserverpb/kv.js';
 import type { Writable } from '../../proto/protobuf.js';
 import type { Call } from '../grpc/methods.js';
@@ -16,6 +17,9 @@ import type { Call } from '../grpc/methods.js';
 type Response = Writable<WatchResponse>;
 
 type Events = Writable<Event>[];
+
+/** A response with the events of past revisions. */
+type PastEvents = Response & { readonly events: Events };
 
 /** The maximum size of the past revisions that are joined into one response, bytes. etcd joins
  * 1,000 revisions whatever their size, and so can exceed the limits of its clients. */
@@ -36,10 +40,8 @@ function bytesOf(events: Events): number {
 /** Joins and sends the responses of one call of Watch, in order. */
 export class WatchResponses {
   readonly #call: Call<WatchResponse>;
-  readonly #clock: Clock;
-  /** The joined responses that are not sent yet, by watch id. */
-  readonly #joined = new Map<number, Response & { readonly events: Events }>();
-  #joinedBytes = 0;
+  /** The past revisions that wait to be joined. */
+  readonly #past: TurnBatcher<PastEvents>;
   /** The id of the watch that is in the middle of a fragmented revision; undefined if there is
    * none. Responses of other watches wait in `#deferred` until the last fragment is sent. */
   #fragmentedId: number | undefined;
@@ -50,7 +52,7 @@ export class WatchResponses {
    * again */
   constructor(call: Call<WatchResponse>, clock: Clock, onLastFragment: () => void) {
     this.#call = call;
-    this.#clock = clock;
+    this.#past = new TurnBatcher(clock, joinedBytesMax, (all) => this.#sendJoined(all));
     this.#onLastFragment = onLastFragment;
   }
 
@@ -67,7 +69,7 @@ export class WatchResponses {
   send(response: Response): void {
     const { watch_id: id, fragment = false } = response;
     if (this.mustDefer(id)) return void this.#deferred.push(response);
-    if (this.#joined.size > 0) this.#flush();
+    this.#past.flush();
     const endsFragments = this.#fragmentedId !== undefined && !fragment;
     this.#fragmentedId = fragment ? id : undefined;
     this.#call.send(response);
@@ -78,21 +80,19 @@ export class WatchResponses {
 
   /** Queues the events of a past revision. All events that are queued for a watch until the end of
    * this turn of the event loop are sent as one response. */
-  join(watch_id: number, header: NonNullable<Response['header']>, events: Events): void {
-    if (this.#fragmentedId !== undefined) return this.send({ header, watch_id, events });
-    const bytes = bytesOf(events);
-    if (this.#joinedBytes + bytes > joinedBytesMax) this.#flush();
-    if (this.#joined.size === 0) this.#clock.afterTurn(() => this.#flush());
-    const all = this.#joined.get(watch_id)?.events ?? [];
-    for (const event of events) all.push(event);
-    this.#joined.set(watch_id, { header, watch_id, events: all });
-    this.#joinedBytes += bytes;
+  join(response: PastEvents): void {
+    if (this.#fragmentedId !== undefined) this.send(response);
+    else this.#past.add(response, bytesOf(response.events));
   }
 
-  #flush(): void {
-    const responses = [...this.#joined.values()];
-    this.#joined.clear();
-    this.#joinedBytes = 0;
-    for (const response of responses) this.#call.send(response);
+  /** Sends one response for each watch, with the header of its last revision. */
+  #sendJoined(revisions: readonly PastEvents[]): void {
+    const byWatch = new Map<Response['watch_id'], PastEvents>();
+    for (const revision of revisions) {
+      const events = byWatch.get(revision.watch_id)?.events ?? [];
+      for (const event of revision.events) events.push(event);
+      byWatch.set(revision.watch_id, { ...revision, events });
+    }
+    for (const response of byWatch.values()) this.#call.send(response);
   }
 }

@@ -82,46 +82,25 @@ interface Watch {
 
 /** Creates the handler of etcd's Watch service. */
 export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
-  const shared = new SharedByCalls(context);
+  const collectors = new Set<WatchCall>();
   return {
     watch: {
       rule: 'itself',
-      open: (call) => new WatchCall(context, call, shared),
+      open: (call) => new WatchCall(context, call, collectors),
     },
   };
 }
 
-/** The state that all Watch streams of one server share. */
-class SharedByCalls {
-  /** The streams that are collecting the events of a large revision in memory, to send them in one
-   * response. */
-  readonly collectors = new Set<WatchCall>();
-  readonly #context: EtcdContext;
-  /** The last response for each change, keyed by the change's array of rows. All watches of a
-   * change get the same array, so its events are built only once. */
-  readonly #responses = new WeakMap<readonly WatchRow[], Writable<WatchResponse>>();
-
-  constructor(context: EtcdContext) {
-    this.#context = context;
-  }
-
-  /** Builds the response for a whole revision. Watches of different streams share its events, and
-   * share the whole response if their ids are equal. */
-  responseOf(watch_id: number, revision: number, rows: readonly WatchRow[]) {
-    const last = this.#responses.get(rows);
-    if (last?.watch_id === watch_id) return last;
-    const header = last?.header ?? this.#context.header(revision);
-    const events = last?.events ?? addChanges([], rows);
-    const response = { header, watch_id, events, fragment: false };
-    this.#responses.set(rows, response);
-    return response;
-  }
-}
+/** The last response for each change, keyed by the change's array of rows. All watches of a change
+ * get the same array, so its events are built only once. */
+const lastResponses = new WeakMap<readonly WatchRow[], Writable<WatchResponse>>();
 
 class WatchCall implements MessageReceiver<WatchRequest> {
   readonly #context: EtcdContext;
   readonly #call: Call<WatchResponse>;
-  readonly #shared: SharedByCalls;
+  /** The streams of this server that are collecting the events of a large revision in memory, to
+   * send them in one response. */
+  readonly #collectors: Set<WatchCall>;
   readonly #responses: WatchResponses;
   readonly #watches: ClientWatches;
   readonly #byId = new Map<number, Watch>();
@@ -139,10 +118,10 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #checked = 0;
   #progressTimer: Timer | null = null;
 
-  constructor(context: EtcdContext, call: Call<WatchResponse>, shared: SharedByCalls) {
+  constructor(context: EtcdContext, call: Call<WatchResponse>, collectors: Set<WatchCall>) {
     this.#context = context;
     this.#call = call;
-    this.#shared = shared;
+    this.#collectors = collectors;
     this.#responses = new WatchResponses(call, context.clock, () => this.#watches.drained());
     this.#watches = context.replica.watches({
       mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport(id)),
@@ -219,7 +198,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const isFirst = revision === watch.compactedAt;
     if (!more && watch.changes.length === 0 && !isFirst && revision > watch.createdAt) {
       watch.isSplit = false;
-      return this.#responses.send(this.#shared.responseOf(id, revision, rows));
+      return this.#responses.send(this.#sharedResponse(id, revision, rows));
     }
     const known = watch.changes.length;
     addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
@@ -232,8 +211,21 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     const events = watch.changes;
     watch.changes = [];
     const header = this.#context.header(revision);
-    if (revision <= watch.createdAt && !more) this.#responses.join(id, header, events);
+    if (revision <= watch.createdAt && !more)
+      this.#responses.join({ header, watch_id: id, events });
     else this.#responses.send({ header, watch_id: id, events, fragment: more });
+  }
+
+  /** Builds the response for a whole revision. Watches of different streams share its events, and
+   * share the whole response if their ids are equal. */
+  #sharedResponse(watch_id: number, revision: number, rows: readonly WatchRow[]) {
+    const last = lastResponses.get(rows);
+    if (last?.watch_id === watch_id) return last;
+    const header = last?.header ?? this.#context.header(revision);
+    const events = last?.events ?? addChanges([], rows);
+    const response = { header, watch_id, events, fragment: false };
+    lastResponses.set(rows, response);
+    return response;
   }
 
   /** Reserves memory for the rows and events that wait for the rest of their revision. If the
@@ -244,8 +236,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#collecting ??= { id, bytes: 0 };
     this.#collecting.bytes += bytes;
     const { account } = this.#call;
-    const fits =
-      this.#shared.collectors.add(this).size === 1 || account?.hasUrgentRoom(bytes) !== false;
+    const fits = this.#collectors.add(this).size === 1 || account?.hasUrgentRoom(bytes) !== false;
     account?.reserve(bytes);
     if (!fits) this.#failCall(etcdErrors.tooManyEvents);
   }
@@ -255,7 +246,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #collected(id: number): void {
     if (this.#collecting?.id !== id) return;
     this.#call.account?.release(this.#collecting.bytes);
-    this.#shared.collectors.delete(this);
+    this.#collectors.delete(this);
     this.#collecting = null;
     this.#watches.drained();
   }
