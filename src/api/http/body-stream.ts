@@ -10,30 +10,36 @@ import { type Duplex, Readable } from 'node:stream';
 import { Queue } from '../../base/collections/queue.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
 import { clientWriteBytesMax } from '../../base/limits.js';
+import type { StreamListener } from '../../proto/grpc/http2-stream.js';
 
 /** How long a client may take to read its last messages before the server closes the connection,
  * milliseconds. */
 export const lingerMillis = 1000;
 
+/** Runs the handler of an event with `Account.guard` of the connection, so that an exception ends
+ * only that connection. */
+export type EventGuard = (handle: () => void) => void;
+
 /** Writes the body of a response piece by piece, and can pause the body of the request. */
 export abstract class BodyStream<Stream extends Duplex> {
   protected readonly stream: Stream;
+  protected readonly guard: EventGuard;
+  /** The gRPC call that gets the stream's events; null: the call is not open yet. */
+  protected listener: StreamListener | null = null;
   readonly #unsent = new Queue<Uint8Array>();
   #isWriting = false;
   /** The callback that ends the response after its last piece; null: more of the body may come. */
   #finish: (() => void) | null = null;
 
-  constructor(stream: Stream) {
+  constructor(stream: Stream, guard: EventGuard) {
     this.stream = stream;
+    this.guard = guard;
   }
 
   protected abstract get isClosed(): boolean;
 
   /** Whether the client may still send. */
   protected abstract get isReadable(): boolean;
-
-  /** Called when Node has written a piece of the response with this many bytes. */
-  protected abstract sent(bytes: number): void;
 
   /** Called before a piece of the response with this many bytes is written. */
   protected sending(_bytes: number): void {}
@@ -89,7 +95,7 @@ export abstract class BodyStream<Stream extends Duplex> {
     this.stream.write(joinBytes(parts), () => {
       this.#isWriting = false;
       this.#write();
-      if (!this.isClosed) this.sent(length);
+      if (!this.isClosed) this.guard(() => this.listener?.sent(length));
     });
     if (unsent.length === 0) this.#finish?.();
   }

@@ -276,16 +276,16 @@ export class GrpcFront implements Front {
   #acceptBatch(socket: Socket, client: ClientPath): void {
     // A destroyed socket may have emitted `close` already, so its account would never be closed.
     if (this.#served === null || socket.destroyed) return void socket.destroy();
-    const call = new SocketCall(socket, this.#deps);
-    const { open, closed } = this.acceptCalls(call, client);
-    call.listen(open, closed);
+    const call = new SocketCall(socket, this.#deps.clock, (handle) => server.account.guard(handle));
+    const server: CallServer = this.acceptCalls(call, client);
+    call.listen(server.open, server.closed);
   }
 
   #acceptHttp2(socket: Socket, client: ClientPath): void {
-    const { clock, log, repairsAuthority = false } = this.#deps;
+    const { clock, repairsAuthority = false } = this.#deps;
     const session: Http2Session = new Http2Session(socket, {
       clock,
-      log,
+      guard: (handle) => server.account.guard(handle),
       repairsAuthority,
       shouldBeLeft: () => this.#isDrained() || this.#isCatchingUp(),
       call: (stream) => server.open(stream),
@@ -298,7 +298,7 @@ export class GrpcFront implements Front {
       },
     });
     const server: CallServer = this.acceptCalls(session, client);
-    socket.once('close', () => session.guard(server.closed));
+    socket.once('close', () => server.account.guard(server.closed));
   }
 
   /** Answers an HTTP request that is not gRPC, as soon as `admit` has found memory for it. */

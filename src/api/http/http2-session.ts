@@ -17,12 +17,11 @@ import {
 } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
 import { isGrpc } from '../grpc/grpc-calls.js';
 import { withRepairedAuthority } from './authority-repair.js';
-import { BodyStream, lingerMillis } from './body-stream.js';
+import { BodyStream, type EventGuard, lingerMillis } from './body-stream.js';
 
 const options = {
   settings: {
@@ -77,7 +76,7 @@ const pingBytes = 17;
 /** The dependencies and callbacks of an `Http2Session`. */
 export interface Http2SessionDeps {
   readonly clock: Clock;
-  readonly log: Log;
+  readonly guard: EventGuard;
   /** Whether to accept an invalid `:authority`. Node then no longer reads the socket natively. */
   readonly repairsAuthority: boolean;
   /** Whether clients should use other servers, because this one is drained or is catching up. */
@@ -155,7 +154,7 @@ export class Http2Session {
     // Without this, Node would keep the socket open until the client closes its side.
     session.on('close', () => socket.destroy());
     session.on('stream', (stream, headers, _flags, rawHeaders: string[] = []) => {
-      this.guard(() => this.#open(stream, headers, rawHeaders));
+      deps.guard(() => this.#open(stream, headers, rawHeaders));
     });
   }
 
@@ -291,18 +290,8 @@ export class Http2Session {
     this.#session.settings({ initialWindowSize: bytes });
   }
 
-  /** Runs the handler of an event. An exception is logged, and ends only this connection. */
-  guard(handle: () => void): void {
-    try {
-      handle();
-    } catch (error) {
-      this.#deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
-      this.destroy();
-    }
-  }
-
   #open(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, rawHeaders: string[]): void {
-    const { clock, call, request } = this.#deps;
+    const { clock, guard, call, request } = this.#deps;
     stream.on('error', nothing);
     if (this.#isDestroyed || this.#socket.destroyed) return;
     if (this.#phase !== 'open') {
@@ -328,7 +317,7 @@ export class Http2Session {
         this.#countReset();
     });
     if (isGrpc(headers as Headers)) {
-      new NodeStream(this, stream, headers as Headers, rawHeaders).listen(call);
+      new NodeStream(this, stream, guard, { headers: headers as Headers, rawHeaders }).listen(call);
       return;
     }
     // The checks of the host name read the header `host`, as in HTTP/1.1.
@@ -375,34 +364,33 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
   readonly headers: Headers;
   readonly rawHeaders: readonly string[];
   readonly #session: Http2Session;
-  #listener: StreamListener | null = null;
 
   constructor(
     session: Http2Session,
     stream: ServerHttp2Stream,
-    headers: Headers,
-    rawHeaders: readonly string[],
+    guard: EventGuard,
+    { headers, rawHeaders }: Pick<Http2Stream, 'headers' | 'rawHeaders'>,
   ) {
-    super(stream);
+    super(stream, guard);
     this.#session = session;
     this.headers = headers;
     this.rawHeaders = rawHeaders;
   }
 
   listen(open: (stream: Http2Stream) => StreamListener): void {
-    const [session, stream, listener] = [this.#session, this.stream, open(this)];
-    this.#listener = listener;
-    stream.on('data', (bytes: Uint8Array) => session.guard(() => listener.data(bytes)));
+    const [{ stream, guard }, listener] = [this, open(this)];
+    this.listener = listener;
+    stream.on('data', (bytes: Uint8Array) => guard(() => listener.data(bytes)));
     // Node also emits `end` for a cancelled request, which must not be taken for a complete
     // request.
-    stream.on('end', () => this.isClosed || session.guard(() => listener.ended()));
-    stream.on('close', () => session.guard(() => listener.closed()));
+    stream.on('end', () => this.isClosed || guard(() => listener.ended()));
+    stream.on('close', () => guard(() => listener.closed()));
   }
 
   respond(headers: Headers, isLast: boolean): void {
     if (this.isClosed) return;
     const options = { endStream: isLast, waitForTrailers: !isLast, sendDate: false };
-    this.#session.guard(() => this.stream.respond(headers, options));
+    this.guard(() => this.stream.respond(headers, options));
     if (isLast) closeEarly(this.stream);
   }
 
@@ -410,7 +398,7 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
     const { stream } = this;
     this.afterBody(() => {
       stream.once('wantTrailers', () => {
-        this.#session.guard(() => stream.sendTrailers(trailers));
+        this.guard(() => stream.sendTrailers(trailers));
         closeEarly(stream);
       });
       stream.end();
@@ -431,9 +419,5 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
 
   protected override sending(bytes: number): void {
     this.#session.allow(bytes >> 6);
-  }
-
-  protected sent(bytes: number): void {
-    this.#session.guard(() => this.#listener?.sent(bytes));
   }
 }

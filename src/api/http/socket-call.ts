@@ -9,10 +9,9 @@
 
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.js';
-import type { Log } from '../../base/log.js';
 import { batchHeaders, statusFrameOf } from '../../proto/grpc/batch-headers.js';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
-import { BodyStream, lingerMillis } from './body-stream.js';
+import { BodyStream, type EventGuard, lingerMillis } from './body-stream.js';
 
 /** The server's end of a TLS connection that carries one call of `Batch` without HTTP/2. A client
  * that closes its sending side has cancelled the call, because the end of its process looks the
@@ -20,27 +19,26 @@ import { BodyStream, lingerMillis } from './body-stream.js';
 export class SocketCall extends BodyStream<Socket> implements Http2Stream {
   readonly headers: Headers = batchHeaders;
   readonly rawHeaders = [];
-  readonly #deps: { readonly clock: Clock; readonly log: Log };
-  #listener: StreamListener | null = null;
+  readonly #clock: Clock;
 
-  constructor(socket: Socket, deps: { readonly clock: Clock; readonly log: Log }) {
-    super(socket);
-    this.#deps = deps;
+  constructor(socket: Socket, clock: Clock, guard: EventGuard) {
+    super(socket, guard);
+    this.#clock = clock;
   }
 
   /** Begins the call. @param closed called after the listener's last event */
   listen(open: (stream: Http2Stream) => StreamListener, closed: () => void): void {
     const socket = this.stream;
-    socket.on('data', (bytes) => this.#guard(() => this.#listener?.data(bytes)));
+    socket.on('data', (bytes) => this.guard(() => this.listener?.data(bytes)));
     // The socket is destroyed at once. Node would first wait until the client has read all
     // responses.
     socket.once('end', () => this.destroy());
     socket.once('close', () => {
-      this.#guard(() => this.#listener?.closed());
-      this.#guard(closed);
+      this.guard(() => this.listener?.closed());
+      this.guard(closed);
     });
-    this.#guard(() => {
-      this.#listener = open(this);
+    this.guard(() => {
+      this.listener = open(this);
     });
     socket.resume();
   }
@@ -66,7 +64,7 @@ export class SocketCall extends BodyStream<Socket> implements Http2Stream {
   /** Closes the connection after `lingerMillis`, unless the client closes it first. */
   leave(): void {
     if (this.stream.destroyed) return;
-    const late = this.#deps.clock.after(lingerMillis, () => this.destroy());
+    const late = this.#clock.after(lingerMillis, () => this.destroy());
     this.stream.once('close', () => late.cancel());
   }
 
@@ -80,18 +78,5 @@ export class SocketCall extends BodyStream<Socket> implements Http2Stream {
 
   protected get isReadable(): boolean {
     return this.stream.readable;
-  }
-
-  protected sent(bytes: number): void {
-    this.#guard(() => this.#listener?.sent(bytes));
-  }
-
-  #guard(handle: () => void): void {
-    try {
-      handle();
-    } catch (error) {
-      this.#deps.log.error({ error: (error as Error).stack }, 'a request could not be answered');
-      this.destroy();
-    }
   }
 }

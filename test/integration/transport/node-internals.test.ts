@@ -14,7 +14,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Http2Session } from '../../../src/api/http/http2-session.js';
 import { terminal, testWith } from '../../requirements.js';
-import { CollectedLog, realClock, within } from '../../support/transport/transport-world.js';
+import { realClock, within } from '../../support/transport/transport-world.js';
 
 /** Runs `body` with both ends of a connection. */
 async function withSockets(body: (client: Socket, server: Socket) => unknown): Promise<void> {
@@ -35,7 +35,7 @@ async function withSockets(body: (client: Socket, server: Socket) => unknown): P
 function serveHttp2(socket: Socket): Http2Session {
   return new Http2Session(socket, {
     clock: realClock,
-    log: new CollectedLog(),
+    guard: (handle) => handle(),
     shouldBeLeft: () => false,
     repairsAuthority: false,
     call: () => {
