@@ -363,7 +363,6 @@ class RunningServer implements ServerRun {
         meters: this.#fronts.meters,
         http: (socket, client) => {
           if (client.isCertified) expiry?.connected(socket);
-          this.#fronts.http.count(socket);
           this.#fronts.grpc.accept(socket, client);
         },
         hasUsers: () => this.#fronts.grpc.authorizer?.mayHaveUsers ?? true,

@@ -200,7 +200,7 @@ export class GrpcFront implements Front {
     const disconnect = (): void => void socket.destroy();
     // A destroyed socket may have emitted `close` already, so its meter would never be closed.
     const activity = socket.destroyed ? undefined : this.#deps.meters?.activity;
-    const meter = activity?.open({ address, disconnect, socket });
+    const meter = activity?.open({ address, disconnect, socket, isHttp: true });
     const client = { ...path, meter };
     socket.once('close', () => meter?.close());
     socket.on('error', () => undefined);

@@ -25,7 +25,6 @@ import { type Authorizer, type Credentials, Principal } from '../auth/authorizer
 import { type HostRules, validateHost } from '../auth/foreign-page.js';
 import { type Page as ApiPage, statusFor } from '../common/api.js';
 import type { Front } from '../common/front.js';
-import { Sampler } from './sampler.js';
 
 /** The most open connections to the port for monitoring. */
 const connectionsMax = 64;
@@ -91,7 +90,6 @@ export class HttpFront implements Front {
   readonly clients = 0;
   readonly #deps: HttpFrontDeps;
   #replica: ReplicaApi | null = null;
-  readonly #sampler: Sampler;
   #server: Server | null = null;
   #address: Address | null = null;
   /** The page of metrics that is about to be built; null: none is. All requests of one turn of the
@@ -102,12 +100,10 @@ export class HttpFront implements Front {
 
   constructor(deps: HttpFrontDeps) {
     this.#deps = deps;
-    this.#sampler = new Sampler(deps.clock, () => this.#served.details());
   }
 
   serve(replica: ReplicaApi): void {
     this.#replica = replica;
-    this.#sampler.start();
   }
 
   /** No effect: the pages show the old replica until `serve` brings a new replica. */
@@ -121,18 +117,13 @@ export class HttpFront implements Front {
    * not available; the pages then stay where they were. */
   async listen(address: Address | null): Promise<void> {
     const before = this.#address;
-    await this.#closePort();
+    await this.close();
     try {
       await this.#open(address);
     } catch (error) {
       await this.#open(before);
       throw error;
     }
-  }
-
-  /** Includes the bytes of a client's connection in the traffic metrics. */
-  count(socket: Socket): void {
-    this.#sampler.count(socket);
   }
 
   /** Serves `/metrics` on a port for clients.
@@ -144,12 +135,7 @@ export class HttpFront implements Front {
   }
 
   /** Closes the port and every socket. */
-  close(): Promise<void> {
-    this.#sampler.stop();
-    return this.#closePort();
-  }
-
-  async #closePort(): Promise<void> {
+  async close(): Promise<void> {
     const server = this.#server;
     this.#server = null;
     this.#address = null;
@@ -276,15 +262,12 @@ export class HttpFront implements Front {
     // The module is loaded only now, because many servers are never asked for metrics.
     const { metricsText, metricsType } = await import('./metrics.js');
     const replica = this.#served;
-    const { roundTrips, traffic } = this.#sampler;
     const body = await metricsText({
       status: replica.status(),
       details: replica.details(),
       revision: replica.revision,
       usages: this.#deps.usages(),
       meters: this.#deps.meters,
-      roundTrips,
-      traffic,
     });
     return { code: 200, type: metricsType, body: Buffer.from(body) };
   }

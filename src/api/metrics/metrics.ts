@@ -7,7 +7,7 @@
  */
 
 import { type Counter, collectDefaultMetrics, Registry } from 'prom-client';
-import type { Histogram, Meters, RequestMeter } from '../../base/metrics/meters.js';
+import type { Meters, RequestMeter } from '../../base/metrics/meters.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import { problems } from '../../proto/client/problems.js';
@@ -21,10 +21,6 @@ export interface MetricValues {
   readonly revision: number;
   readonly usages: readonly Usage[];
   readonly meters: Meters;
-  /** The round-trip times to the other members, by the name of the member. */
-  readonly roundTrips: ReadonlyMap<string, Histogram>;
-  /** The bytes that were received and sent on the connections of gRPC and HTTP clients. */
-  readonly traffic: { readonly received: number; readonly sent: number };
 }
 
 /** The MIME type of `metricsText`. */
@@ -99,7 +95,7 @@ function addCluster(page: Exposition, { status, details, revision, meters }: Met
   gauge('backup_failing', 'Whether continuous backups fail or are late: 1 or 0', !!backup?.error);
 }
 
-function addMembers(page: Exposition, { status, roundTrips }: MetricValues): void {
+function addMembers(page: Exposition, { status, meters }: MetricValues): void {
   // While a server replaces its former member, two members have one name. Only the later member is
   // reported, because a series must not appear twice.
   const members = [...new Map(status.members.map((member) => [member.name, member])).values()];
@@ -145,7 +141,7 @@ function addMembers(page: Exposition, { status, roundTrips }: MetricValues): voi
   page.histogram(
     'quorate_member_round_trip_seconds',
     'Round-trip time from this server to the member',
-    [...roundTrips].map(([member, times]) => [{ member }, times]),
+    [...meters.roundTrips].map(([member, times]) => [{ member }, times]),
   );
 }
 
@@ -228,7 +224,8 @@ function addGrpc(page: Exposition, { meters }: MetricValues): void {
 }
 
 function addEtcd(page: Exposition, values: MetricValues): void {
-  const { status, details, meters, usages, traffic, roundTrips } = values;
+  const { status, details, meters, usages } = values;
+  const traffic = meters.activity.httpTraffic;
   const { self, members } = status;
   const usage = (name: string): Usage | undefined => usages.find((one) => one.name === name);
   const same = (name: string): string => `The same as quorate_${name}`;
@@ -271,7 +268,7 @@ function addEtcd(page: Exposition, values: MetricValues): void {
   page.histogram(
     'etcd_network_peer_round_trip_time_seconds',
     same('member_round_trip_seconds'),
-    [...roundTrips].map(([member, times]) => [{ To: member }, times]),
+    [...meters.roundTrips].map(([member, times]) => [{ To: member }, times]),
   );
 }
 

@@ -79,7 +79,13 @@ export interface MeteredConnection {
   /** The socket, whose counters give the connection's traffic. @default none: only the bytes of
    * requests and responses are counted */
   readonly socket?: { readonly bytesRead?: number; readonly bytesWritten?: number };
+  /** True if the connection carries gRPC, JSON or pages, and so counts in `Activity.httpTraffic`.
+   * @default false */
+  readonly isHttp?: true;
 }
+
+/** The bytes that were received and sent on connections. */
+type Traffic = { readonly received: number; readonly sent: number };
 
 /** The counts of one connection. */
 export class ClientMeter {
@@ -134,8 +140,8 @@ export class ClientMeter {
 
   /** Stops counting, because the connection has closed. */
   close(): void {
+    this.activity.remove(this);
     this.connection = null;
-    this.activity.clients.delete(this);
   }
 
   #sums(): Counts {
@@ -169,6 +175,12 @@ function weightOf({ bytes }: { readonly bytes: number }): number {
   return 1 + bytes / bytesPerWeight;
 }
 
+/** Adds the bytes of a client's socket to `total`, if the client is connected by HTTP. */
+function plusHttpTraffic(total: Traffic, { connection }: ClientMeter): Traffic {
+  const { bytesRead = 0, bytesWritten = 0 } = (connection?.isHttp && connection.socket) || {};
+  return { received: total.received + bytesRead, sent: total.sent + bytesWritten };
+}
+
 /** Tracks what the clients of one server do. The owner must call `endPeriod` every
  * `periodMillis`. */
 export class Activity {
@@ -181,6 +193,7 @@ export class Activity {
   readonly #rng = new Rng(1);
   #last: Period;
   #present: Period;
+  #closedHttpTraffic: Traffic = { received: 0, sent: 0 };
 
   constructor(clock: Pick<Clock, 'monotonicMillis'>) {
     this.clock = clock;
@@ -199,11 +212,22 @@ export class Activity {
     return this.#last.requests + this.#present.requests;
   }
 
+  /** The bytes of all gRPC and HTTP connections since the server's start, for the metrics. */
+  get httpTraffic(): Traffic {
+    return [...this.clients].reduce(plusHttpTraffic, this.#closedHttpTraffic);
+  }
+
   /** Begins to count for a connection. Call `ClientMeter.close` at its end. */
   open(connection: MeteredConnection): ClientMeter {
     const client = new ClientMeter(this, connection);
     this.clients.add(client);
     return client;
+  }
+
+  /** Forgets a connection, except for its traffic. Only `ClientMeter.close` calls this method. */
+  remove(client: ClientMeter): void {
+    this.clients.delete(client);
+    this.#closedHttpTraffic = plusHttpTraffic(this.#closedHttpTraffic, client);
   }
 
   /** The sample of the recent requests, each with the number of requests that it stands for. */

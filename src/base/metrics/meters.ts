@@ -81,6 +81,8 @@ export class Meters {
   readonly syncs = new Histogram();
   /** How long the state machine took for each batch of entries that it applied together. */
   readonly applies = new Histogram();
+  /** The sampled round-trip times to each other member, by the name of the member. */
+  roundTrips: ReadonlyMap<string, Histogram> = new Map();
   leaderChanges = 0;
   /** Commands of this server's clients that did not reach the state machine, or may not have. */
   failedProposals = 0;
@@ -108,6 +110,16 @@ export class Meters {
 
   get methods(): readonly RequestMeter[] {
     return [...this.#methods.values()];
+  }
+
+  /** Adds one sample for each connected member to `roundTrips`, and forgets the members that have
+   * left the cluster. */
+  sampleRoundTrips(peers: readonly { name: string; roundTripMillis: number | null }[]): void {
+    const before = this.roundTrips;
+    this.roundTrips = new Map(peers.map(({ name }) => [name, before.get(name) ?? new Histogram()]));
+    for (const { name, roundTripMillis } of peers) {
+      if (roundTripMillis !== null) this.roundTrips.get(name)?.add(roundTripMillis);
+    }
   }
 
   /** The meter of a method. Callers should keep the meter: a lookup for each request would build a

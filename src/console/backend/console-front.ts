@@ -169,13 +169,16 @@ export class ConsoleFront implements Front {
     return true;
   }
 
+  /** Samples the load, the status and the round-trip times periodically. This must go on while the
+   * console is off: other servers' consoles and the metrics show the samples. */
   #sampleLater(replica: ReplicaApi, millis: number): void {
-    const { clock, timeline } = this.#deps;
+    const { clock, timeline, meters } = this.#deps;
     this.#timer = clock.after(millis, () => {
       const { revision, appliedIndex } = replica;
       const times = { time: clock.wallMillis(), monotonicMillis: clock.monotonicMillis() };
       this.#load.add({ ...times, revision, appliedIndex, dataBytes: dataBytesOf(replica) });
       timeline.observe(replica.status());
+      meters.sampleRoundTrips(replica.details().peers);
       this.#sampleLater(replica, sampleMillis);
     });
   }

@@ -114,6 +114,18 @@ test('a server that looks for its cluster is alive and not ready', async () => {
   assert.is(metric((await ask(`${pages}/metrics`))[1], 'quorate_has_leader'), 0);
 });
 
+test('round trips to other members are sampled while the console is off', async () => {
+  const log = new CollectedLog();
+  const [data, otherData] = [path.join(directory, 'near'), path.join(directory, 'far')];
+  const own = { ...place, console: 'off', data, log, metricsListen: ':0' } as const;
+  await using server = await createTestServer(own);
+  const peers = server.addresses;
+  await using _other = await createTestServer({ ...place, id: 'far', data: otherData, peers });
+  const series = 'quorate_member_round_trip_seconds_count{member="far"}';
+  const isSampled = async () => metric((await ask(`${pagesOf(log)}/metrics`))[1], series) > 0;
+  await eventually('a round trip is sampled', isSampled);
+});
+
 test('a port that is taken ends the start in one line, and frees the directory', async () => {
   const other = net.createServer().listen(0, '127.0.0.1');
   await new Promise((listening) => other.once('listening', listening));
@@ -141,8 +153,6 @@ function metricsWith(parts: object): Promise<string> {
     revision: 1,
     usages: [],
     meters: new Meters(nodeClock),
-    roundTrips: new Map(),
-    traffic: { received: 0, sent: 0 },
   });
 }
 
