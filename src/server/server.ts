@@ -274,7 +274,7 @@ class RunningServer implements ServerRun {
         gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: () => disk.percent() },
         diskSpace: () => disk.space(),
         clients: () =>
-          this.#fronts.all.reduce((sum, { clients }) => sum + clients, this.#localClients),
+          this.#fronts.all.reduce((sum, { clients = 0 }) => sum + clients, this.#localClients),
         ...deps.reports,
         create: () => this.#create(),
         takeClusterName: (clusterName) => {
@@ -428,7 +428,7 @@ class RunningServer implements ServerRun {
 
   usages(): readonly Usage[] {
     const parts = [...this.#fronts.all, this.#replica.api, this.#transport];
-    return parts.flatMap((part) => part.usages());
+    return parts.flatMap((part) => part.usages?.() ?? []);
   }
 
   accept(stream: ClientStream): void {

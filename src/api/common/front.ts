@@ -8,9 +8,10 @@ import type { UsageSource } from '../../base/metrics/usage.js';
 import type { ReplicaApi } from '../../replica/api.js';
 
 /** A front end: the part of a server that serves one protocol to clients. */
-export interface Front extends UsageSource {
-  /** The number of clients that are connected now. */
-  readonly clients: number;
+export interface Front extends Partial<UsageSource> {
+  /** The number of clients that are connected now.
+   * @default none, or another front end counts their connections */
+  readonly clients?: number;
   /** Serves clients from this replica from now on. */
   serve(replica: ReplicaApi): void;
   /** Called when the replica is about to stop. Sends the clients to other servers, and serves no

@@ -86,8 +86,6 @@ export interface HttpFrontDeps extends HostRules {
 }
 
 export class HttpFront implements Front {
-  /** Always 0: monitoring requests are short, so nobody counts as a connected client. */
-  readonly clients = 0;
   readonly #deps: HttpFrontDeps;
   #replica: ReplicaApi | null = null;
   #server: Server | null = null;
@@ -108,10 +106,6 @@ export class HttpFront implements Front {
 
   /** No effect: the pages show the old replica until `serve` brings a new replica. */
   leave(): void {}
-
-  usages(): readonly Usage[] {
-    return [];
-  }
 
   /** Serves the pages only at this address; null: nowhere. @throws QuorateError if the address is
    * not available; the pages then stay where they were. */

@@ -24,7 +24,6 @@ import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
-import type { Usage } from '../../base/metrics/usage.js';
 import { ConsoleDefinition } from '../../proto/generated/quorate/console/v1/console.js';
 import { QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.js';
 import type { ReplicaApi } from '../../replica/api.js';
@@ -82,8 +81,6 @@ export interface ConsoleFrontDeps {
 }
 
 export class ConsoleFront implements Front {
-  /** Always 0: the front end for gRPC and JSON already counts the console's connections. */
-  readonly clients = 0;
   readonly #deps: ConsoleFrontDeps;
   readonly #load: LoadHistory;
   readonly #streams: EventStreams;
@@ -133,10 +130,6 @@ export class ConsoleFront implements Front {
     this.#service = null;
     this.#timer?.cancel();
     this.#dropBackup?.();
-  }
-
-  usages(): readonly Usage[] {
-    return [];
   }
 
   /**
