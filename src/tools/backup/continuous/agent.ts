@@ -10,12 +10,13 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../../base/clock.js';
-import { hasCode, QuorateError } from '../../../base/errors.js';
+import { hasCode } from '../../../base/errors.js';
 import { nodeClock } from '../../../base/node-clock.js';
 import { formatSize, mebibyte } from '../../../base/text/units.js';
 import { type AgentReport, saveByCommand } from '../../../server/backup/commands.js';
 import { temporaryPath } from '../../temporary-path.js';
 import type { BackupSummary } from '../backup.js';
+import { withDeadline } from './retrying-store.js';
 import { Shipper, type ShipperDeps, type ShippingPlan } from './shipper.js';
 
 /** The time between two uploads of the log, milliseconds. Of the promised 5 seconds until a write
@@ -70,7 +71,7 @@ export async function runAgent(
       setTimeout(resolve, roundMillis);
     });
     try {
-      const isComplete = await shipInTime(shipper, clock);
+      const isComplete = await withDeadline(clock, roundMillisMax, () => shipper.ship());
       const { fullAt, error, index } = shipper;
       if (isComplete) deps.report({ fullAt, error, index });
       else pause = sleep(catchUpMillis);
@@ -80,18 +81,6 @@ export async function runAgent(
     }
     await pause;
   }
-}
-
-function shipInTime(shipper: Shipper, clock: Clock): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    const deadline = clock.after(roundMillisMax, () => {
-      reject(new QuorateError('TIMEOUT', 'the store does not answer'));
-    });
-    shipper
-      .ship()
-      .finally(() => deadline.cancel())
-      .then(resolve, reject);
-  });
 }
 
 async function takeBackup(

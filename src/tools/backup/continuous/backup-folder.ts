@@ -63,14 +63,17 @@ const logFormat = 2;
  * files. */
 export class BackupFolder {
   readonly location: string;
-  readonly #store: ObjectStore;
+  readonly #plainStore: ObjectStore;
+  /** `#plainStore` with deadlines and retries, and with this folder's location in its errors. */
+  readonly #store: RetryingStore;
   readonly #keys: BackupKeys | null;
   /** The path of this folder in the store: empty, or it ends with `/`. */
   readonly #path: string;
 
   constructor(location: string, store: ObjectStore, keys: BackupKeys | null = null, path = '') {
     this.location = location;
-    this.#store = store;
+    this.#plainStore = store;
+    this.#store = new RetryingStore(store, location);
     this.#keys = keys;
     this.#path = path;
   }
@@ -82,7 +85,7 @@ export class BackupFolder {
     const store = location.startsWith('s3://')
       ? new (await import('./s3-store.js')).S3Store(location)
       : new DirectoryStore(location);
-    return new BackupFolder(location.replace(/(?<=.)\/+$/, ''), new RetryingStore(store), keys);
+    return new BackupFolder(location.replace(/(?<=.)\/+$/, ''), store, keys);
   }
 
   /** Returns the subfolder for the backups of one cluster. */
@@ -146,49 +149,42 @@ export class BackupFolder {
   /** Deletes these full backups, then the log files up to entry `last`. Incomplete uploads up to
    * that entry are deleted too. */
   async prune(fulls: readonly StoredFile[], last: Index): Promise<void> {
-    for (const { name } of fulls) await this.#request((store) => store.delete(this.#path + name));
+    for (const { name } of fulls) await this.#store.delete(this.#path + name);
     await this.#deleteBefore('full/', padded(last));
     await this.#deleteBefore('log/', padded(last + 1));
   }
 
   /** Reads a small text file that is not encrypted; null if the file does not exist. */
-  readText(name: string): Promise<string | null> {
-    return this.#request(async (store) => {
-      const body = await store.get(this.#path + name);
-      return body && String(await buffer(body));
-    });
+  async readText(name: string): Promise<string | null> {
+    const body = await this.#store.get(this.#path + name);
+    return body && String(await buffer(body));
   }
 
   /** Writes a small text file without encryption.
    * @param isNew if true, an existing file is left as it is */
   async writeText(name: string, text: string, isNew = false): Promise<void> {
     const path = this.#path + name;
-    await this.#request<unknown>((store) =>
-      isNew ? store.create(path, text) : store.put(path, Readable.from([Buffer.from(text)])),
-    );
+    if (isNew) await this.#store.create(path, text);
+    else await this.#store.put(path, Readable.from([Buffer.from(text)]));
   }
 
   #child(name: string): BackupFolder {
     const path = `${this.#path}${name}/`;
-    return new BackupFolder(`${this.location}/${name}`, this.#store, this.#keys, path);
+    return new BackupFolder(`${this.location}/${name}`, this.#plainStore, this.#keys, path);
   }
 
-  #list(folder: string, after: string): Promise<readonly string[]> {
-    return this.#request(async (store) => {
-      const names: string[] = [];
-      for await (const name of store.list(this.#path + folder, after)) names.push(name);
-      return names;
-    });
+  async #list(folder: string, after: string): Promise<readonly string[]> {
+    const names: string[] = [];
+    for await (const name of this.#store.list(this.#path + folder, after)) names.push(name);
+    return names;
   }
 
-  #deleteBefore(folder: string, end: string): Promise<void> {
-    return this.#request(async (store) => {
-      for await (const name of store.list(this.#path + folder, '')) {
-        if (name >= end) break;
-        const isOwn = namePattern.test(name.replace(temporaryPattern, ''));
-        if (isOwn) await store.delete(this.#path + folder + name);
-      }
-    });
+  async #deleteBefore(folder: string, end: string): Promise<void> {
+    for await (const name of this.#store.list(this.#path + folder, '')) {
+      if (name >= end) break;
+      const isOwn = namePattern.test(name.replace(temporaryPattern, ''));
+      if (isOwn) await this.#store.delete(this.#path + folder + name);
+    }
   }
 
   async #put(kind: FileKind, about: Omit<StoredFile, 'name'>, plain: Readable): Promise<void> {
@@ -197,8 +193,7 @@ export class BackupFolder {
     const suffix = suffixes[kind] + (this.#keys === null ? '' : '.age');
     const name = `${this.#path}${kind}/${padded(index)}-${first}-${revision}-${time}${suffix}`;
     try {
-      const body = (await this.#keys?.encrypt(plain)) ?? plain;
-      await this.#request((store) => store.put(name, body));
+      await this.#store.put(name, (await this.#keys?.encrypt(plain)) ?? plain);
     } finally {
       plain.destroy();
     }
@@ -210,35 +205,13 @@ export class BackupFolder {
       const advice = 'give its key file with --key-file, or to a server with backup-key-file';
       throw new QuorateError('BAD_REQUEST', `${this.location} is encrypted: ${advice}`);
     }
-    const body = await this.#request((store) => store.get(this.#path + name));
+    const body = await this.#store.get(this.#path + name);
     if (body === null) throw new Error('it was deleted');
-    // Each read goes through `#request`, so that a broken download is reported as a failure of the
-    // store. Otherwise it would look like a damaged file.
-    const chunks = body[Symbol.asyncIterator]();
-    const next = () => this.#request(() => chunks.next());
-    const bytes = Readable.from(
-      { [Symbol.asyncIterator]: () => ({ next }) },
-      { objectMode: false },
-    );
-    bytes.on('close', () => body.destroy());
-    if (keys === undefined) return bytes;
-    return keys.decrypt(bytes).catch((error: unknown) => {
+    if (keys === undefined) return body;
+    return keys.decrypt(body).catch((error: unknown) => {
       body.destroy();
       throw error;
     });
-  }
-
-  /** Runs a request on the object store.
-   * @throws QuorateError DISK_FAILED, with the folder's location, for any error of the request. */
-  async #request<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
-    try {
-      return await request(this.#store);
-    } catch (error) {
-      // Node's error for a failed connection to several addresses has no message, so its code is
-      // shown instead.
-      const { message, code } = error as NodeJS.ErrnoException;
-      throw new QuorateError('DISK_FAILED', `${this.location}: ${message || code}`);
-    }
   }
 }
 

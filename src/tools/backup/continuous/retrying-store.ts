@@ -2,11 +2,13 @@
  * Gives every operation on an object store a deadline, and repeats the operation after a transient
  * error. A restore may need ten thousand files, and must not fail because one download breaks off.
  *
- * Invariant: no call, and no read of a stream, waits for ever.
+ * Invariants: no call, and no read of a stream, waits for ever. Each fails with the code
+ * DISK_FAILED, so that a broken download is not mistaken for a damaged file.
  */
 
 import { Readable } from 'node:stream';
 import type { Clock } from '../../../base/clock.js';
+import { QuorateError } from '../../../base/errors.js';
 import { nodeClock } from '../../../base/node-clock.js';
 import type { ObjectStore } from './object-store.js';
 
@@ -19,132 +21,136 @@ const idleMillisMax = { usual: 40_000, upload: 600_000 };
  * with the first pause. */
 const pausesMillis = [250, 1000, 4000];
 
-const transientCodes = /^(ECONNRESET|ECONNABORTED|EPIPE|ETIMEDOUT|EAI_AGAIN|EIO|ESTALE)$/;
+const transientCodes = /^(ECONNRESET|ECONNABORTED|EPIPE|ETIMEDOUT|TIMEOUT|EAI_AGAIN|EIO|ESTALE)$/;
 
 /** Wraps an object store, and adds deadlines and retries. */
 export class RetryingStore implements ObjectStore {
   readonly #store: ObjectStore;
+  readonly #location: string;
   readonly #clock: Pick<Clock, 'after'>;
 
-  constructor(store: ObjectStore, clock: Pick<Clock, 'after'> = nodeClock) {
+  /** @param location begins the message of each error */
+  constructor(store: ObjectStore, location: string, clock: Pick<Clock, 'after'> = nodeClock) {
     this.#store = store;
+    this.#location = location;
     this.#clock = clock;
   }
 
-  list(folder: string, after: string): AsyncIterable<string> {
+  async *list(folder: string, after: string): AsyncGenerator<string> {
     let last = after;
-    return this.#resuming(
-      () => this.#store.list(folder, last)[Symbol.asyncIterator](),
-      (name) => {
-        last = name;
-      },
-    );
+    const open = () => this.#store.list(folder, last);
+    for await (last of this.#resuming(open(), open)) yield last;
   }
 
   /** Opens an object for reading. A download that breaks off continues at the byte where it
    * stopped. */
   async get(name: string): Promise<Readable | null> {
-    let body = await this.#retried(() => this.#store.get(name));
+    let body = await this.#retried(() => this.#inTime(this.#store.get(name)));
     if (body === null) return null;
-    let [bytes, isFresh] = [0, true];
-    const open = async (): Promise<AsyncIterator<Uint8Array>> => {
-      if (!isFresh) {
-        body?.destroy();
-        body = await this.#inTime(this.#store.get(name, bytes));
-      }
-      isFresh = false;
+    let bytes = 0;
+    const reopen = async (): Promise<AsyncIterable<Uint8Array>> => {
+      body?.destroy();
+      body = await this.#inTime(this.#store.get(name, bytes));
       if (body === null) throw new Error(`${name} was deleted during its download`);
-      return body[Symbol.asyncIterator]();
+      return body;
     };
-    const chunks = this.#resuming(open, ({ length }) => {
+    const chunks = tapped(this.#resuming(body, reopen), ({ length }) => {
       bytes += length;
     });
-    return Readable.from(chunks, { objectMode: false }).on('close', () => body?.destroy());
+    return chunks.on('close', () => body?.destroy());
   }
 
   /** Uploads an object. A failed upload is not retried here, because a stream can be read only
    * once; the `Shipper` repeats it. */
   put(name: string, body: Readable): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const wait = () => this.#clock.after(idleMillisMax.upload, () => reject(timeoutError()));
-      let deadline = wait();
-      async function* watched(): AsyncGenerator<Uint8Array> {
-        for await (const chunk of body) {
-          deadline.cancel();
-          deadline = wait();
-          yield chunk;
-        }
-      }
-      this.#store
-        .put(name, Readable.from(watched(), { objectMode: false }))
-        .finally(() => deadline.cancel())
-        .then(resolve, reject);
-    });
+    const upload = (progressed: () => void) => this.#store.put(name, tapped(body, progressed));
+    return withDeadline(this.#clock, idleMillisMax.upload, upload).catch((error) =>
+      this.#fail(error),
+    );
   }
 
   /** Writes an object unless it exists. After a retry, the result may be false although this call
    * has written the object. */
   create(name: string, body: string): Promise<boolean> {
-    return this.#retried(() => this.#store.create(name, body));
+    return this.#retried(() => this.#inTime(this.#store.create(name, body)));
   }
 
   delete(name: string): Promise<void> {
-    return this.#retried(() => this.#store.delete(name));
+    return this.#retried(() => this.#inTime(this.#store.delete(name)));
   }
 
-  /** Yields all items of an iterator, and opens the iterator again after a transient error.
-   * @param open must begin after the last item that was passed to `taken` */
+  /** Yields all items of `source`, and continues with a new source after a transient error.
+   * @param reopen must begin after the last item that was yielded */
   async *#resuming<Item>(
-    open: () => AsyncIterator<Item> | Promise<AsyncIterator<Item>>,
-    taken: (item: Item) => void,
+    source: AsyncIterable<Item>,
+    reopen: () => AsyncIterable<Item> | Promise<AsyncIterable<Item>>,
   ): AsyncGenerator<Item> {
-    let items: AsyncIterator<Item> | null = null;
-    for (let failures = 0; ; ) {
-      let next: IteratorResult<Item>;
-      try {
-        items ??= await open();
-        next = await this.#inTime(items.next());
-      } catch (error) {
-        await this.#pauseAfter(error, failures++);
-        items = null;
-        continue;
-      }
+    let items = source[Symbol.asyncIterator]();
+    for (;;) {
+      const next = await this.#retried(async (isRetry) => {
+        if (isRetry) items = (await reopen())[Symbol.asyncIterator]();
+        return this.#inTime(items.next());
+      });
       if (next.done) return;
-      failures = 0;
-      taken(next.value);
       yield next.value;
     }
   }
 
-  async #retried<T>(attempt: () => Promise<T>): Promise<T> {
+  /** Repeats `attempt` after a transient error, until no pause is left. */
+  async #retried<T>(attempt: (isRetry: boolean) => Promise<T>): Promise<T> {
     for (let failures = 0; ; failures++) {
       try {
-        return await this.#inTime(attempt());
+        return await attempt(failures > 0);
       } catch (error) {
-        await this.#pauseAfter(error, failures);
+        const { code = '', name } = error as NodeJS.ErrnoException;
+        const isTransient = transientCodes.test(code) || name === 'TimeoutError';
+        const millis = pausesMillis[failures];
+        if (millis === undefined || !isTransient) this.#fail(error);
+        await new Promise<void>((resolve) => this.#clock.after(millis, resolve));
       }
     }
   }
 
-  /** Waits before the next retry.
-   * @param failures the number of consecutive failures before this error
-   * @throws the error if it is not transient, or no retry is left */
-  async #pauseAfter(error: unknown, failures: number): Promise<void> {
-    const { code = '', name } = error as NodeJS.ErrnoException;
-    const millis = pausesMillis[failures];
-    if (millis === undefined || !(transientCodes.test(code) || name === 'TimeoutError'))
-      throw error;
-    await new Promise<void>((resolve) => this.#clock.after(millis, resolve));
+  #inTime<T>(work: Promise<T>): Promise<T> {
+    return withDeadline(this.#clock, idleMillisMax.usual, () => work);
   }
 
-  #inTime<T>(work: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const deadline = this.#clock.after(idleMillisMax.usual, () => reject(timeoutError()));
-      work.finally(() => deadline.cancel()).then(resolve, reject);
-    });
+  #fail(error: unknown): never {
+    // Node's error for a failed connection to several addresses has no message, so its code is
+    // shown instead.
+    const { message, code } = error as NodeJS.ErrnoException;
+    throw new QuorateError('DISK_FAILED', `${this.#location}: ${message || code}`);
   }
 }
 
-function timeoutError(): Error {
-  return Object.assign(new Error('the store does not answer'), { code: 'ETIMEDOUT' });
+/** Waits for work on an object store. The work is not cancelled at the deadline.
+ * @param work gets a function that it may call after progress, to get `millis` anew
+ * @throws QuorateError TIMEOUT after `millis` without progress */
+export function withDeadline<T>(
+  clock: Pick<Clock, 'after'>,
+  millis: number,
+  work: (progressed: () => void) => Promise<T>,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const expire = (): void => reject(new QuorateError('TIMEOUT', 'the store does not answer'));
+    let deadline = clock.after(millis, expire);
+    const progressed = (): void => {
+      deadline.cancel();
+      deadline = clock.after(millis, expire);
+    };
+    work(progressed)
+      .finally(() => deadline.cancel())
+      .then(resolve, reject);
+  });
+}
+
+/** Returns a stream of `chunks`, and calls `seen` with each chunk before the stream gets it. */
+function tapped(chunks: AsyncIterable<Uint8Array>, seen: (chunk: Uint8Array) => void): Readable {
+  async function* passed(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      seen(chunk);
+      yield chunk;
+    }
+  }
+  return Readable.from(passed(), { objectMode: false });
 }

@@ -20,7 +20,7 @@ const faults = { 'breaks off': () => Promise.reject(reset), stalls: never };
 function retrying(store: Partial<ObjectStore>) {
   const clock = new VirtualClock();
   const until = <T>(work: Promise<T>): Promise<T> => clock.until(work, 3_600_000);
-  return { until, store: new RetryingStore(store as ObjectStore, clock) };
+  return { until, store: new RetryingStore(store as ObjectStore, 's3://b', clock) };
 }
 
 for (const [what, fault] of Object.entries(faults)) {
@@ -51,8 +51,8 @@ test('every operation ends, and only an error of the network is repeated', async
   const { until, store } = retrying({ delete: counted(never), get: counted(denied), put: never });
   const ends = [store.delete('a'), store.get('a'), store.put('a', Readable.from(['b']))];
   const messages = await until(Promise.all(ends.map((end) => end.catch(({ message }) => message))));
-  const silence = 'the store does not answer';
-  assert.equal([messages, attempts], [[silence, 'Access Denied', silence], 5]);
+  const silence = 's3://b: the store does not answer';
+  assert.equal([messages, attempts], [[silence, 's3://b: Access Denied', silence], 5]);
 });
 
 test('a process that makes no progress is killed', async () => {
