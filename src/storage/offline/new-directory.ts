@@ -9,17 +9,18 @@
  */
 
 import { silentLog } from '../../base/log.js';
-import type { LogBase, Membership } from '../../raft/types.js';
+import type { Entry, LogBase, Membership } from '../../raft/types.js';
 import type { StateChunks } from '../../state/snapshots/state-codec.js';
 import type { BackupChecksums } from '../backup/backup-format.js';
 import { readBackup } from '../backup/backup-reader.js';
 import type { SnapshotHeader } from '../codecs/snapshot-codec.js';
 import { type Identity, saveIdentity } from '../directory/directory-files.js';
 import type { CheckedDirectory } from '../disk/checked-file.js';
-import { type Done, inSequence, type Step } from '../disk/disk.js';
+import type { Done } from '../disk/disk.js';
 import { foreignSegmentsFrom, saveManifest } from '../segments/manifest.js';
 import { ForeignSegments } from '../snapshots/foreign-segments.js';
 import { SnapshotFiles } from '../snapshots/snapshot-files.js';
+import { outputStep } from './output-file.js';
 
 /** Parameters of the new directory. */
 export interface NewDirectoryInput {
@@ -34,19 +35,19 @@ export interface NewDirectoryInput {
   readonly chunks: StateChunks;
   /** Path of the backup file from which log entries are copied; null: no entries are copied. */
   readonly backup: string | null;
-  /** Adds entries that follow the backup's entries, in ascending order. @default there are none */
-  readonly addLater?: (add: ForeignSegments['add'], done: Done) => void;
+  /** The entries that follow the backup's entries, in ascending order. @default there are none */
+  readonly laterEntries?: AsyncIterable<readonly Entry[]> | undefined;
   /** Length at which a segment is closed, bytes. */
   readonly segmentBytesMax: number;
   /** Called with the bytes of the backup read so far, and the size of the backup. */
   readonly progress: (bytes: number, total: number) => void;
 }
 
-/** Creates the directory's content; on disk when done. After an error the directory must be
- * emptied. */
-export function writeNewDirectory(input: NewDirectoryInput, done: Done): void {
+/** Creates the directory's content, durably. After an error the directory must be emptied.
+ * @throws QuorateError when the disk fails; errors of `laterEntries` */
+export async function writeNewDirectory(input: NewDirectoryInput): Promise<void> {
   const { directory: location, identity, origin, header } = input;
-  const { disk, directory, checksum } = location;
+  const { disk, directory } = location;
   const logDirectory = `${directory}/log`;
   const segments = new ForeignSegments(
     {
@@ -59,26 +60,24 @@ export function writeNewDirectory(input: NewDirectoryInput, done: Done): void {
     },
     0,
   );
-  const snapshots = new SnapshotFiles(directory, { ...location, log: silentLog });
-  const { term } = header.base;
-  const steps: Step[] = [
-    (next) => disk.makeDirectory(logDirectory, next),
-    (next) => copyEntries(input, segments, next),
-    (next) => (input.addLater ? input.addLater(segments.add.bind(segments), next) : next(null)),
-    (next) => snapshots.write(header, input.chunks, next),
-    (next) => {
-      const begins = { hardState: { term, vote: 0 }, sequence: 1 };
-      const archive = segments.ranges;
-      const manifest = { origin, base: header.base, firstSegment: 1, archive, begins };
-      saveManifest({ disk, directory: logDirectory, checksum }, manifest, next);
-    },
-    (next) => disk.syncDirectory(directory, next),
-    (next) => saveIdentity(location, identity, next),
-  ];
-  inSequence(steps, (error) => {
+  await outputStep((done) => disk.makeDirectory(logDirectory, done));
+  try {
+    await outputStep((done) => copyEntries(input, segments, done));
+    for await (const entries of input.laterEntries ?? []) {
+      await outputStep((done) => segments.add(entries, done));
+    }
+  } finally {
     segments.close();
-    done(error);
-  });
+  }
+  const snapshots = new SnapshotFiles(directory, { ...location, log: silentLog });
+  await outputStep((done) => snapshots.write(header, input.chunks, done));
+  const begins = { hardState: { term: header.base.term, vote: 0 }, sequence: 1 };
+  const manifest = { origin, base: header.base, firstSegment: 1, archive: segments.ranges, begins };
+  await outputStep((done) =>
+    saveManifest({ ...location, directory: logDirectory }, manifest, done),
+  );
+  await outputStep((done) => disk.syncDirectory(directory, done));
+  await outputStep((done) => saveIdentity(location, identity, done));
 }
 
 function copyEntries(input: NewDirectoryInput, segments: ForeignSegments, done: Done): void {
@@ -86,7 +85,7 @@ function copyEntries(input: NewDirectoryInput, segments: ForeignSegments, done: 
   if (backup === null) return done(null);
   let hasReachedState = false;
   const sink = {
-    entries: (entries: Parameters<ForeignSegments['add']>[0], next: Done): void => {
+    entries: (entries: readonly Entry[], next: Done): void => {
       if (entries.length === 0) next(null);
       else segments.add(entries, next);
     },

@@ -5,7 +5,7 @@
  * file of that name stays unchanged until then. After an error nothing of the new file is left.
  */
 
-import type { Disk, DiskFile, Done } from '../disk/disk.js';
+import type { Disk, DiskFile } from '../disk/disk.js';
 import { attempted, promised } from '../disk/disk-errors.js';
 import { type FileName, giveName, openTemporary } from '../segments/segment-files.js';
 
@@ -16,7 +16,7 @@ const makeSpace = 'free some space, or choose another disk; the file was removed
 const allowWrites = 'allow this user to write there, or choose another directory';
 
 /** Advice for files that cannot be written, by error code. */
-export const outputAdvice = {
+const outputAdvice = {
   ENOSPC: makeSpace,
   EDQUOT: makeSpace,
   ENOENT: 'create the directory first, or choose another one',
@@ -45,18 +45,15 @@ export async function writeOutput<Result>(
   output: Output<Result>,
   temporary = name,
 ): Promise<Result> {
-  const file = await promised<DiskFile>(
-    (done) => openTemporary(disk, temporary, done),
-    outputAdvice,
-  );
+  const file = await outputStep<DiskFile>((done) => openTemporary(disk, temporary, done));
   try {
     await fill(file, output).catch(async (error: unknown) => {
       await attempted((done) => file.close(done));
       throw error;
     });
-    await step((done) => file.close(done));
+    await outputStep((done) => file.close(done));
     const result = await output.check(file.path);
-    await step((done) => giveName(disk, file.path, name, done));
+    await outputStep((done) => giveName(disk, file.path, name, done));
     return result;
   } catch (error) {
     await attempted((done) => disk.remove(file.path, done));
@@ -67,16 +64,18 @@ export async function writeOutput<Result>(
 async function fill(file: DiskFile, { parts, progress }: Output<unknown>): Promise<void> {
   let [bytes, syncedTo] = [0, 0];
   for await (const part of parts) {
-    await step((done) => file.write([part], bytes, done));
+    await outputStep((done) => file.write([part], bytes, done));
     bytes += part.length;
     progress?.(bytes);
     if (bytes - syncedTo < syncEveryBytes) continue;
-    await step((done) => file.sync(done));
+    await outputStep((done) => file.sync(done));
     syncedTo = bytes;
   }
-  await step((done) => file.sync(done));
+  await outputStep((done) => file.sync(done));
 }
 
-function step(work: (done: Done) => void): Promise<void> {
+/** Runs a disk operation that writes for an operator's command.
+ * @throws QuorateError with advice on where to write instead */
+export function outputStep<T = void>(work: Parameters<typeof promised<T>>[0]): Promise<T> {
   return promised(work, outputAdvice);
 }

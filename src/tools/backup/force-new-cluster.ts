@@ -42,10 +42,9 @@ import type { VerifyOptions } from '../../storage/store/verifier.js';
 import { peerIdOfKey } from '../../transport/libp2p/peer-key.js';
 import { memberIdentity, openStoppedLog } from '../stopped-directory.js';
 import { temporaryPath } from '../temporary-path.js';
-import { withTemporaryStore } from '../temporary-store.js';
 import { validateStore } from '../verify/verify.js';
-import { type Reported, readWhole } from './backup.js';
-import { restoreFrom, sourceOf } from './restore-backup.js';
+import type { Reported } from './backup.js';
+import { restoreBackup } from './restore-backup.js';
 import { saveLocked } from './stopped-backup.js';
 
 /** The status of another server, as the client library returns it. */
@@ -205,19 +204,14 @@ export class SurvivorDirectory {
     const { work, restored } = switchPaths(path);
     makeDirectory(work);
     using backup = temporaryPath(`${work}/backup`);
-    const file = backup.path;
-    await saveLocked(file, path, reported);
+    await saveLocked(backup.path, path, reported);
     // The server keeps its private key, so that `rebuildError` on another old voter recognizes the
     // rebuilt server.
     const options = { data: restored, id, replaces: [], privateKey: identity.privateKey };
     // Only entries up to the start of the log count as shared with the old cluster. Later entries
     // may not have been committed, so clients may have seen other entries with their indexes.
     const sharedIndex = recovered.base.index;
-    return await withTemporaryStore(file, work, async (store) => {
-      const read = await readWhole(file, reported, store);
-      const source = sourceOf({ ...read, file, sharedIndex }, options);
-      return await restoreFrom(async () => source, options, reported);
-    });
+    return await restoreBackup(backup.path, { ...options, sharedIndex }, reported, work);
   }
 }
 

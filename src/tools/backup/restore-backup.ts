@@ -17,7 +17,7 @@ import { QuorateError } from '../../base/errors.js';
 import { revisionSkippedMax } from '../../base/limits.js';
 import type { Store } from '../../base/store.js';
 import { restoredClusterId } from '../../cluster/bootstrap/rules/restored-start.js';
-import type { Entry, Index, ReplacedCluster } from '../../raft/types.js';
+import type { Index, ReplacedCluster } from '../../raft/types.js';
 import { bootstrapAlone, randomHex, sha256 } from '../../server/data-directory/bootstrap.js';
 import {
   directoryAt,
@@ -37,9 +37,7 @@ import {
 } from '../../state/new-cluster.js';
 import { StateChunks } from '../../state/snapshots/state-codec.js';
 import { isOfLock } from '../../storage/directory/directory-lock.js';
-import { diskErrorOf, promised } from '../../storage/disk/disk-errors.js';
 import { type NewDirectoryInput, writeNewDirectory } from '../../storage/offline/new-directory.js';
-import { outputAdvice } from '../../storage/offline/output-file.js';
 import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.js';
 import { importEtcd, isEtcdSnapshot } from '../migrate/etcd/etcd-import.js';
 import { ImportRows } from '../migrate/import-rows.js';
@@ -79,6 +77,9 @@ export interface RestoreArguments {
   readonly incarnation?: string;
   /** The private key of the server, from which its peer id follows. @default a new key */
   readonly privateKey?: Uint8Array;
+  /** The last log entry that the new cluster shares with the cluster that it replaces.
+   * @default the last entry of the restored state */
+  readonly sharedIndex?: number;
   /** The maximum size of a segment file of the new log, bytes. See `WalOptions`. */
   readonly segmentBytesMax?: number;
 }
@@ -104,16 +105,21 @@ export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
 
 /**
  * Creates the data directory of a new cluster's first server from a backup.
+ * @param parent the directory for a temporary store
  * @throws QuorateError when the backup is damaged, or the directory is not empty or fails.
  */
 export function restoreBackup(
   file: string,
   options: RestoreArguments,
   reported: Reported,
+  parent = tmpdir(),
 ): Promise<RestoredCluster> {
-  const read = isEtcdSnapshot(file) ? fromEtcd : fromBackup;
-  return withTemporaryStore(file, tmpdir(), (store) =>
-    restoreFrom(() => read(file, options, reported, store), options, reported),
+  const read = async (store: Store | undefined): Promise<Source> =>
+    isEtcdSnapshot(file)
+      ? fromEtcd(file, options, reported, store)
+      : sourceOf(file, await readWhole(file, reported, store), options);
+  return withTemporaryStore(file, parent, (store) =>
+    restoreFrom(() => read(store), options, reported),
   );
 }
 
@@ -137,16 +143,10 @@ export async function restoreFrom<From>(
   const made = await newCluster(source, { id, cluster }, options);
   const segmentBytesMax = options.segmentBytesMax ?? segmentBytesFor(data);
   const input = { directory: directoryAt(data), backup, segmentBytesMax, progress: reported };
-  const later = laterEntries && { addLater: adding(laterEntries) };
-  try {
-    await promised(
-      (done) => writeNewDirectory({ ...input, ...made, ...later }, done),
-      outputAdvice,
-    );
-  } catch (error) {
+  await writeNewDirectory({ ...input, ...made, laterEntries }).catch((error: Error) => {
     emptyRestored(data);
-    throw error;
-  }
+    throw error instanceof QuorateError ? error : new QuorateError('DISK_FAILED', error.message);
+  });
   const { clusterId } = made.identity.membership;
   const { index } = made.header.base;
   const { revision } = machine;
@@ -154,18 +154,6 @@ export async function restoreFrom<From>(
   const state = { index, revision, hasAuthentication: machine.auth.state.tokenKey !== null };
   const isClockBehind = isAheadOfClock(machine);
   return { from, cluster, clusterId, server: id, data, ...state, replaces: ids, isClockBehind };
-}
-
-function adding(entries: AsyncIterable<readonly Entry[]>): Required<NewDirectoryInput>['addLater'] {
-  return (add, done) => {
-    const addAll = async (): Promise<void> => {
-      for await (const part of entries) await promised((added) => add(part, added), outputAdvice);
-    };
-    addAll().then(
-      () => done(null),
-      (error: unknown) => done(diskErrorOf(error)),
-    );
-  };
 }
 
 function isAheadOfClock({ revision, znodes, timeMillis }: Machine): boolean {
@@ -195,26 +183,16 @@ export interface Source<From = RestoredCluster['from']> {
   readonly backup: NewDirectoryInput['backup'];
   /** The log entries after the backup that hold records of streams, for a point-in-time recovery.
    * @default none */
-  readonly laterEntries?: AsyncIterable<readonly Entry[]>;
+  readonly laterEntries?: NewDirectoryInput['laterEntries'];
 }
 
-async function fromBackup(
-  file: string,
-  options: RestoreArguments,
-  reported: Reported,
-  store: Store | undefined,
-): Promise<Source> {
-  const read = await readWhole(file, reported, store);
-  return sourceOf({ ...read, file, sharedIndex: read.machine.appliedIndex }, options);
-}
-
-/** Turns the state of a backup into the initial state of a new cluster, and raises its revision.
- * @param read `sharedIndex` is the last entry of the old cluster that the state has completely */
+/** Turns the state of a backup into the initial state of a new cluster, and raises its revision. */
 export function sourceOf(
-  read: { summary: BackupSummary; machine: Machine; file: string; sharedIndex: Index },
+  file: string,
+  { summary: from, machine }: { summary: BackupSummary; machine: Machine },
   options: RestoreArguments,
 ): Source<BackupSummary> {
-  const { summary: from, machine, file, sharedIndex } = read;
+  const { sharedIndex = machine.appliedIndex } = options;
   const origin = `cluster ${from.clusterId.slice(0, 12)} at entry ${machine.appliedIndex}`;
   const names = { id: from.server, cluster: from.cluster };
   const replaces = replacedIn(options, machine, { clusterId: from.clusterId, sharedIndex });

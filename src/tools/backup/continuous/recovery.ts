@@ -115,7 +115,7 @@ export async function restoreToPoint(
       // count as shared with the old cluster.
       const sharedIndex = index - Number(target.revision !== undefined);
       const source = {
-        ...sourceOf({ summary: from, machine: loaded.machine, file, sharedIndex }, options),
+        ...sourceOf(file, { ...loaded, summary: from }, { ...options, sharedIndex }),
         fingerprint: `${clusterId} ${index} ${revision}`,
         laterEntries: replay.entriesWithRecords(),
       };

@@ -145,7 +145,7 @@ const identity = { privateKey: Uint8Array.of(1, 2), incarnation: 'aabb', members
 const begins = { ...base, index: 1000, term: 3, configurationIndex: 1000 };
 
 /** Makes a directory of the backup on this disk. */
-function restore(disk: MemoryDisk): void {
+async function restore(disk: MemoryDisk): Promise<void> {
   const bench = new Bench();
   bench.put('key', 'value');
   const { rows } = bench.machine.freeze();
@@ -160,8 +160,7 @@ function restore(disk: MemoryDisk): void {
     segmentBytesMax: 4096,
     progress: () => {},
   };
-  writeNewDirectory(order, () => {});
-  disk.drain();
+  await untilIdle(disk, () => writeNewDirectory(order));
 }
 
 function identityOn(disk: MemoryDisk): Identity | null {
@@ -178,14 +177,14 @@ test('a power cut while a directory is made leaves no server, or one that has al
   const counted = new MemoryDisk();
   await write(counted);
   const before = counted.operations;
-  restore(counted);
+  await restore(counted);
   let whole = 0;
   for (let at = before; at <= counted.operations; at++) {
     for (const fate of ['old', 'new', 'zero'] as const) {
       const disk = new MemoryDisk();
       await write(disk);
       disk.crashAt = at;
-      restore(disk);
+      await restore(disk);
       const after = disk.afterCrash(() => fate);
       if (identityOn(after) === null) continue;
       whole += 1;
