@@ -19,6 +19,7 @@ import type { MemberRecord } from '../../transport/messages/member-record.js';
 import type { ServerConfig } from '../settings/config.js';
 import {
   type AgentReport,
+  type CommandOptions,
   finishMillisMax,
   runSnapshotCommand,
   temporaryNameFor,
@@ -46,19 +47,14 @@ const restartMillis = 1000;
 
 /** A backup agent (a child process) that shows no progress for this long is killed and replaced,
  * seconds. */
-const agentSilentSecondsMax = 30;
+const silentSecondsMax = 30;
 
 export interface BackupsDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly status: () => ClusterStatus;
-  /** Runs the process that ships backups until it fails, or the signal ends it.
-   * @param started gets a function that makes the process ship at once */
-  readonly runAgent: (
-    printed: (report: AgentReport) => void,
-    end: AbortSignal,
-    started: (hurry: () => void) => void,
-  ) => Promise<void>;
+  /** Runs the process that ships backups until it fails, or the signal in `options` ends it. */
+  readonly runAgent: (options: CommandOptions) => Promise<void>;
 }
 
 /** One period in which this server is on duty to ship backups. Times are monotonic milliseconds. */
@@ -82,6 +78,7 @@ export class Backups {
   #fullAt = 0;
   #alarm: string | null = null;
   #timer: Timer | null = null;
+  /** Makes the running backup agent ship at once. */
   #hurry = (): void => {};
   /** Called after each round of the backup agent with the index of the last entry in the backup
    * store, or with null when the agent has ended. */
@@ -183,7 +180,7 @@ export class Backups {
     const started = (hurry: () => void): void => {
       this.#hurry = hurry;
     };
-    runAgent(printed, duty.end.signal, started).then(
+    runAgent({ printed, started, signal: duty.end.signal, silentSecondsMax }).then(
       () => ended('the agent has ended'),
       (error: Error) => ended(error.message),
     );
@@ -220,13 +217,9 @@ export async function continuousBackups(
   const args = ['agent', '--location', backupTo, '--temporary', directory];
   args.push('--every', `${backupEvery}ms`, '--retention', `${backupRetention}ms`);
   if (backupKeyFile !== null) args.push('--key-file', backupKeyFile);
-  return new Backups({
-    ...deps,
-    runAgent: (printed, signal, started) => {
-      const options = { printed, signal, started, silentSecondsMax: agentSilentSecondsMax };
-      return runSnapshotCommand([...args, ...connection()], options);
-    },
-  });
+  const runAgent = (options: CommandOptions) =>
+    runSnapshotCommand([...args, ...connection()], options);
+  return new Backups({ ...deps, runAgent });
 }
 
 /** The directory in which a full backup is written and verified. Unless TMPDIR is set, it is inside

@@ -123,8 +123,10 @@ export class ShippedCluster {
           if (from > this.droppedUpTo) return this.client.readLog(from);
           throw new QuorateError('TRIMMED', 'dropped', { expected: this.droppedUpTo + 1 });
         },
-        pruneFailed: this.listener.warn,
-        filesLost: () => this.listener.warn('files were lost'),
+        report: (report) => {
+          if ('notDeleted' in report) this.listener.warn(report.notDeleted);
+          if ('filesLost' in report) this.listener.warn('files were lost');
+        },
         withBackup: async (use) => {
           const file = path.join(this.directory, 'full.backup');
           const from = { cluster: 'quorate', server: 'a', version: '0' };

@@ -13,7 +13,7 @@ import type { Clock } from '../../../base/clock.js';
 import { hasCode } from '../../../base/errors.js';
 import { nodeClock } from '../../../base/node-clock.js';
 import { formatSize, mebibyte } from '../../../base/text/units.js';
-import { type AgentReport, saveByCommand } from '../../../server/backup/commands.js';
+import { saveByCommand } from '../../../server/backup/commands.js';
 import { temporaryPath } from '../../temporary-path.js';
 import type { BackupSummary } from '../backup.js';
 import { withDeadline } from './retrying-store.js';
@@ -38,12 +38,11 @@ const roundMillisMax = 600_000;
 const freeBytesMin = 256 * mebibyte;
 const freeSpaceMillis = 100;
 
-export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog'> {
+export interface AgentDeps extends Pick<ShipperDeps, 'folder' | 'readLog' | 'report'> {
   /** The command-line options with which `quorate snapshot save` connects to the server. */
   readonly connection: readonly string[];
   /** The directory that is created for each full backup, and removed after the upload. */
   readonly temporaryDirectory: string;
-  readonly report: (report: AgentReport) => void;
   /** Called once with a function that makes the next round of uploads begin at once. */
   readonly onHurry?: (hurry: () => void) => void;
 }
@@ -59,8 +58,6 @@ export async function runAgent(
   const shipper = new Shipper(plan, {
     ...deps,
     withBackup: (use) => takeBackup(deps, use),
-    pruneFailed: (reason) => deps.report({ notDeleted: reason }),
-    filesLost: () => deps.report({ filesLost: true }),
     wallMillis: () => clock.wallMillis(),
   });
   let hurry = (): void => {};

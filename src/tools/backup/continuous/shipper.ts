@@ -16,6 +16,7 @@ import { futureBackupMillisMax } from '../../../base/limits.js';
 import { mebibyte } from '../../../base/text/units.js';
 import type { Entry, Index } from '../../../raft/types.js';
 import type { LogRead } from '../../../replica/api.js';
+import type { AgentReport } from '../../../server/backup/commands.js';
 import { type BackupFolder, endOfLog, type LogPoint } from './backup-folder.js';
 
 /** An uploaded log file ends at about this size, bytes before compression. */
@@ -53,11 +54,8 @@ export interface ShipperDeps {
   readonly readLog: (from: Index) => Promise<LogRead>;
   /** Takes and verifies a backup, calls `use`, and removes the file. */
   readonly withBackup: (use: (file: string, point: LogPoint) => Promise<void>) => Promise<void>;
-  /** Reports that old backups could not be deleted, and stay for now. */
-  readonly pruneFailed: (reason: string) => void;
-  /** Reports that files have disappeared from the folder. Their entries are uploaded again, or a
-   * full backup follows. */
-  readonly filesLost: () => void;
+  /** Sends a report to the server that runs the shipper. */
+  readonly report: (report: AgentReport) => void;
   readonly wallMillis: () => number;
 }
 
@@ -130,7 +128,7 @@ export class Shipper {
   async ship(): Promise<boolean> {
     this.#position ??= await this.#find();
     if (await this.#hasLostFiles(this.#position)) {
-      this.#deps.filesLost();
+      this.#deps.report({ filesLost: true });
       this.#position = null;
       this.#fullIndex = null;
       this.#position = await this.#find();
@@ -273,7 +271,7 @@ export class Shipper {
   }
 
   async #takeFull(): Promise<void> {
-    const { folder, withBackup, wallMillis } = this.#deps;
+    const { folder, withBackup, report, wallMillis } = this.#deps;
     this.#fullBeganAt = wallMillis();
     try {
       await withBackup(async (file, point) => {
@@ -286,7 +284,7 @@ export class Shipper {
       });
       this.#fullError = null;
       this.#pauseMillis = 0;
-      await this.#prune().catch(({ message }: Error) => this.#deps.pruneFailed(message));
+      await this.#prune().catch(({ message }: Error) => report({ notDeleted: message }));
     } catch (error) {
       this.#failedAt = wallMillis();
       const { first, max } = retryMillis;

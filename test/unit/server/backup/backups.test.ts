@@ -8,8 +8,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { backupStatus } from '../../../../src/cluster/wiring/status.js';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
-import { Backups, type BackupsDeps } from '../../../../src/server/backup/backups.js';
-import type { AgentReport } from '../../../../src/server/backup/commands.js';
+import { Backups } from '../../../../src/server/backup/backups.js';
+import type { AgentReport, CommandOptions } from '../../../../src/server/backup/commands.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';
 
@@ -55,18 +55,18 @@ class Stage {
   }
 
   #make(id: number): Backups {
-    const runAgent = (...[printed, end, started]: Parameters<BackupsDeps['runAgent']>) =>
+    const runAgent = ({ printed, signal, started }: CommandOptions) =>
       new Promise<void>((_, reject) => {
         const fail = (error: Error): void => {
           if (this.agents.get(id) === agent) this.agents.delete(id);
           reject(error);
         };
-        const agent = { printed, fail };
+        const agent = { printed: printed as (report: AgentReport) => void, fail };
         assert.not.ok(this.agents.has(id), 'one agent at a time');
         this.agents.set(id, agent);
         this.starts += 1;
-        started(() => this.hurries++);
-        end.onabort = () => fail(end.reason);
+        started?.(() => this.hurries++);
+        signal?.addEventListener('abort', () => fail(signal.reason));
       });
     const { clock, log } = this;
     const backups = new Backups({ clock, log, runAgent, status: () => this.#status(id) });
