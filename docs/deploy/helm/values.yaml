@@ -142,6 +142,13 @@ terminationGracePeriodSeconds: 60
 # Not ready while it catches up or is drained, so the disruption budget counts it.
 readinessProbe:
   httpGet: { path: /ready, port: metrics }
+  timeoutSeconds: 5
+# A start may take 30 minutes, as on a slow volume. The liveness probe begins only after it.
+startupProbe:
+  httpGet: { path: /livez, port: metrics }
+  timeoutSeconds: 5
+  periodSeconds: 2
+  failureThreshold: 900
 livenessProbe:
   httpGet: { path: /livez, port: metrics }
   timeoutSeconds: 5

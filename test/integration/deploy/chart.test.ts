@@ -75,10 +75,21 @@ test('the pods of the StatefulSet are servers that wait for one another', () =>
     }
   }));
 
-test('no liveness probe ends a pod that may be restoring', () => {
+test('the probes leave time for a slow start and for a busy server', () => {
+  const { startupProbe, readinessProbe, livenessProbe } = templateOf(usual).spec.containers[0];
+  assert.ok(startupProbe.periodSeconds * startupProbe.failureThreshold >= 30 * 60);
+  // The default of Kubernetes is one second.
+  for (const probe of [startupProbe, readinessProbe, livenessProbe]) {
+    assert.ok(probe.timeoutSeconds >= 5);
+  }
+});
+
+test('no probe ends a pod that may be restoring', () => {
   const restoring = render({ settings: { 'restore-from': 's3://bucket/orders-4f1c09aa52e7d3b6' } });
-  const probed = [usual, restoring].map((all) => templateOf(all).spec.containers[0].livenessProbe);
-  assert.equal(probed.map(Boolean), [true, false]);
+  for (const probe of ['startupProbe', 'livenessProbe']) {
+    const probed = [usual, restoring].map((all) => templateOf(all).spec.containers[0][probe]);
+    assert.equal(probed.map(Boolean), [true, false], probe);
+  }
   const five = { replicas: 5, settings: { 'restore-from': '/backup/orders-4f1c09aa52e7d3b6' } };
   assert.throws(() => render(five), /restore with replicas set to 3/);
 });

@@ -88,7 +88,8 @@ async function startPods(
   /** Waits until all pods answer at these paths of the port for metrics, and pass their probes. */
   const untilReady = (...paths: readonly string[]) => {
     const others = paths.map((path) => ({ path, port: 'metrics' }));
-    const checks = [...others, container.livenessProbe.httpGet, container.readinessProbe.httpGet];
+    const { startupProbe, livenessProbe, readinessProbe } = container;
+    const checks = [...others, startupProbe.httpGet, livenessProbe.httpGet, readinessProbe.httpGet];
     const urls = checks.flatMap(({ path, port }) => {
       const { containerPort } = container.ports.find(({ name }: Manifest) => name === port);
       return network.hosts.map((host) => `http://${network.address(host)}:${containerPort}${path}`);

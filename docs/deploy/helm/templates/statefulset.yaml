@@ -127,6 +127,8 @@ spec:
             {{- toYaml .Values.readinessProbe | nindent 12 }}
           {{- /* A server answers no probe while it restores, which may take long. */}}
           {{- if not (hasKey $settings "restore-from") }}
+          startupProbe:
+            {{- toYaml .Values.startupProbe | nindent 12 }}
           livenessProbe:
             {{- toYaml .Values.livenessProbe | nindent 12 }}
           {{- end }}
