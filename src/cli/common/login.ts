@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { ConnectOptions } from '../../client/options.js';
+import { fileErrorText } from '../../server/settings/file-errors.js';
 import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
 import type { GlobalOptions } from './global-options.js';
@@ -37,7 +38,7 @@ function read(flag: string, file: string | undefined): string | undefined {
   try {
     return file === undefined ? undefined : readFileSync(file, 'utf8');
   } catch (error) {
-    throw new UsageError(`--${flag}: ${(error as Error).message}`);
+    throw new UsageError(`--${flag}: ${fileErrorText(error)}`);
   }
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { readableMessage } from '../../transport/network/tls-errors.js';
+import { fileErrorText } from '../../server/settings/file-errors.js';
 import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
 
@@ -24,6 +24,6 @@ export async function tlsOf({ cacert, cert, key }: TlsFlags) {
     createSecureContext(tls);
     return tls;
   } catch (error) {
-    throw new UsageError(`check --cacert, --cert and --key: ${readableMessage(error as Error)}`);
+    throw new UsageError(`check --cacert, --cert and --key: ${fileErrorText(error)}`);
   }
 }

@@ -11,9 +11,9 @@ import { createSecureContext } from 'node:tls';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
-import { readableMessage } from '../../transport/network/tls-errors.js';
 import type { Certificates } from '../../transport/port/http-access.js';
 import type { ServerConfig } from '../settings/config.js';
+import { fileErrorText } from '../settings/file-errors.js';
 import { readInTime, watchFiles } from './watched-files.js';
 
 /** Reads a server's certificate files, and keeps watching them; null: the settings name none.
@@ -71,6 +71,6 @@ export function checked<T>(what: string, get: () => T): T {
   try {
     return get();
   } catch (error) {
-    throw new QuorateError('BAD_REQUEST', `${what}: ${readableMessage(error as Error)}`);
+    throw new QuorateError('BAD_REQUEST', `${what}: ${fileErrorText(error)}`);
   }
 }

@@ -8,6 +8,7 @@
 import * as fs from 'node:fs';
 import { QuorateError } from '../../base/errors.js';
 import { newSecretText, parseSecret } from '../../transport/network/network-secret.js';
+import { fileErrorText } from '../settings/file-errors.js';
 
 /** A secret file must be shorter than this, bytes. The maximum of four keys takes only 400. */
 const fileBytesMax = 64 * 1024;
@@ -31,7 +32,7 @@ export function readSecretFile(path: string): string {
     }
   } catch (error) {
     if (error instanceof QuorateError) throw error;
-    throw badRequest(`${path}: ${systemErrorText(error as NodeJS.ErrnoException, path)}`);
+    throw badRequest(systemErrorText(error as NodeJS.ErrnoException, path));
   }
   try {
     parseSecret(text);
@@ -79,10 +80,12 @@ function readBounded(path: string, file: number): string {
   throw badRequest(`${path}: it is too long for a secret`);
 }
 
-function systemErrorText({ code, message }: NodeJS.ErrnoException, path: string): string {
-  if (code === 'ENOENT') return `no such file; to make one: quorate secret new ${path}`;
-  if (code === 'EISDIR') return 'it is a directory';
-  return `it cannot be read (${code ?? message})`;
+function systemErrorText(error: NodeJS.ErrnoException, path: string): string {
+  const { code, message } = error;
+  if (code === 'EACCES') return fileErrorText(error);
+  if (code === 'ENOENT') return `${path}: no such file; to make one: quorate secret new ${path}`;
+  if (code === 'EISDIR') return `${path}: it is a directory`;
+  return `${path}: it cannot be read (${code ?? message})`;
 }
 
 function badRequest(message: string): QuorateError {

@@ -7,6 +7,7 @@
 import { readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { QuorateError } from '../../base/errors.js';
+import { fileErrorText } from '../settings/file-errors.js';
 
 /** Encrypts and decrypts backups with the keys of one key file. */
 export interface BackupKeys {
@@ -39,8 +40,8 @@ export function publicKeysIn(text: string): Promise<readonly string[]> {
 export async function readBackupKeys(file: string): Promise<BackupKeys> {
   const age = await import('age-encryption');
   const [encrypter, decrypter] = [new age.Encrypter(), new age.Decrypter()];
-  const text = await readFile(file, 'utf8').catch(({ message }: Error) => {
-    throw new QuorateError('BAD_REQUEST', `the key file cannot be read: ${message}`);
+  const text = await readFile(file, 'utf8').catch((error) => {
+    throw new QuorateError('BAD_REQUEST', `the key file cannot be read: ${fileErrorText(error)}`);
   });
   try {
     for (const key of await publicKeysIn(text)) encrypter.addRecipient(key);

@@ -13,6 +13,7 @@ import { unknownOption } from '../../base/arguments.js';
 import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
 import { readSecretFile } from '../auth/secret-file.js';
 import { validateExposure } from '../process/exposure.js';
+import { fileErrorText } from './file-errors.js';
 import { hasPeers } from './seed-sources.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';
 
@@ -169,7 +170,7 @@ function readFile(sources: ConfigSources, errors: string[]): RawConfig {
     }
     return read as RawConfig;
   } catch (error) {
-    const [firstLine] = (error as Error).message.split('\n');
+    const [firstLine] = fileErrorText(error).split('\n');
     errors.push(`config file ${path}: ${firstLine}`);
     return {};
   }

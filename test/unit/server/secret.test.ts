@@ -3,13 +3,14 @@
  * server which others can reach is closed by a secret or said to be open.
  */
 
-// long: one case needs root
+// long: two cases need root
 
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { checked } from '../../../src/server/auth/certificate-files.js';
 import { readSecretFile, secretIds, writeNewSecret } from '../../../src/server/auth/secret-file.js';
 import { exposureWarning } from '../../../src/server/process/exposure.js';
 import {
@@ -39,6 +40,25 @@ function error(work: () => unknown): string {
   }
   return 'nothing was rejected';
 }
+
+testWith(root)('a file that this user may not read names the user and the remedy', () => {
+  inDirectory((directory) => {
+    const file = path.join(directory, 'secret.key');
+    writeNewSecret(file);
+    fs.chmodSync(directory, 0o755);
+    process.seteuid?.(1000);
+    const config = readConfig({ flags: { config: file }, environment: {} });
+    const reported = [
+      error(() => readSecretFile(file)),
+      error(() => checked('key-file', () => fs.readFileSync(file))),
+      ...(config.ok ? ['accepted'] : config.errors.slice(0, 1)),
+    ];
+    process.seteuid?.(0);
+    for (const text of reported) {
+      assert.match(text, `user 1000 may not read ${file} (EACCES): "chown 1000" that file`);
+    }
+  });
+});
 
 test('a new secret is for its owner alone, and never takes the place of another', () => {
   inDirectory((directory) => {
