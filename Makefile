@@ -177,15 +177,15 @@ TOOLS ?= $(or $(TMPDIR),/tmp)/quorate-tools
 compat: build test-packages
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(only)
 
-# All suites as a whole, for hours. DOCKER=0 leaves out the test in containers.
+# All suites as a whole, for hours. SIZE=small takes five. DOCKER=0 leaves out the test in containers.
 soak: build install
 	@mkdir -p soak; exec 9>soak/.lock; \
 	flock -n 9 || { echo "soak: another one runs in this clone: wait for it" >&2; exit 2; }; \
-	exec $(NODE_TS) test/soak/run.ts $(only)
+	exec $(NODE_TS) test/soak/run.ts $(call flag,--size,$(SIZE)) $(only)
 
 # One report on the results in soak/, which may come from several machines.
 soak-report: generated
-	@$(NODE_TS) test/soak/run.ts --report
+	@$(NODE_TS) test/soak/run.ts --report $(call flag,--size,$(SIZE))
 
 ## Develop
 

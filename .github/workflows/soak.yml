@@ -58,7 +58,7 @@ jobs:
           name: soak-containers
           path: soak
 
-  # A release needs this job: it fails unless each step has passed.
+  # This job fails unless each step has passed.
   report:
     needs: [steps, containers]
     if: ${{ !cancelled() }}

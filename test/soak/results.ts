@@ -100,18 +100,19 @@ export class Results {
 }
 
 function rowOf({ name, command }: Step, result: Result | null): string {
-  const cells =
-    result === null
-      ? ['not run', '', '', '', '']
-      : [
-          result.failure === null ? 'passed' : `**failed**: ${result.failure}`,
-          result.counts,
-          result.minutes.toFixed(1),
-          result.endedAt.slice(0, 16),
-          result.node,
-        ];
-  const escaped = [name, `\`${command}\``, ...cells].map((cell) => cell.replaceAll('|', '\\|'));
-  return `| ${escaped.join(' | ')} |`;
+  const cells = result === null ? ['not run', '', '', '', ''] : cellsOf(result);
+  return tableRow([name, `\`${command}\``, ...cells]);
+}
+
+/** The columns `result`, `counts`, `minutes`, `ended` and `Node` of a table. */
+export function cellsOf({ failure, counts, minutes, endedAt, node }: Result): readonly string[] {
+  const outcome = failure === null ? 'passed' : `**failed**: ${failure}`;
+  return [outcome, counts, minutes.toFixed(1), endedAt.slice(0, 16), node];
+}
+
+/** One row of a table in Markdown. */
+export function tableRow(cells: readonly string[]): string {
+  return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
 }
 
 /** Runs a command in a process group of its own. @returns why it has failed, or null */

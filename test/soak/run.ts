@@ -3,14 +3,18 @@
  * It continues where an earlier run on that commit was interrupted (docs/dev/testing.md).
  *
  * Usage: node --import tsx test/soak/run.ts [NAME-PART …]
- *   --report  runs nothing, and writes the report. Exit code 0 only if all steps have passed
+ *   --size small  runs the small soak, which also adds each result to a page of the documentation.
+ *                 Unless steps are named, it leaves out those that have passed on any commit
+ *   --report      runs nothing, and writes the report. Exit code 0 only if all steps have passed
  */
 
 import { execFileSync, spawnSync } from 'node:child_process';
+import { parseArgs } from 'node:util';
 import { BadWord, runTool } from '../bad-word.js';
 import { gitClone, type Requirement, root, succeeds } from '../requirements.js';
 import { Results } from './results.js';
-import { type Step, stepsOf } from './steps.js';
+import { ResultsPage, resultsPagePath } from './results-page.js';
+import { type Size, type Step, stepsOf } from './steps.js';
 
 const stepMillisMax = 3_600_000;
 
@@ -18,10 +22,17 @@ function git(...words: readonly string[]): string {
   return execFileSync('git', words, { encoding: 'utf8' }).trim();
 }
 
-/** @throws BadWord if the files are not those of a commit */
+/**
+ * The commit that is tested. Changes to the page of results do not count: otherwise committing a
+ * failure would let its step run again.
+ * @throws BadWord if the files are not those of a commit
+ */
 function currentCommit(): string {
-  if (git('status', '--porcelain') === '') return git('rev-parse', 'HEAD');
-  throw new BadWord('a report is for one commit: commit your changes, or use another clone');
+  const tested = ['--', '.', `:(exclude)${resultsPagePath}`];
+  if (git('status', '--porcelain', ...tested) !== '') {
+    throw new BadWord('a result is for one commit: commit your changes, or use another clone');
+  }
+  return git('log', '-1', '--format=%H', ...tested);
 }
 
 function choose(steps: readonly Step[], words: readonly string[]): readonly Step[] {
@@ -66,8 +77,31 @@ function environmentOfSteps(): NodeJS.ProcessEnv {
   return { ...Object.fromEntries(kept), NO_COLOR: '1' };
 }
 
+/** The soak of one commit. */
+interface Soak {
+  readonly commit: string;
+  readonly steps: readonly Step[];
+  readonly results: Results;
+  /** Null in the full soak, whose steps must all pass on this commit. */
+  readonly page: ResultsPage | null;
+}
+
+function soakOf(commit: string, size: Size): Soak {
+  const isFull = size === 'full';
+  return {
+    commit,
+    steps: stepsOf(commit, size),
+    results: new Results(isFull ? `soak/${commit}` : `soak/small/${commit}`),
+    page: isFull ? null : new ResultsPage(resultsPagePath),
+  };
+}
+
+function hasPassed({ results, page }: Soak, step: Step): boolean {
+  return page === null ? results.of(step)?.failure === null : page.hasPassed(step);
+}
+
 /** Runs those of the chosen steps that have no result. @returns false if it was interrupted */
-async function runSteps(commit: string, chosen: readonly Step[], results: Results) {
+async function runSteps({ commit, steps, results, page }: Soak, chosen: readonly Step[]) {
   prepare(chosen.filter((step) => results.of(step) === null));
   const interruption = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interruption.abort());
@@ -81,27 +115,41 @@ async function runSteps(commit: string, chosen: readonly Step[], results: Result
     if (results.of(step) === null) console.log(`${title}: its output is in ${results.logOf(step)}`);
     const result = await results.run(step, options);
     if (result === null) break;
-    results.report(commit, stepsOf(commit));
+    if (page === null) results.report(commit, steps);
+    else page.add(step, commit, result);
     const outcome = result.failure === null ? 'passed' : `FAILED, ${result.failure}`;
     console.log(`${title}: ${outcome} (${result.minutes.toFixed(1)} min) ${result.counts}`);
   }
   return !signal.aborted;
 }
 
+/** Writes the report of a full soak. @returns the last line of the output, for either size */
+function summarize({ commit, steps, results, page }: Soak): string {
+  if (page === null) {
+    const { path, verdict } = results.report(commit, steps);
+    return `soak ${verdict}; see ${path}`;
+  }
+  const open = steps.filter((step) => !page.hasPassed(step)).map(({ name }) => name);
+  const verdict = open.length === 0 ? 'passed' : `incomplete: ${open.join(', ')} not passed`;
+  return `small soak ${verdict}; see ${resultsPagePath}`;
+}
+
 async function main(): Promise<void> {
+  const { values, positionals: words } = parseArgs({
+    options: { size: { type: 'string', default: 'full' }, report: { type: 'boolean' } },
+    allowPositionals: true,
+  });
+  const { size, report: isOnlyReport } = values;
+  if (size !== 'full' && size !== 'small') throw new BadWord(`SIZE is full or small, not ${size}`);
   demand(gitClone);
-  const commit = currentCommit();
-  const steps = stepsOf(commit);
-  const words = process.argv.slice(2);
-  const isOnlyReport = words.includes('--report');
-  const chosen = isOnlyReport ? steps : choose(steps, words);
-  const results = new Results(`soak/${commit}`);
-  const hasEnded = isOnlyReport || (await runSteps(commit, chosen, results));
-  const { path, verdict } = results.report(commit, steps);
+  const soak = soakOf(currentCommit(), size);
+  const chosen = isOnlyReport ? soak.steps : choose(soak.steps, words);
+  // A step that is named runs on this commit too, because a fix may concern it.
+  const due = chosen.filter((step) => words.length > 0 || !hasPassed(soak, step));
+  const hasEnded = isOnlyReport || (await runSteps(soak, due));
   if (!hasEnded) console.log('interrupted: the same command continues here');
-  console.log(`soak ${verdict}; see ${path}`);
-  const hasPassed = chosen.every((step) => results.of(step)?.failure === null);
-  process.exitCode = !hasEnded ? 130 : hasPassed ? 0 : 1;
+  console.log(summarize(soak));
+  process.exitCode = !hasEnded ? 130 : chosen.every((step) => hasPassed(soak, step)) ? 0 : 1;
 }
 
 await runTool('soak', main);

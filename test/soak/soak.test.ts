@@ -6,11 +6,12 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Results, type StepOptions } from './results.js';
+import { type Result, Results, type StepOptions } from './results.js';
+import { ResultsPage, resultsPagePath } from './results-page.js';
 import { takeShard } from './shard.js';
 import { type Step, stepsOf } from './steps.js';
 
@@ -75,29 +76,80 @@ test('a step during which the files have changed has no result', async () => {
   assert.match(verdictOf(step), /^incomplete: /);
 });
 
-test('one report joins the results of several machines, and passes only with all', async () => {
-  const git = (...words: string[]) => String(execFileSync('git', words, { cwd: directory })).trim();
+function git(...words: readonly string[]): string {
+  const author = ['-c', 'user.name=a', '-c', 'user.email=a@example.com'];
+  return String(execFileSync('git', [...author, ...words], { cwd: directory })).trim();
+}
+
+/** Makes the directory a clone if it is none, and commits a file. @returns the commit */
+function commitFile(path: string, text: string): string {
   git('init', '--quiet');
   fs.writeFileSync(join(directory, '.gitignore'), '*\n');
-  git('-c', 'user.name=a', '-c', 'user.email=a@example.com', 'commit', '-qm.', '--allow-empty');
-  const commit = git('rev-parse', 'HEAD');
+  fs.mkdirSync(dirname(join(directory, path)), { recursive: true });
+  fs.writeFileSync(join(directory, path), text);
+  git('add', '--force', path);
+  git('commit', '-qm.');
+  return git('rev-parse', 'HEAD');
+}
+
+/** Runs the soak's command in the directory. @returns its exit code and its output */
+function soakCommand(...words: readonly string[]): string {
+  const loader = pathToFileURL(createRequire(resolve('package.json')).resolve('tsx')).href;
+  const all = ['--import', loader, resolve('test/soak/run.ts'), ...words];
+  const { status, stdout } = spawnSync(process.execPath, all, { cwd: directory });
+  return `${status} ${stdout}`;
+}
+
+test('one report joins the results of several machines, and passes only with all', async () => {
+  const commit = commitFile('source', '');
   const runElsewhere = async (machine: string, steps: readonly Step[]): Promise<void> => {
     const results = join(directory, machine);
     for (const { name } of steps) await run({ name, command: 'true' }, {}, results);
     fs.cpSync(results, join(directory, 'soak', commit), { recursive: true });
   };
-  const report = (): string => {
-    const loader = pathToFileURL(createRequire(resolve('package.json')).resolve('tsx')).href;
-    const words = ['--import', loader, resolve('test/soak/run.ts'), '--report'];
-    const { status, stdout } = spawnSync(process.execPath, words, { cwd: directory });
-    return `${status} ${stdout}`;
-  };
+  const report = () => soakCommand('--report');
   const steps = stepsOf(commit);
   await runElsewhere('first', steps.slice(1));
   assert.match(report(), /^1 soak incomplete: \d+ passed, 0 failed, 1 not run/);
   await runElsewhere('second', steps.slice(0, 1));
   assert.match(report(), `0 soak passed: ${steps.length} passed, 0 failed, 0 not run`);
   assert.match(read(`soak/${commit}/report.md`), `# Soak of ${commit}\n\npassed: `);
+});
+
+test('the small soak repeats a failed step only after a change, and its page keeps both', () => {
+  commitFile(resultsPagePath, '');
+  const makefile = (code: number) => `sim:\n\t@echo 500 runs passed; exit ${code}\n`;
+  const failing = commitFile('Makefile', makefile(1)).slice(0, 8);
+  const runWorlds = () => soakCommand('--size=small', 'worlds-00');
+  const rows = () => read(resultsPagePath).match(/^\| \S+ \| \w+ \| [*\w]+/gm);
+  assert.match(runWorlds(), /^1 .*incomplete: .*worlds-00/s);
+  commitFile(resultsPagePath, read(resultsPagePath));
+  assert.not.match(runWorlds(), 'its output is in');
+  const fixed = commitFile('Makefile', makefile(0)).slice(0, 8);
+  assert.match(runWorlds(), /^0 .*incomplete: (?!.*worlds-00)/s);
+  assert.equal(rows(), [
+    `| worlds-00 | ${failing} | **failed**`,
+    `| worlds-00 | ${fixed} | passed`,
+  ]);
+});
+
+test('on the page, the last run of a step decides', async () => {
+  const path = join(directory, 'page.md');
+  fs.writeFileSync(path, '');
+  const [page, step] = [new ResultsPage(path), { name: 'a', command: 'true' }];
+  const passed = (await run(step)) as Result;
+  page.add(step, 'c0', passed);
+  assert.is(page.hasPassed(step), true);
+  page.add(step, 'c1', { ...passed, failure: 'it ended with code 1' });
+  assert.is(page.hasPassed(step), false);
+});
+
+test('the small soak has every kind of step, and 2,000 worlds', () => {
+  const [full, small] = [stepsOf('0000'), stepsOf('0000', 'small')];
+  const kindOf = ({ name }: Step): string => name.replace(/-\d+$/, '');
+  const missing = full.map(kindOf).filter((kind) => !small.map(kindOf).includes(kind));
+  assert.equal(missing, []);
+  assert.is(small.filter(({ command }) => /^make sim .*COUNT=500$/.test(command)).length, 4);
 });
 
 test('the comparisons with etcd and ZooKeeper do not pass by being skipped', () => {

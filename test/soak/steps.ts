@@ -14,8 +14,13 @@ export interface Step {
   readonly isPortable?: true;
 }
 
-/** A slow machine with two cores runs 20 in a minute. */
-const worlds = { steps: 20, each: 500 };
+/** `full` runs all of each suite. `small` has every kind of step, and takes about five hours on two
+ * cores. */
+export type Size = 'full' | 'small';
+
+/** The number of steps with simulated worlds, and the worlds in each. A slow machine with two cores
+ * runs 20 in a minute. */
+const worlds = { steps: { full: 20, small: 4 }, each: 500 };
 
 /** Lower seeds are for the CI and for runs by hand. */
 const firstSeedMin = 10_000_000;
@@ -53,10 +58,10 @@ function numberOf(commit: string): number {
   return Number.parseInt(commit.slice(0, 4), 16);
 }
 
-function worldsOf(commit: string): readonly Step[] {
+function worldsOf(commit: string, size: Size): readonly Step[] {
   const { steps, each } = worlds;
-  const first = firstSeedMin + numberOf(commit) * steps * each;
-  return Array.from({ length: steps }, (_, at) => ({
+  const first = firstSeedMin + numberOf(commit) * steps.full * each;
+  return Array.from({ length: steps[size] }, (_, at) => ({
     name: `worlds-${String(at).padStart(2, '0')}`,
     command: `make sim SEED=${first + at * each} COUNT=${each}`,
     counts: ofWorlds,
@@ -73,31 +78,44 @@ function outsideOf(commit: string): readonly Step[] {
   }));
 }
 
+const strictly = 'STRICT=1 JOBS=2';
+
+function testStep(name: string, command: string): Step {
+  return { name, command, counts: ofTests };
+}
+
+/** The steps that run the test files. */
+const testFiles: Readonly<Record<Size, readonly Step[]>> = {
+  full: [
+    testStep('short-tests', `SOAK=1 make test ${strictly}`),
+    ...inShards(8, testStep('long-tests', `SOAK=1 make test-long ${strictly} EXCEPT=small-memory`)),
+    // On a slow machine, each of these files takes most of an hour.
+    ...inShards(2, testStep('small-memory', `SOAK=1 make test-long ${strictly} ONLY=small-memory`)),
+  ],
+  small: [
+    testStep('short-tests', `make test ${strictly}`),
+    testStep('long-tests', `make test-long ${strictly}`),
+    // The two targets above leave out the files that follow, unless they are named.
+    testStep('small-memory', `make test-long ${strictly} ONLY=small-memory`),
+    testStep('formats', `make test-long ${strictly} ONLY=process/upgrade,samples/files`),
+    testStep('lab-tests', 'make lab'),
+  ],
+};
+
 /** The steps for a commit, by its hash. Those that find most for their time come first. */
-export function stepsOf(commit: string): readonly Step[] {
-  const strictly = 'STRICT=1 JOBS=2';
+export function stepsOf(commit: string, size: Size = 'full'): readonly Step[] {
+  const [steadySeconds, comparedCalls] = size === 'full' ? [600, 100_000] : [120, 10_000];
   return [
     { name: 'code', command: 'make -k check-code site' },
-    { name: 'short-tests', command: `SOAK=1 make test ${strictly}`, counts: ofTests },
-    ...inShards(8, {
-      name: 'long-tests',
-      command: `SOAK=1 make test-long ${strictly} EXCEPT=small-memory`,
-      counts: ofTests,
-    }),
-    // On a slow machine, each of these files takes most of an hour.
-    ...inShards(2, {
-      name: 'small-memory',
-      command: `SOAK=1 make test-long ${strictly} ONLY=small-memory`,
-      counts: ofTests,
-    }),
+    ...testFiles[size],
     ...outsideOf(commit),
     ...inShards(2, { name: 'mutants', command: 'make mutants', counts: ofMutants }),
     ...inShards(3, { name: 'compat', command: 'make compat', counts: ofPrograms }),
     { name: 'lab-zones', command: 'make lab SCENARIO=zones' },
-    { name: 'lab-steady', command: 'make lab SCENARIO=steady SECONDS=600' },
+    { name: 'lab-steady', command: `make lab SCENARIO=steady SECONDS=${steadySeconds}` },
     ...['etcd', 'zookeeper'].map((system) => ({
       name: `like-${system}`,
-      command: `COUNT=100000 ${node} test/integration/${system}/reference.test.ts`,
+      command: `COUNT=${comparedCalls} ${node} test/integration/${system}/reference.test.ts`,
       counts: ofOneFile,
     })),
     { name: 'packages', command: 'make check-package release' },
@@ -105,6 +123,6 @@ export function stepsOf(commit: string): readonly Step[] {
     { name: 'chart', command: `${node} test/integration/deploy/kubernetes.ts` },
     { name: 'kubernetes', command: 'make bench-store ONLY=kubernetes SYSTEMS=quorate ROUNDS=1' },
     { name: 'containers', command: `${node} test/demo/compose-test.ts`, isPortable: true },
-    ...worldsOf(commit),
+    ...worldsOf(commit, size),
   ];
 }
