@@ -16,7 +16,7 @@ export function asText(bytes: Uint8Array): string;
 /** Reads bytes as text, if there are any. Undefined stays undefined. */
 export function asText(bytes: Uint8Array | undefined): string | undefined;
 export function asText(bytes: Uint8Array | undefined): string | undefined {
-  return bytes === undefined ? undefined : decoder.decode(bytes);
+  return bytes === undefined ? undefined : decode(bytes);
 }
 
 /**
@@ -31,5 +31,10 @@ export function asJson<Value = unknown>(bytes: Uint8Array): Value;
 /** Reads bytes as JSON, if there are any. Undefined stays undefined. */
 export function asJson<Value = unknown>(bytes: Uint8Array | undefined): Value | undefined;
 export function asJson(bytes: Uint8Array | undefined): unknown {
-  return bytes === undefined ? undefined : JSON.parse(decoder.decode(bytes));
+  return bytes === undefined ? undefined : JSON.parse(decode(bytes));
+}
+
+function decode(bytes: Uint8Array): string {
+  if (ArrayBuffer.isView(bytes)) return decoder.decode(bytes);
+  throw new TypeError('asText and asJson take bytes, such as pair?.value or record.data');
 }

@@ -34,6 +34,7 @@ export class DeadLetterCalls {
   /**
    * Lists the records that a consumer group has given up so far, the oldest first.
    * @param options the `stream` and the `group`, as for `consume`
+   * @throws NOT_FOUND if there is neither a dead letter nor such a group.
    * @example
    * for await (const { failure } of client.deadLetters({ stream: 'jobs' })) {
    *   console.log(failure?.seq, failure?.error);
@@ -41,7 +42,7 @@ export class DeadLetterCalls {
    */
   deadLetters(options?: DeadLetterOptions): AsyncGenerator<DeadLetter, void, undefined> {
     const read = takes.deadLetters.options(options);
-    return withoutPositions(this.#letters(deadLetterStreamOf(read), limitsOf(read)));
+    return withoutPositions(this.#letters(read, deadLetterStreamOf(read), limitsOf(read)));
   }
 
   /**
@@ -50,7 +51,7 @@ export class DeadLetterCalls {
    * @param options the `stream` and the `group`, as for `consume`
    * @returns how many dead letters were appended
    * @throws CONFLICT if the queue has other groups, which would get the records a second time,
-   *   unless `toAllGroups` is set.
+   *   unless `toAllGroups` is set. NOT_FOUND as for `deadLetters`.
    * @example
    * console.log(await client.retryDeadLetters({ stream: 'jobs' }), 'jobs are back in the queue');
    */
@@ -58,7 +59,8 @@ export class DeadLetterCalls {
     const read = takes.retryDeadLetters.options(options);
     const [deadLetterStream, limits] = [deadLetterStreamOf(read), limitsOf(read)];
     let count = 0;
-    for await (const { letter, streamId, failureSeq } of this.#letters(deadLetterStream, limits)) {
+    const letters = this.#letters(read, deadLetterStream, limits);
+    for await (const { letter, streamId, failureSeq } of letters) {
       // Several queues may share one dead-letter stream, so each letter goes back to the queue that
       // its failure names.
       const { stream, group } = letter.failure ?? read;
@@ -88,7 +90,7 @@ export class DeadLetterCalls {
    * Yields the dead letters of a stream, each with its failure record, which has the same log
    * index.
    */
-  async *#letters(stream: string, limits: CallOptions) {
+  async *#letters(queue: GroupName, stream: string, limits: CallOptions) {
     const failures = this.#records(stream + failuresSuffix, limits);
     let next: StreamRecord | null | undefined;
     for await (const { record, streamId } of this.#records(stream, limits)) {
@@ -99,6 +101,14 @@ export class DeadLetterCalls {
       const letter: DeadLetter = { ...record, failure: own && asJson<JobFailure>(own.data) };
       yield { letter, streamId, failureSeq: own?.seq ?? null };
     }
+    if (next !== undefined) return;
+    // There was no letter. A mistyped name must not look as if nothing had failed.
+    const groups = await this.#groups.groups({ ...limits, stream: queue.stream });
+    if (groups.some(({ name }) => name === queue.group)) return;
+    throw new QuorateError(
+      'NOT_FOUND',
+      `the stream "${queue.stream}" has no group "${queue.group}"`,
+    );
   }
 
   /**

@@ -190,6 +190,17 @@ test('dead letters return to their queue once, also if two programs retry them',
   assert.equal([await letters(), errors.records], [[], []]);
 });
 
+test('a mistyped queue is not taken for one without dead letters', async () => {
+  const { clock, client } = await allDead(1, () => assert.unreachable());
+  for (const wrong of [{ stream: 'jobz' }, { stream, group: 'wrkers' }]) {
+    for (const call of [client.deadLetters(wrong).next(), client.retryDeadLetters(wrong)].map(
+      errorOf,
+    )) {
+      assert.is((await clock.until(call)).code, 'NOT_FOUND');
+    }
+  }
+});
+
 test('dead letters are not retried into other groups, unless that is asked for', async () => {
   const { clock, client, worker, letters } = await allDead(1, () => assert.unreachable());
   worker(() => {}, { group: 'audit' });

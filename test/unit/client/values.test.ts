@@ -23,4 +23,10 @@ test('bytes that are no text, or no JSON, are not guessed at', () => {
   );
 });
 
+test('a whole pair, or the null of a missing key, gets advice', () => {
+  for (const wrong of [{ value: Buffer.from('a') }, null]) {
+    assert.throws(() => asJson(wrong as never), /take bytes, such as pair\?\.value/);
+  }
+});
+
 test.run();
