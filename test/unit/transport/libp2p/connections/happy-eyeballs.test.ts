@@ -6,7 +6,10 @@ import type { Connection, Libp2p } from '@libp2p/interface';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { dialHappyEyeballs } from '../../../../../src/transport/libp2p/connections/happy-eyeballs.js';
+// biome-ignore format: on one line, this import would be too long.
+import {
+  dialHappyEyeballs,
+} from '../../../../../src/transport/libp2p/connections/happy-eyeballs.js';
 import { HandClock } from '../../../../support/replica/hand-clock.js';
 import { within } from '../../../../support/transport/transport-world.js';
 

@@ -5,7 +5,10 @@
 // long: it starts many real transports
 
 import { suite } from 'uvu';
-import { createTransport } from '../../../../../src/transport/libp2p/connections/libp2p-transport.js';
+// biome-ignore format: on one line, this import would be too long.
+import {
+  createTransport,
+} from '../../../../../src/transport/libp2p/connections/libp2p-transport.js';
 import { generatePeerKey } from '../../../../../src/transport/libp2p/peer-key.js';
 import type { TransportOptions } from '../../../../../src/transport/libp2p/transport-options.js';
 import type { Transport } from '../../../../../src/transport/transport.js';

@@ -5,7 +5,10 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { silentLog } from '../../../../../src/base/log.js';
-import type { PeerConnection } from '../../../../../src/transport/libp2p/connections/peer-connection.js';
+// biome-ignore format: on one line, this import would be too long.
+import type {
+  PeerConnection,
+} from '../../../../../src/transport/libp2p/connections/peer-connection.js';
 import { PeerLink } from '../../../../../src/transport/libp2p/connections/peer-link.js';
 
 class FakeConnection {

@@ -5,7 +5,10 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
-import { NegotiationReader } from '../../../../../src/transport/libp2p/guards/negotiation-reader.js';
+// biome-ignore format: on one line, this import would be too long.
+import {
+  NegotiationReader,
+} from '../../../../../src/transport/libp2p/guards/negotiation-reader.js';
 
 const test = suite('prologue reader');
 
