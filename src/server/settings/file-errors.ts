@@ -12,6 +12,6 @@ export function fileErrorText(error: unknown): string {
   const { code, path } = error as NodeJS.ErrnoException;
   const user = process.geteuid?.();
   if (code !== 'EACCES' || user === undefined) return readableMessage(error as Error);
-  const remedy = `"chown ${user}" that file (for a container, on its host), and check its directory`;
+  const remedy = `"chown ${user}" that file (for a container: on the host); check its folder`;
   return `user ${user} may not read ${path} (EACCES): ${remedy}`;
 }
