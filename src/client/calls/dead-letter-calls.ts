@@ -5,7 +5,7 @@
  */
 
 import type { GroupName } from '../../base/data.js';
-import { QuorateError } from '../../base/errors.js';
+import { hasCode, QuorateError } from '../../base/errors.js';
 import type { StreamRecord } from '../../proto/client/client-messages.js';
 import { takes } from '../arguments.js';
 import type { CallOptions } from '../types/calls.js';
@@ -20,13 +20,15 @@ import { deadLetterStreamOf, failuresSuffix } from './dead-letters.js';
 import type { GroupCalls } from './group-calls.js';
 import type { StreamCalls } from './stream-calls.js';
 
+type Streams = Pick<StreamCalls, 'read' | 'append' | 'trim'>;
+
 /** Calls about dead letters. */
 export class DeadLetterCalls {
-  readonly #streams: StreamCalls;
-  readonly #groups: GroupCalls;
+  readonly #streams: Streams;
+  readonly #groups: Pick<GroupCalls, 'groups'>;
 
   /** @internal */
-  constructor(streams: StreamCalls, groups: GroupCalls) {
+  constructor(streams: Streams, groups: Pick<GroupCalls, 'groups'>) {
     this.#streams = streams;
     this.#groups = groups;
   }
@@ -98,6 +100,12 @@ export class DeadLetterCalls {
         next = (await failures.next()).value?.record ?? null;
       }
       const own = next?.index === record.index ? next : null;
+      if (own === null) {
+        // Another retry may have deleted both since the letter was read. Without its failure, the
+        // letter would be taken for one of the caller's queue.
+        const { firstSeq } = await this.#streams.read({ ...limits, stream, streamId, limit: 1 });
+        if (firstSeq > record.seq) continue;
+      }
       const letter: DeadLetter = { ...record, failure: own && asJson<JobFailure>(own.data) };
       yield { letter, streamId, failureSeq: own?.seq ?? null };
     }
@@ -119,11 +127,15 @@ export class DeadLetterCalls {
     let page = await this.#streams.read({ ...limits, stream });
     const { streamId, nextSeq: endSeq } = page;
     for (;;) {
-      for (const record of page.records) yield { record, streamId };
+      for (const record of page.records) if (record.seq < endSeq) yield { record, streamId };
       const from = (page.records.at(-1)?.seq ?? endSeq) + 1;
       if (from >= endSeq) return undefined;
-      const limit = Math.min(endSeq - from, page.records.length);
-      page = await this.#streams.read({ ...limits, stream, streamId, from, limit });
+      const same = { ...limits, stream, streamId };
+      page = await this.#streams.read({ ...same, from }).catch((error) => {
+        // Another retry has overtaken this call, so it continues at the first record that is left.
+        if (hasCode(error, 'TRIMMED')) return this.#streams.read(same);
+        throw error;
+      });
     }
   }
 }

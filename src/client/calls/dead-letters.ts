@@ -13,7 +13,7 @@ import type { Job, JobFailure } from '../types/group-shapes.js';
 import type { Op } from './key-ops.js';
 
 /** Appended to the name of a dead-letter stream, this gives the name of its stream of failures. */
-export const failuresSuffix = '/errors';
+export const failuresSuffix = '.errors';
 
 /** The error text of a dead letter is cut at this length, bytes. */
 const errorBytesMax = 1024;
@@ -31,9 +31,10 @@ export function deadLetterStreamOf(
   const { stream, group, deadLetterStream: name = `dead/${stream}/${group}` } = options;
   const bytesMax = streamNameBytesMax - failuresSuffix.length;
   const isQueue = name === stream || name + failuresSuffix === stream;
-  if (!isQueue && utf8Length(name) <= bytesMax) return name;
-  const message = `deadLetterStream must be another name, of at most ${bytesMax} bytes`;
-  throw new QuorateError('BAD_REQUEST', message);
+  // A name with the suffix could be another queue's stream of failures, which a retry trims.
+  if (!isQueue && !name.endsWith(failuresSuffix) && utf8Length(name) <= bytesMax) return name;
+  const rules = `of at most ${bytesMax} bytes, without ${failuresSuffix} at its end`;
+  throw new QuorateError('BAD_REQUEST', `deadLetterStream must be another name, ${rules}`);
 }
 
 /** The appends that make a job a dead letter. */

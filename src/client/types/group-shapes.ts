@@ -35,7 +35,7 @@ export interface ConsumeOptions {
   readonly deliveriesMax?: number | undefined;
   /**
    * The stream for the records that the group gives up. Their errors go to a second stream, whose
-   * name ends in `/errors`.
+   * name ends in `.errors`.
    * @default `dead/STREAM/GROUP`
    */
   readonly deadLetterStream?: string | undefined;

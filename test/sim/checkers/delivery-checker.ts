@@ -87,7 +87,7 @@ export class DeliveryChecker {
     const { model } = checkers;
     const name = { stream: jobStream, group };
     const dead = model.records(deadPrefix + group).map(({ text }) => text);
-    const failures = model.records(`${deadPrefix}${group}/errors`).map(({ text }) => text);
+    const failures = model.records(`${deadPrefix}${group}.errors`).map(({ text }) => text);
     const done = model.records(doneStream).map(({ text }) => text);
     const records = model.records(jobStream);
     for (let seq = model.groups.fromSeq(name); seq <= records.length; seq++) {

@@ -4,6 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.js';
+import type { ReadOptions } from '../../../src/client/types/calls.js';
 import type { ConsumeOptions, DeadLetter, Job } from '../../../src/client/types/group-shapes.js';
 import { errorOf, world } from '../../support/client/world.js';
 import { storedSections } from '../../support/state/stream-rows.js';
@@ -182,12 +184,39 @@ test('dead letters return to their queue once, also if two programs retry them',
   const both = [client, cluster.client({}, 8)].map((one) => one.retryDeadLetters({ stream }));
   assert.equal(await clock.until(Promise.all(both)), [3, 3]);
   const { records } = await clock.until(client.read({ stream, from: 6 }));
-  const errors = await clock.until(client.read({ stream: 'dead/jobs/workers/errors' }));
+  const errors = await clock.until(client.read({ stream: 'dead/jobs/workers.errors' }));
   assert.equal(
     records.map(({ data }) => Number(text(data))),
     numbers(5),
   );
   assert.equal([await letters(), errors.records], [[], []]);
+});
+
+test('a retry that another one overtakes appends nothing, wherever that happens', async () => {
+  const deadLetterStream = 'dead/jobs/workers';
+  // The reads are the first letter, its failure, and the next page of letters.
+  for (const overtakenAfter of [1, 2]) {
+    const { clock, client } = await allDead(3, () => assert.unreachable());
+    let reads = 0;
+    const read = async (options: ReadOptions) => {
+      const page = await client.read({ ...options, limit: 1 });
+      if (++reads === overtakenAfter) await client.retryDeadLetters({ stream });
+      return page;
+    };
+    const streams = { read, append: client.append.bind(client), trim: client.trim.bind(client) };
+    const slow = new DeadLetterCalls(streams, client);
+    await clock.until(slow.retryDeadLetters({ stream: 'other', deadLetterStream }));
+    const counts = [stream, 'other'].map(
+      async (name) => (await client.read({ stream: name })).records.length,
+    );
+    assert.equal(await clock.until(Promise.all(counts)), [6, 0]);
+  }
+});
+
+test('no dead-letter stream can be the stream of failures of another queue', async () => {
+  const { clock, client } = await queue(0);
+  const taken = client.retryDeadLetters({ stream, group: 'workers.errors' });
+  assert.is((await clock.until(errorOf(taken))).code, 'BAD_REQUEST');
 });
 
 test('a mistyped queue is not taken for one without dead letters', async () => {
