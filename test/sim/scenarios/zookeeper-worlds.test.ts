@@ -78,18 +78,24 @@ test('without faults, only a silent client loses its connection or its session',
   assert.is(marks.count('zookeeper connection lost'), 0);
 });
 
+/** Cuts off each server from the others in turn, for three seconds. */
+function cutOffInTurn({ scheduler, network, hosts }: World): void {
+  for (let turn = 0; turn < 6; turn++) {
+    scheduler.at(2000 + turn * 3500, null, () => {
+      const alone = hosts[turn % servers]?.number ?? 0;
+      const others = hosts.map(({ number }) => number).filter((number) => number !== alone);
+      const ways = others.flatMap((other) => [[alone, other] as const, [other, alone] as const]);
+      scheduler.at(scheduler.nowMillis + 3000, null, blockWays(network, ways));
+    });
+  }
+}
+
 test('a server that is cut off stops answering before its sessions expire', async () => {
-  const marks = await simulate(1, [], ({ scheduler, network, hosts }) => {
-    for (let turn = 0; turn < 6; turn++) {
-      scheduler.at(2000 + turn * 3500, null, () => {
-        const alone = hosts[turn % servers]?.number ?? 0;
-        const others = hosts.map(({ number }) => number).filter((number) => number !== alone);
-        const ways = others.flatMap((other) => [[alone, other] as const, [other, alone] as const]);
-        scheduler.at(scheduler.nowMillis + 3000, null, blockWays(network, ways));
-      });
-    }
-  });
-  assert.ok(marks.count('zookeeper connection lost') > 0);
+  // In only two worlds of three does a session expire while its server still takes calls.
+  for (let seed = 1; seed <= 6; seed++) {
+    const marks = await simulate(seed, [], cutOffInTurn);
+    assert.ok(marks.count('zookeeper connection lost') > 0);
+  }
 });
 
 test.run();
