@@ -155,6 +155,11 @@ export const readNotWanted: ErrorInfo = {
   message: 'the read was skipped, because its client could not take the response',
 };
 
+/** The error for an argument, a setting or a file that cannot be used. */
+export function invalidInput(message: string): QuorateError {
+  return new QuorateError('BAD_REQUEST', message);
+}
+
 /** Whether something that was thrown is a `QuorateError` with this code. */
 export function hasCode<Code extends ErrorCode>(
   error: unknown,

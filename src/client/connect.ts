@@ -2,7 +2,7 @@
  * Creates clients: checks the options, opens the network and waits for the first server.
  */
 
-import { QuorateError } from '../base/errors.js';
+import { invalidInput } from '../base/errors.js';
 import { backgroundClock } from '../base/node-clock.js';
 import { Rng } from '../base/rng.js';
 import type { Login } from '../proto/client/client-messages.js';
@@ -76,7 +76,7 @@ function loginOf(user?: string, password?: string, token?: string): Login | unde
   if (user === undefined && password === undefined) return token === undefined ? token : { token };
   if (user !== undefined && password !== undefined && token === undefined)
     return { user, password };
-  throw new QuorateError('BAD_REQUEST', 'give user and password together, or only a token');
+  throw invalidInput('give user and password together, or only a token');
 }
 
 function dialerWith(secret: string | undefined, tls: TlsOptions | undefined): ClientDialer {
@@ -84,7 +84,7 @@ function dialerWith(secret: string | undefined, tls: TlsOptions | undefined): Cl
   try {
     return createClientDialer({ secret: parsed, tls: tls ?? null }, { clock: backgroundClock });
   } catch (error) {
-    throw new QuorateError('BAD_REQUEST', `tls: ${readableMessage(error as Error)}`);
+    throw invalidInput(`tls: ${readableMessage(error as Error)}`);
   }
 }
 

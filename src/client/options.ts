@@ -16,7 +16,7 @@ import {
   wrong,
 } from '../base/arguments.js';
 import { formatAddress, parseTypedAddress } from '../base/encoding/addresses.js';
-import { QuorateError } from '../base/errors.js';
+import { invalidInput } from '../base/errors.js';
 import { loginBytesMax } from '../base/limits.js';
 import type { ClientDialer } from '../transport/transport.js';
 import { signal } from './arguments.js';
@@ -205,7 +205,7 @@ function targetsOfMachine(): readonly string[] {
   const resolved = resolveTargets(defaultTargets(), errors);
   if (resolved.length > 0 && errors.length === 0) return resolved;
   const error = errors.join('; ') || 'expected HOST:PORT';
-  throw new QuorateError('BAD_REQUEST', `QUORATE_TARGETS: ${error}`);
+  throw invalidInput(`QUORATE_TARGETS: ${error}`);
 }
 
 /** Returns the targets as `host:port`, with defaults filled in. Adds errors to `errors`. */

@@ -5,7 +5,7 @@
 
 import * as v from 'valibot';
 import { callback, having, optionsOf, take, text } from '../base/arguments.js';
-import { QuorateError } from '../base/errors.js';
+import { invalidInput } from '../base/errors.js';
 import { type Log, silentLog } from '../base/log.js';
 import type { Server } from './server.js';
 import type { ServerConfig } from './settings/config.js';
@@ -74,7 +74,7 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
     import('./server.js'),
   ]);
   const read = readConfig({ flags: {}, environment: {}, options: settings, secret: own.secret });
-  if (!read.ok) throw new QuorateError('BAD_REQUEST', read.errors.join('; '));
+  if (!read.ok) throw invalidInput(read.errors.join('; '));
   const surroundings = { log: own.log, fatal: own.onFatal ?? crash, giveUp: own.signal };
   return startServer(withAbsolutePaths(read.config), surroundings);
 }

@@ -14,7 +14,7 @@ import type { AddressInfo, Server, Socket } from 'node:net';
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import { type Address, formatAddress } from '../../base/encoding/addresses.js';
-import { type ErrorInfo, QuorateError } from '../../base/errors.js';
+import { type ErrorInfo, invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import type { Usage } from '../../base/metrics/usage.js';
@@ -312,7 +312,7 @@ async function listening(server: Server, { host, port }: Address): Promise<strin
     const failed = ({ code, message }: NodeJS.ErrnoException): void => {
       const where = formatAddress({ host, port });
       const why = code === 'EADDRINUSE' ? 'the port is taken: choose another' : message;
-      reject(new QuorateError('BAD_REQUEST', `metrics-listen: cannot listen at ${where}: ${why}`));
+      reject(invalidInput(`metrics-listen: cannot listen at ${where}: ${why}`));
     };
     server.once('error', failed);
     server.listen(port, host, () => {

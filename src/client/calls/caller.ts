@@ -4,7 +4,7 @@
  * its result.
  */
 
-import { type ErrorCode, QuorateError } from '../../base/errors.js';
+import { type ErrorCode, invalidInput, QuorateError } from '../../base/errors.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { transmissionMillis } from '../../base/transmission-time.js';
 import { type ApiMethod, callOf, type EncodedCall } from '../../proto/client/api.js';
@@ -133,8 +133,7 @@ const closedText = 'this client is closed, and nothing was done: connect again';
 
 /** The error for a reply that does not match the request. */
 export function unexpectedReply(what: string): QuorateError {
-  const message = `the server sent an unexpected reply: "${what}"`;
-  return new QuorateError('BAD_REQUEST', message);
+  return invalidInput(`the server sent an unexpected reply: "${what}"`);
 }
 
 /** Returns the call unchanged. @throws QuorateError with `code` if its request is too large */

@@ -12,7 +12,7 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import type { GroupName, RecordRetry } from '../../base/data.js';
-import { hasCode, QuorateError } from '../../base/errors.js';
+import { hasCode, invalidInput, QuorateError } from '../../base/errors.js';
 import { deliveredAtOnceMax } from '../../base/limits.js';
 import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type { ConsumeRequest } from '../../proto/generated/quorate/v1/quorate.js';
@@ -550,7 +550,7 @@ class Delivery implements Job {
   #end(how: () => Promise<void>): Promise<void> {
     if (this.#outcome !== null) {
       const twice = `record ${this.seq} was already acknowledged or retried: nothing was written`;
-      const late = Promise.reject(this.#lost ?? new QuorateError('BAD_REQUEST', twice));
+      const late = Promise.reject(this.#lost ?? invalidInput(twice));
       // A program does not have to await the result. Without this handler, the rejection would be
       // unhandled.
       late.catch(() => {});

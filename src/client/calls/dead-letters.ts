@@ -5,7 +5,7 @@
  */
 
 import type { GroupName } from '../../base/data.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput } from '../../base/errors.js';
 import { streamNameBytesMax } from '../../base/limits.js';
 import { oneLine } from '../../base/text/one-line.js';
 import { utf8Bytes, utf8Length } from '../../base/text/utf8.js';
@@ -34,7 +34,7 @@ export function deadLetterStreamOf(
   // A name with the suffix could be another queue's stream of failures, which a retry trims.
   if (!isQueue && !name.endsWith(failuresSuffix) && utf8Length(name) <= bytesMax) return name;
   const rules = `of at most ${bytesMax} bytes, without ${failuresSuffix} at its end`;
-  throw new QuorateError('BAD_REQUEST', `deadLetterStream must be another name, ${rules}`);
+  throw invalidInput(`deadLetterStream must be another name, ${rules}`);
 }
 
 /** The appends that make a job a dead letter. */

@@ -18,7 +18,7 @@ import {
   wholeFrom,
   wrong,
 } from '../../base/arguments.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf } from '../../base/lease-id.js';
 import { counterMax, leaseTtlMillisMax, recordKeyBytesMax } from '../../base/limits.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
@@ -360,7 +360,7 @@ export const transaction: v.GenericSchema<Transaction, Writable<v1.TxnRequest>> 
 );
 
 function readTransaction(given: unknown): Writable<v1.TxnRequest> {
-  if (depth > nestedMax) throw new QuorateError('BAD_REQUEST', 'transactions are nested too deep');
+  if (depth > nestedMax) throw invalidInput('transactions are nested too deep');
   depth += 1;
   try {
     const read = take(branches, given, '');

@@ -4,7 +4,7 @@
  */
 
 import type { StreamState } from '../../base/data.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput } from '../../base/errors.js';
 import { counterMax } from '../../base/limits.js';
 import { type ApiMethod, methods } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
@@ -129,7 +129,7 @@ export class StreamCalls {
     const others = prefix === undefined ? after : (stream ?? streamId ?? from ?? key);
     if (others !== undefined) {
       const message = 'follow a stream (stream, from, key) or a prefix (prefix, after), not both';
-      throw new QuorateError('BAD_REQUEST', message);
+      throw invalidInput(message);
     }
     this.#caller.begin();
     const { core } = this.#caller;
@@ -286,7 +286,7 @@ function mayShare(read: ReturnType<typeof takes.append.options>): boolean {
 function readRequest(read: ReturnType<typeof takes.read.options>): Writable<v1.ReadRequest> {
   const { from, since, bytesMax } = read;
   if (since !== undefined && from !== undefined) {
-    throw new QuorateError('BAD_REQUEST', 'give a sequence or a time to read from, not both');
+    throw invalidInput('give a sequence or a time to read from, not both');
   }
   // The times of records are whole milliseconds and never before 1970, so `since` is rounded up.
   const sinceMillis = since === undefined ? null : Math.max(0, Math.ceil(since));

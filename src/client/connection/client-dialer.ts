@@ -16,7 +16,7 @@ import {
 } from 'node:tls';
 import { afterEvents, type Clock } from '../../base/clock.js';
 import { type Address, formatAddress, parseAddress } from '../../base/encoding/addresses.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, QuorateError } from '../../base/errors.js';
 import { batchProtocol } from '../../proto/client/client-path.js';
 import { clientProtocol, clientTls, offerOf } from '../../transport/network/client-encryption.js';
 import { asDialError, handshakeError } from '../../transport/network/dial-error.js';
@@ -93,7 +93,7 @@ class TlsClientDialer implements ClientDialer {
     accepted = (): void => undefined,
   ): Promise<ClientStream> {
     const parsed = parseAddress(address);
-    if (!parsed.ok) throw new QuorateError('BAD_REQUEST', parsed.error);
+    if (!parsed.ok) throw invalidInput(parsed.error);
     try {
       const stream = await this.#open(parsed.address, signal, accepted);
       if (!this.#isStopped) return stream;

@@ -8,7 +8,7 @@
 
 import { appendFile } from 'node:fs/promises';
 import type { Clock, Timer } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Usage } from '../../base/metrics/usage.js';
 
@@ -56,7 +56,7 @@ export class AuditFile {
     if (path === null) return null;
     const file = new AuditFile(path, deps);
     await file.#append('').catch(({ message }: Error) => {
-      throw new QuorateError('BAD_REQUEST', `audit-log: ${message}`);
+      throw invalidInput(`audit-log: ${message}`);
     });
     return file;
   }

@@ -8,7 +8,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
 import type { Certificates } from '../../transport/port/http-access.js';
@@ -71,6 +71,6 @@ export function checked<T>(what: string, get: () => T): T {
   try {
     return get();
   } catch (error) {
-    throw new QuorateError('BAD_REQUEST', `${what}: ${fileErrorText(error)}`);
+    throw invalidInput(`${what}: ${fileErrorText(error)}`);
   }
 }

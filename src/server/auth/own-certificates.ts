@@ -8,7 +8,7 @@ import * as fs from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput } from '../../base/errors.js';
 import {
   type NetworkSecret,
   newSecretText,
@@ -128,7 +128,7 @@ export function writeClientFiles(
   const paths = { cert: `${base}.crt`, key: `${base}.key`, ca: `${base}-ca.crt` };
   const existing = Object.values(paths).find((path) => fs.existsSync(path));
   if (existing !== undefined) {
-    throw new QuorateError('BAD_REQUEST', `${existing} exists: move it away, or use --dir`);
+    throw invalidInput(`${existing} exists: move it away, or use --dir`);
   }
   for (const part of ['key', 'cert', 'ca'] as const) {
     const mode = part === 'key' ? 0o600 : 0o644;

@@ -6,7 +6,7 @@
  */
 
 import * as fs from 'node:fs';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, QuorateError } from '../../base/errors.js';
 import { newSecretText, parseSecret } from '../../transport/network/network-secret.js';
 import { fileErrorText } from '../settings/file-errors.js';
 
@@ -32,12 +32,12 @@ export function readSecretFile(path: string): string {
     }
   } catch (error) {
     if (error instanceof QuorateError) throw error;
-    throw badRequest(systemErrorText(error as NodeJS.ErrnoException, path));
+    throw invalidInput(systemErrorText(error as NodeJS.ErrnoException, path));
   }
   try {
     parseSecret(text);
   } catch (error) {
-    throw badRequest(`${path}: ${(error as Error).message}`);
+    throw invalidInput(`${path}: ${(error as Error).message}`);
   }
   return text;
 }
@@ -51,8 +51,8 @@ export function writeNewSecret(path: string): void {
     fs.writeFileSync(path, newSecretText(), { mode: 0o600, flag: 'wx', flush: true });
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    if (code === 'EEXIST') throw badRequest(`${path} is there already and is left as it is`);
-    throw badRequest(`${path} cannot be written: ${code ?? message}`);
+    if (code === 'EEXIST') throw invalidInput(`${path} is there already and is left as it is`);
+    throw invalidInput(`${path} cannot be written: ${code ?? message}`);
   }
 }
 
@@ -65,7 +65,7 @@ function rejectOpenToOthers(path: string, { mode, uid }: fs.Stats): void {
   const isOurs = process.getuid !== undefined && process.getuid() === uid;
   if (!isOurs || (mode & othersMask) === 0) return;
   const shown = (mode & 0o777).toString(8).padStart(4, '0');
-  throw badRequest(`${path}: others may read it (mode ${shown}): chmod 600 ${path}`);
+  throw invalidInput(`${path}: others may read it (mode ${shown}): chmod 600 ${path}`);
 }
 
 /** Reads a file or a pipe, whose size is not known beforehand. */
@@ -77,7 +77,7 @@ function readBounded(path: string, file: number): string {
     if (count === 0) return bytes.toString('utf8', 0, length);
     length += count;
   }
-  throw badRequest(`${path}: it is too long for a secret`);
+  throw invalidInput(`${path}: it is too long for a secret`);
 }
 
 function systemErrorText(error: NodeJS.ErrnoException, path: string): string {
@@ -86,8 +86,4 @@ function systemErrorText(error: NodeJS.ErrnoException, path: string): string {
   if (code === 'ENOENT') return `${path}: no such file; to make one: quorate secret new ${path}`;
   if (code === 'EISDIR') return `${path}: it is a directory`;
   return `${path}: it cannot be read (${code ?? message})`;
-}
-
-function badRequest(message: string): QuorateError {
-  return new QuorateError('BAD_REQUEST', message);
 }

@@ -3,7 +3,7 @@
  */
 
 import type { Address } from '../../base/encoding/addresses.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock, nodeClock } from '../../base/node-clock.js';
 import type { SecurityStatus } from '../../proto/client/client-messages.js';
@@ -58,7 +58,7 @@ export async function securityOf(config: ServerConfig, log: Log) {
       metricsListen: Address | null,
     ): Promise<void> => {
       const exposed = validateExposure({ ...config, metricsListen });
-      if (exposed !== null) throw new QuorateError('BAD_REQUEST', exposed);
+      if (exposed !== null) throw invalidInput(exposed);
       await port.listen(metricsListen);
       open = openness({ ...config, metricsListen });
     },

@@ -6,7 +6,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput } from '../../base/errors.js';
 import { fileErrorText } from '../settings/file-errors.js';
 
 /** Encrypts and decrypts backups with the keys of one key file. */
@@ -41,22 +41,19 @@ export async function readBackupKeys(file: string): Promise<BackupKeys> {
   const age = await import('age-encryption');
   const [encrypter, decrypter] = [new age.Encrypter(), new age.Decrypter()];
   const text = await readFile(file, 'utf8').catch((error) => {
-    throw new QuorateError('BAD_REQUEST', `the key file cannot be read: ${fileErrorText(error)}`);
+    throw invalidInput(`the key file cannot be read: ${fileErrorText(error)}`);
   });
   try {
     for (const key of await publicKeysIn(text)) encrypter.addRecipient(key);
     for (const key of keysIn(text)) if (!isPublic(key)) decrypter.addIdentity(key);
   } catch {
     // The library's error is replaced, because its message may quote a private key.
-    throw new QuorateError('BAD_REQUEST', `${file} is no key file: quorate snapshot key makes one`);
+    throw invalidInput(`${file} is no key file: quorate snapshot key makes one`);
   }
   const noKeyFits = (error: Error): never => {
     if (!error.message.startsWith('no identity matched')) throw error;
     const advice = 'use the file that quorate snapshot key has made';
-    throw new QuorateError(
-      'BAD_REQUEST',
-      `${file} has no private key for these backups: ${advice}`,
-    );
+    throw invalidInput(`${file} has no private key for these backups: ${advice}`);
   };
   return {
     encrypt: async (plain) => fromWeb(await encrypter.encrypt(toWeb(plain))),

@@ -18,7 +18,7 @@ import * as fs from 'node:fs';
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.js';
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
@@ -163,7 +163,7 @@ function rejectUnownedFiles(path: string): void {
   const name = stateDirectories.find((each) => fs.existsSync(`${path}/${each}`));
   if (name === undefined) return;
   const advice = 'move it away, or name an empty directory with --data';
-  throw new QuorateError('BAD_REQUEST', `a new server would delete ${path}/${name}: ${advice}`);
+  throw invalidInput(`a new server would delete ${path}/${name}: ${advice}`);
 }
 
 /** A data directory that this process has opened and locked. */

@@ -11,7 +11,7 @@ import { etcdStorage } from '../../api/etcd/files/etcd-storage.js';
 import type { MetricsTls } from '../../api/metrics/http-front.js';
 import { type QuorateOptions, quorateApi } from '../../api/quorate/quorate-api.js';
 import { hostOf } from '../../base/encoding/addresses.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { nodeClock } from '../../base/node-clock.js';
 import { mebibyte } from '../../base/text/units.js';
@@ -82,7 +82,7 @@ export async function certificatesOf(config: ServerConfig, log: Log): Promise<Ce
   if (!tls) return unverifiableCertificates(hostNamesOf(config), nodeClock);
   if (secret === null) {
     const todo = 'create one with quorate secret new FILE, and give it with --secret-file';
-    throw new QuorateError('BAD_REQUEST', `tls needs a secret: ${todo}`);
+    throw invalidInput(`tls needs a secret: ${todo}`);
   }
   const own = ownCertificates({ secret, hostNames: hostNamesOf(config), namesAreUsers }, nodeClock);
   return { ...own, isClientCertOptional: !config.requireClientCert };

@@ -14,7 +14,7 @@ import type {
   PutResult,
 } from '../../base/data.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, QuorateError } from '../../base/errors.js';
 import { keyBytesMax } from '../../base/limits.js';
 import type { SessionTag } from '../../base/session-tag.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
@@ -94,7 +94,7 @@ export function conditional(
   if (op.op === 'deleteRange' && op.end !== null) {
     const message =
       'an expected mod revision is for a single key; a transaction has conditions for more';
-    throw new QuorateError('BAD_REQUEST', message);
+    throw invalidInput(message);
   }
   const target = { of: 'mod', number: expected } as const;
   const compare = { key: op.key, end: null, relation: '=', target } as const;

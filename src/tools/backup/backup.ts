@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { pipe } from 'it-pipe';
 import { assert } from '../../base/assert.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, QuorateError } from '../../base/errors.js';
 import type { Store } from '../../base/store.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { machineSink } from '../../replica/consensus/restore.js';
@@ -123,7 +123,7 @@ export async function readWhole(
 ): Promise<{ readonly summary: BackupSummary; readonly machine: Machine }> {
   if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) {
     const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
-    throw new QuorateError('BAD_REQUEST', `${file} is a directory: ${todo}`);
+    throw invalidInput(`${file} is a directory: ${todo}`);
   }
   const there: Runs = { firsts: [], lasts: [] };
   let machine: Machine | null = null;

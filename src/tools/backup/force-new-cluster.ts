@@ -11,7 +11,7 @@
 
 import * as fs from 'node:fs';
 import type { PeerAddresses } from '../../base/encoding/address-list.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, QuorateError } from '../../base/errors.js';
 import { silentLog } from '../../base/log.js';
 import {
   type AskedServer,
@@ -174,7 +174,7 @@ export class SurvivorDirectory {
    */
   async rebuild(answers: readonly AnsweredStatus[], reported: Reported): Promise<RebuiltCluster> {
     const { error, name } = this.report(answers);
-    if (error !== null) throw new QuorateError('BAD_REQUEST', error);
+    if (error !== null) throw invalidInput(error);
     const { path } = this.#parts;
     const { work, restored } = switchPaths(path);
     const { clusterId, index } = await this.#restore(name, reported).catch((failure: unknown) => {

@@ -13,7 +13,7 @@
 import * as fs from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, QuorateError } from '../../base/errors.js';
 import { revisionSkippedMax } from '../../base/limits.js';
 import type { Store } from '../../base/store.js';
 import { restoredClusterId } from '../../cluster/bootstrap/rules/restored-start.js';
@@ -134,8 +134,7 @@ export async function restoreFrom<From>(
   const { from, machine, replaces, backup, laterEntries, names = usual } = source;
   const { cluster = names.cluster, id = names.id, data = `data/${id}` } = options;
   if (options.bumpRevision !== undefined && machine.revision > revisionSkippedMax) {
-    const message = `the revision would be above ${revisionSkippedMax}: lower --bump-revision`;
-    throw new QuorateError('BAD_REQUEST', message);
+    throw invalidInput(`the revision would be above ${revisionSkippedMax}: lower --bump-revision`);
   }
   makeDirectory(data);
   using _lock = await lockStopped(data);
@@ -208,7 +207,7 @@ async function fromEtcd(
 ): Promise<Source> {
   if (options.replaces !== undefined) {
     const message = `${file} is a snapshot of etcd, whose clients cannot switch by themselves`;
-    throw new QuorateError('BAD_REQUEST', `${message}: omit --replace and --replace-also`);
+    throw invalidInput(`${message}: omit --replace and --replace-also`);
   }
   const rows = new ImportRows(store);
   const { summary: from, machine } = await importEtcd(file, reported, rows, options.bumpRevision);
@@ -276,7 +275,7 @@ export function checkArguments({ id, data, cluster, replaces = [] }: RestoreArgu
   for (const lost of replaces) {
     if (!/^[0-9a-f]{64}$/.test(lost)) errors.push(`"${lost}" is not a cluster id (64 hex digits)`);
   }
-  if (!read.ok || errors.length > 0) throw new QuorateError('BAD_REQUEST', errors.join('; '));
+  if (!read.ok || errors.length > 0) throw invalidInput(errors.join('; '));
   if (data !== undefined) rejectNonEmpty(data);
   return { id: read.config.id, cluster: read.config.cluster ?? clusterNameDefault };
 }
@@ -284,7 +283,7 @@ export function checkArguments({ id, data, cluster, replaces = [] }: RestoreArgu
 function rejectNonEmpty(directory: string): void {
   if (contentOf(directory).length === 0) return;
   const message = `${directory} is not empty: move it away, or name another directory with --data`;
-  throw new QuorateError('BAD_REQUEST', message);
+  throw invalidInput(message);
 }
 
 /** Removes the files that a failed restore has left. If the directory contains anything else, an

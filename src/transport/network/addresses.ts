@@ -7,7 +7,7 @@
 import { isIP } from 'node:net';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { formatAddress, parseAddress } from '../../base/encoding/addresses.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, QuorateError } from '../../base/errors.js';
 import { lookUp } from './names.js';
 import { plainHost } from './socket-path.js';
 
@@ -48,15 +48,13 @@ export async function resolveAddresses(addresses: readonly string[]): Promise<Mu
   const found = settled.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
   if (found.length > 0) return found;
   const failure = settled.find((result) => result.status === 'rejected');
-  throw failure === undefined
-    ? new QuorateError('BAD_REQUEST', 'there is no address to dial')
-    : failure.reason;
+  throw failure === undefined ? invalidInput('there is no address to dial') : failure.reason;
 }
 
 async function resolveAddress(address: string): Promise<Multiaddr[]> {
   const parsed = parseAddress(address);
-  if (!parsed.ok) throw new QuorateError('BAD_REQUEST', parsed.error);
+  if (!parsed.ok) throw invalidInput(parsed.error);
   const { host, port } = parsed.address;
-  if (port === 0) throw new QuorateError('BAD_REQUEST', `"${address}" has no port to dial`);
+  if (port === 0) throw invalidInput(`"${address}" has no port to dial`);
   return (await resolveHost(host)).map((found) => toMultiaddr(found, port));
 }

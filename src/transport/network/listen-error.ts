@@ -3,7 +3,7 @@
  */
 
 import { portOf } from '../../base/encoding/addresses.js';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, type QuorateError } from '../../base/errors.js';
 
 /** The error for a port that cannot be opened, with advice.
  * @param error from libp2p or Node; its text contains the system's error code */
@@ -17,7 +17,7 @@ export function listenError(error: unknown, host: string, port: number): Quorate
   }).find(([code]) => text.includes(code));
   const line = text.split('\n').find((part) => part.includes('listen ')) ?? text.split('\n')[0];
   const why = known?.[1] ?? (line ?? '').trim();
-  return new QuorateError('BAD_REQUEST', `cannot listen on ${where}: ${why}`);
+  return invalidInput(`cannot listen on ${where}: ${why}`);
 }
 
 /** The warning that other machines cannot reach this server.

@@ -9,7 +9,7 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { QuorateError } from '../../base/errors.js';
+import { invalidInput, type QuorateError } from '../../base/errors.js';
 
 /** Bytes of a key. */
 const keyBytes = 32;
@@ -92,5 +92,5 @@ function readKey(line: string, number: number): Uint8Array {
 }
 
 function error(what: string): QuorateError {
-  return new QuorateError('BAD_REQUEST', `this is no secret: ${what}`);
+  return invalidInput(`this is no secret: ${what}`);
 }

@@ -10,7 +10,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { QuorateError } from '../../../base/errors.js';
+import { invalidInput, type QuorateError } from '../../../base/errors.js';
 import { tokenKeyBytes } from '../../../base/limits.js';
 import { StoredRole, StoredUser } from '../../../proto/generated/etcdstoragepb/storage.js';
 import { decode, encode } from '../../../proto/protobuf.js';
@@ -89,7 +89,7 @@ function checkedName(name: string): string {
 
 function tooLong(what: string, bytesMax: number): QuorateError {
   const todo = 'remove it in etcd, and take a new snapshot';
-  return new QuorateError('BAD_REQUEST', `${what} has more than ${bytesMax} bytes: ${todo}`);
+  return invalidInput(`${what} has more than ${bytesMax} bytes: ${todo}`);
 }
 
 /** Encodes the users and roles as the buckets of an etcd snapshot file. */

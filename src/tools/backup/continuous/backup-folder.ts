@@ -17,7 +17,7 @@ import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
-import { QuorateError } from '../../../base/errors.js';
+import { invalidInput } from '../../../base/errors.js';
 import type { Entry, Index } from '../../../raft/types.js';
 import { type BackupKeys, readBackupKeys } from '../../../server/backup/backup-keys.js';
 import { decodeEntries, encodeEntry } from '../../../storage/codecs/entry-codec.js';
@@ -115,7 +115,7 @@ export class BackupFolder {
   checkEncryption(files: readonly StoredFile[]): void {
     if (this.#keys !== null || !files.some(({ name }) => name.endsWith('.age'))) return;
     const advice = 'give this server backup-key-file too';
-    throw new QuorateError('BAD_REQUEST', `the backups are encrypted: ${advice}`);
+    throw invalidInput(`the backups are encrypted: ${advice}`);
   }
 
   /** Uploads a local backup file as the full backup at `point`. */
@@ -203,7 +203,7 @@ export class BackupFolder {
     const keys = name.endsWith('.age') ? this.#keys : undefined;
     if (keys === null) {
       const advice = 'give its key file with --key-file, or to a server with backup-key-file';
-      throw new QuorateError('BAD_REQUEST', `${this.location} is encrypted: ${advice}`);
+      throw invalidInput(`${this.location} is encrypted: ${advice}`);
     }
     const body = await this.#store.get(this.#path + name);
     if (body === null) throw new Error('it was deleted');

@@ -10,7 +10,7 @@
 import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
-import { hasCode, QuorateError } from '../../../base/errors.js';
+import { hasCode, invalidInput, QuorateError } from '../../../base/errors.js';
 import type { Store } from '../../../base/store.js';
 import { mebibyte } from '../../../base/text/units.js';
 import type { Entry, Index } from '../../../raft/types.js';
@@ -78,7 +78,7 @@ export async function onlyCluster(folder: BackupFolder): Promise<BackupFolder> {
   if (first === undefined) throw noBackups(folder);
   if (others.length === 0) return first;
   const message = `${folder.location} has backups of ${others.length + 1} clusters`;
-  throw new QuorateError('BAD_REQUEST', `${message}: name one that quorate snapshot list shows`);
+  throw invalidInput(`${message}: name one that quorate snapshot list shows`);
 }
 
 /** The error for a folder without a full backup. */
@@ -358,5 +358,5 @@ function apply(machine: Machine, entry: Entry): void {
   machine.apply(meta, decodeCommand(entry.data));
   if (machine.version <= machineVersions.newest) return;
   const message = `log entry ${index} brings version ${machine.version} of the state machine`;
-  throw new QuorateError('BAD_REQUEST', `${message}: restore with a newer version of Quorate`);
+  throw invalidInput(`${message}: restore with a newer version of Quorate`);
 }

@@ -11,7 +11,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { parseJson } from '../../../base/encoding/schemas.js';
-import { QuorateError } from '../../../base/errors.js';
+import { invalidInput } from '../../../base/errors.js';
 import { randomHex } from '../../../server/data-directory/bootstrap.js';
 import { directoryAt, lockStopped } from '../../../server/data-directory/directory-access.js';
 import { type Identity, loadIdentity } from '../../../storage/directory/directory-files.js';
@@ -57,7 +57,7 @@ export async function restoreOnce(
   if (location !== folder.location) {
     // A parent folder is rejected: the new cluster will put its backups there too, and the parent
     // would then no longer identify one cluster.
-    throw new QuorateError('BAD_REQUEST', `name the folder of the lost cluster: ${location}`);
+    throw invalidInput(`name the folder of the lost cluster: ${location}`);
   }
   const name = `restore-to-${target.revision ?? target.timeMillis ?? 'end'}.json`;
   const file = `${location}/${name}`;
@@ -104,7 +104,7 @@ function parseClaim(text: string, file: string): Claim {
     return parseJson(claimSchema, text, 'the request');
   } catch {
     const advice = 'delete it, unless a cluster that was restored from here still runs';
-    throw new QuorateError('BAD_REQUEST', `${file} is damaged: ${advice}`);
+    throw invalidInput(`${file} is damaged: ${advice}`);
   }
 }
 

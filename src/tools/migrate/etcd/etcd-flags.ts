@@ -11,7 +11,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
-import { QuorateError } from '../../../base/errors.js';
+import { invalidInput } from '../../../base/errors.js';
 import { commandBytesMax, txnOpsMax } from '../../../base/limits.js';
 import { parseDuration, parseSize } from '../../../base/text/units.js';
 import type { RawConfig } from '../../../server/settings/config.js';
@@ -89,14 +89,14 @@ const sections: Readonly<Record<string, string>> = {
 export function translateEtcdFlags(start: EtcdStart): Translation {
   const given = new EtcdSettings(start);
   for (const [name, todo] of Object.entries(rejected)) {
-    if (given.take(name) !== undefined) throw wrong(`${name} is not supported: ${todo}`);
+    if (given.take(name) !== undefined) throw invalidInput(`${name} is not supported: ${todo}`);
   }
   const id = given.take('name') ?? 'default';
   const data = given.take('data-dir') ?? `${id}.etcd`;
   if (existsSync(join(data, 'member', 'snap'))) {
     const todo =
       'restore a snapshot of it into another directory, as docs/guides/from-etcd.md describes';
-    throw wrong(`${data} contains the data of etcd: ${todo}`);
+    throw invalidInput(`${data} contains the data of etcd: ${todo}`);
   }
   const flags: Record<string, unknown> = { id, data, mdns: false, historyMib };
   for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
@@ -131,19 +131,22 @@ function reachesOthers({ listen, etcdListen, metricsListen }: RawConfig): boolea
 /** Translates etcd's settings for peers. etcd's peer port becomes the server's main port. */
 function peerFlags(given: EtcdSettings, id: string, start: EtcdStart): RawConfig {
   const [listen = new URL('http://localhost:2380'), ...more] = given.urls('listen-peer-urls');
-  if (more.length > 0) throw wrong('listen-peer-urls: give one URL; 0.0.0.0 is all interfaces');
+  if (more.length > 0)
+    throw invalidInput('listen-peer-urls: give one URL; 0.0.0.0 is all interfaces');
   if (listen.protocol === 'https:' && !start.hasSecret) {
     const todo = 'create one with quorate secret new FILE, and set QUORATE_SECRET_FILE';
-    throw wrong(`servers trust each other by a secret, not by peer certificates: ${todo}`);
+    throw invalidInput(`servers trust each other by a secret, not by peer certificates: ${todo}`);
   }
   const { peers, count } = initialCluster(given.take('initial-cluster'), id);
   const state = given.take('initial-cluster-state') ?? 'new';
   const isNew = state === 'new';
-  if (!isNew && state !== 'existing') throw wrong('initial-cluster-state: write new or existing');
+  if (!isNew && state !== 'existing')
+    throw invalidInput('initial-cluster-state: write new or existing');
   const peersSrv = srvNames(given);
-  if (peersSrv !== undefined && count > 0) throw wrong('use initial-cluster or discovery-srv');
+  if (peersSrv !== undefined && count > 0)
+    throw invalidInput('use initial-cluster or discovery-srv');
   if (!isNew && peers.length === 0 && peersSrv === undefined) {
-    throw wrong('initial-cluster: list the existing members');
+    throw invalidInput('initial-cluster: list the existing members');
   }
   // As in etcd, each DNS SRV record counts as a member of the new cluster.
   const ofRecords =
@@ -183,7 +186,8 @@ export function initialCluster(
     const [name = '', url = ''] = member.trim().split('=');
     members.set(name, [...(members.get(name) ?? []), urlOf('initial-cluster', url)]);
   }
-  if (members.size > 0 && !members.has(id)) throw wrong(`initial-cluster has no member ${id}`);
+  if (members.size > 0 && !members.has(id))
+    throw invalidInput(`initial-cluster has no member ${id}`);
   const peers = [...members].flatMap(([name, urls]) => (name === id ? [] : urls));
   return { peers: peers.map(addressOf), count: members.size };
 }
@@ -202,12 +206,13 @@ function clientFlags(
   const hasCert = flags['certFile'] !== undefined || autoTls;
   const hasCa = flags['trustedCaFile'] !== undefined;
   const namesAreUsers = given.take('client-cert-auth') !== undefined;
-  if (namesAreUsers && !hasCa) throw wrong('client-cert-auth needs trusted-ca-file');
+  if (namesAreUsers && !hasCa) throw invalidInput('client-cert-auth needs trusted-ca-file');
   for (const { protocol, origin, hostname } of listen) {
     const isLocal = isLoopbackHost(hostname.replace(/^\[|\]$/g, ''));
-    if (protocol === 'https:' && !hasCert) throw wrong(`${origin} needs cert-file and key-file`);
+    if (protocol === 'https:' && !hasCert)
+      throw invalidInput(`${origin} needs cert-file and key-file`);
     if (protocol === 'http:' && (hasCa || (hasCert && !isLocal))) {
-      throw wrong(`${origin}: with these certificates, clients must use TLS: write https`);
+      throw invalidInput(`${origin}: with these certificates, clients must use TLS: write https`);
     }
     if (hasSecret && !hasCa && !isLocal) {
       warnings.push(`${origin} serves other machines only while authentication is on`);
@@ -231,7 +236,7 @@ function clientFlags(
 function tokenFlags(given: EtcdSettings, warnings: string[]): RawConfig {
   const [type = 'simple', ...options] = given.take('auth-token')?.split(',') ?? [];
   if (type === 'simple') return { tokenTtl: millisOf(given.take('auth-token-ttl'), 1000) };
-  if (type !== 'jwt') throw wrong('auth-token: write simple or jwt');
+  if (type !== 'jwt') throw invalidInput('auth-token: write simple or jwt');
   warnings.push('auth-token: the cluster signs tokens with its own key, and accepts no others');
   const ttl = options.find((option) => option.startsWith('ttl='))?.slice('ttl='.length);
   return { tokenTtl: millisOf(ttl) };
@@ -269,7 +274,7 @@ class EtcdSettings {
     }
     for (let at = 0; at < args.length; at++) {
       const [, name, value] = /^--?([^=]+)(?:=(.*))?$/s.exec(args[at] as string) ?? [];
-      if (name === undefined) throw wrong(`"${args[at]}" is not a flag of etcd`);
+      if (name === undefined) throw invalidInput(`"${args[at]}" is not a flag of etcd`);
       const hasNext = args[at + 1]?.startsWith('-') === false;
       this.#set(name, value ?? (hasNext ? args[++at] : 'true'));
     }
@@ -315,14 +320,15 @@ function readYaml(path: string): Readonly<Record<string, unknown>> {
     const yaml = createRequire(import.meta.url)('yaml') as typeof import('yaml');
     return { ...yaml.parse(readFileSync(path, 'utf8')) };
   } catch (error) {
-    throw wrong(`config-file: ${(error as Error).message.split('\n')[0]}`);
+    throw invalidInput(`config-file: ${(error as Error).message.split('\n')[0]}`);
   }
 }
 
 function urlOf(setting: string, text: string): URL {
   if (/^https?:\/\/.*:\d+\/?$/.test(text) && URL.canParse(text)) return new URL(text);
-  if (/^unixs?:/.test(text)) throw wrong(`${setting}: there are no Unix sockets: use 127.0.0.1`);
-  throw wrong(`${setting}: "${text}" is not a URL such as http://10.0.0.4:2379`);
+  if (/^unixs?:/.test(text))
+    throw invalidInput(`${setting}: there are no Unix sockets: use 127.0.0.1`);
+  throw invalidInput(`${setting}: "${text}" is not a URL such as http://10.0.0.4:2379`);
 }
 
 function addressOf({ hostname, port, protocol }: URL): string {
@@ -341,10 +347,6 @@ function urlsOf(urls: readonly URL[]): string | undefined {
  * @param bareMillis the milliseconds per unit of a number that has no unit */
 function millisOf(text: string | undefined, bareMillis?: number): number | undefined {
   const millis = text === undefined ? undefined : parseDuration(text, bareMillis);
-  if (millis === null) throw wrong(`"${text}" is not a time such as 5s`);
+  if (millis === null) throw invalidInput(`"${text}" is not a time such as 5s`);
   return millis;
-}
-
-function wrong(message: string): QuorateError {
-  return new QuorateError('BAD_REQUEST', message);
 }

@@ -19,7 +19,7 @@ import {
 } from '../../../api/etcd/files/etcd-file.js';
 import { authBucketNames, authRowsOf } from '../../../api/etcd/files/etcd-users.js';
 import { WireError } from '../../../base/encoding/wire-error.js';
-import { QuorateError } from '../../../base/errors.js';
+import { invalidInput, QuorateError } from '../../../base/errors.js';
 import { leaseIdOf64 } from '../../../base/lease-id.js';
 import { commandBytesMax, keyBytesMax } from '../../../base/limits.js';
 import { oneLine } from '../../../base/text/one-line.js';
@@ -177,5 +177,5 @@ function tooLong(what: string, key: Uint8Array, bytes: number, bytesMax: number)
   const message =
     `${what} ${shown} has ${bytes} bytes, and Quorate allows ${bytesMax}: delete the key in ` +
     'etcd, run etcdctl compact, and take a new snapshot';
-  return new QuorateError('BAD_REQUEST', message);
+  return invalidInput(message);
 }

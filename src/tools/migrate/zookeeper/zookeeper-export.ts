@@ -10,7 +10,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { JuteWriter } from '../../../api/zookeeper/jute.js';
 import { writeAcl } from '../../../api/zookeeper/replies.js';
-import { QuorateError } from '../../../base/errors.js';
+import { invalidInput, QuorateError } from '../../../base/errors.js';
 import type { Machine } from '../../../state/machine.js';
 import { floorAt, numbersBehind } from '../../../state/new-cluster.js';
 import type { Znode } from '../../../state/zookeeper/znode.js';
@@ -59,7 +59,7 @@ export async function exportZooKeeper(
   try {
     fs.mkdirSync(directory, { recursive: true });
     if (fs.existsSync(below) && fs.readdirSync(below).length > 0) {
-      throw new QuorateError('BAD_REQUEST', `${below} is not empty: name another directory`);
+      throw invalidInput(`${below} is not empty: name another directory`);
     }
     return await withSavedState(directory, save, reported, async (machine) => {
       const { tree, sessions } = machine.znodes;

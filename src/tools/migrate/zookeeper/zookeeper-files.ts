@@ -13,7 +13,7 @@ import { createGunzip } from 'node:zlib';
 import { JuteReader } from '../../../api/zookeeper/jute.js';
 import { readAcl } from '../../../api/zookeeper/requests.js';
 import { WireError } from '../../../base/encoding/wire-error.js';
-import { QuorateError } from '../../../base/errors.js';
+import { invalidInput } from '../../../base/errors.js';
 import type { LeaseId } from '../../../base/lease-id.js';
 import { mebibyte } from '../../../base/text/units.js';
 import { permission } from '../../../state/zookeeper/acl.js';
@@ -70,7 +70,7 @@ export interface ZooKeeperSummary {
 /** The files of one kind in a directory or in its `version-2`, by ascending zxid. */
 export function filesOf(directory: string, kind: 'snapshot' | 'log'): readonly NumberedFile[] {
   if (fs.statSync(directory, { throwIfNoEntry: false })?.isFile()) {
-    throw new QuorateError('BAD_REQUEST', `${directory} is a file: name ZooKeeper's directory`);
+    throw invalidInput(`${directory} is a file: name ZooKeeper's directory`);
   }
   const below = join(directory, versionDirectory);
   const source = fs.existsSync(below) ? below : directory;

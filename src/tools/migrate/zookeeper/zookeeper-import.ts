@@ -8,7 +8,7 @@
 
 import { existsSync } from 'node:fs';
 import { WireError } from '../../../base/encoding/wire-error.js';
-import { hasCode, QuorateError } from '../../../base/errors.js';
+import { hasCode, invalidInput, QuorateError } from '../../../base/errors.js';
 import type { LeaseId } from '../../../base/lease-id.js';
 import { commandBytesMax } from '../../../base/limits.js';
 import { oneLine } from '../../../base/text/one-line.js';
@@ -55,15 +55,16 @@ export async function importZooKeeper(
   rows = new ImportRows(),
 ): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
   if (!existsSync(directory))
-    throw rejection(`${directory} does not exist: name ZooKeeper's dataDir`);
-  if (!existsSync(logDir)) throw rejection(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
+    throw invalidInput(`${directory} does not exist: name ZooKeeper's dataDir`);
+  if (!existsSync(logDir))
+    throw invalidInput(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
   const snapshots = await reading(directory, () => filesOf(directory, 'snapshot'));
   if (snapshots.length === 0)
-    throw rejection(`${directory} has no snapshot: name ZooKeeper's dataDir`);
+    throw invalidInput(`${directory} has no snapshot: name ZooKeeper's dataDir`);
   const logs = await reading(logDir, () => filesOf(logDir, 'log'));
   if (logs.length === 0 && !withoutLog) {
     const advice = "name ZooKeeper's dataLogDir with --log-dir, or accept that with --without-log";
-    throw rejection(`${logDir} has no log, so the last writes may be missing: ${advice}`);
+    throw invalidInput(`${logDir} has no log, so the last writes may be missing: ${advice}`);
   }
   const start = await newestOf(snapshots, rows);
   const zxid = await replay(start, logs, rows);
@@ -180,7 +181,7 @@ function* nodesOf(state: StoredState): Generator<ImportedZnode> {
   for (const [path, { acl, data, ...stored }] of state.nodes.entries()) {
     if (acl === undefined) throw new WireError(`the ACL of ${shown(path)} is missing`);
     if ((data?.length ?? 0) > commandBytesMax) {
-      throw rejection(`${shown(path)} has more than ${commandBytesMax} bytes: delete it first`);
+      throw invalidInput(`${shown(path)} has more than ${commandBytesMax} bytes: delete it first`);
     }
     yield { path, data, acl, ...stored, ...kindOf(stored.owner, state) };
   }
@@ -222,10 +223,6 @@ function shown(path: string): string {
   return oneLine(path, 200);
 }
 
-function rejection(message: string): QuorateError {
-  return new QuorateError('BAD_REQUEST', message);
-}
-
 /** Runs `work`, and names the file in its errors. */
 async function reading<T>(file: string, work: () => T | Promise<T>): Promise<T> {
   try {
@@ -235,6 +232,6 @@ async function reading<T>(file: string, work: () => T | Promise<T>): Promise<T> 
       throw new QuorateError('DAMAGED', `cannot import ${file}: ${error.message}; ${otherServer}`);
     }
     if (error instanceof QuorateError || !(error instanceof Error && 'code' in error)) throw error;
-    throw rejection(`cannot read ${file}: ${error.message}`);
+    throw invalidInput(`cannot read ${file}: ${error.message}`);
   }
 }

@@ -17,7 +17,7 @@ import type { Multiaddr } from '@multiformats/multiaddr';
 import type { Clock, Timer } from '../../../base/clock.js';
 import { hostOf, isLoopbackHost, portOf } from '../../../base/encoding/addresses.js';
 import { lengthOf } from '../../../base/encoding/join-bytes.js';
-import { QuorateError } from '../../../base/errors.js';
+import { invalidInput, QuorateError } from '../../../base/errors.js';
 import type { Log } from '../../../base/log.js';
 import { Meters } from '../../../base/metrics/meters.js';
 import type { Usage, UsageSource } from '../../../base/metrics/usage.js';
@@ -164,7 +164,7 @@ class LibP2pTransport implements Transport, UsageSource {
   }
 
   async start(handlers: TransportHandlers): Promise<void> {
-    if (this.#node !== null) throw new QuorateError('BAD_REQUEST', 'the transport is started');
+    if (this.#node !== null) throw invalidInput('the transport is started');
     this.#handlers = handlers;
     const { host, port } = this.#options;
     const hosts = await resolveHost(host);
