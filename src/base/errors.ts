@@ -168,6 +168,15 @@ export function hasCode<Code extends ErrorCode>(
   return error instanceof QuorateError && error.code === code;
 }
 
+/** What `get` returns, or null if it throws. Use it only where the reason does not matter. */
+export function unlessThrown<T>(get: () => T): T | null {
+  try {
+    return get();
+  } catch {
+    return null;
+  }
+}
+
 /** The error for a call that an overloaded server has not begun in time. */
 export const queuedTooLong: ErrorInfo = {
   code: 'OVERLOADED',

@@ -12,6 +12,7 @@ import type { Socket } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import type { Clock } from '../../base/clock.js';
 import { formatAddress } from '../../base/encoding/addresses.js';
+import { unlessThrown } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import type { MethodName } from '../../base/metrics/tracer.js';
@@ -331,9 +332,5 @@ function typeOf(method: Method): MethodName['type'] {
 }
 
 function gunzip(bytes: Uint8Array, maxOutputLength: number): Uint8Array | null {
-  try {
-    return gunzipSync(bytes, { maxOutputLength });
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => gunzipSync(bytes, { maxOutputLength }));
 }

@@ -9,7 +9,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { CommandError } from '../../base/errors.js';
+import { CommandError, unlessThrown } from '../../base/errors.js';
 import { printable } from '../../base/text/one-line.js';
 import { command } from '../common/command.js';
 import { type CommandContext, print } from '../common/context.js';
@@ -76,10 +76,11 @@ export function serverProcess(files: OpenFiles, clientPid: number, address: stri
 /** The open files and connections of all visible processes, from Linux's /proc. */
 function filesInProc(): OpenFiles {
   // The /proc of another pid namespace has ids that mean other processes here.
-  if (unlessHidden(() => readlinkSync('/proc/self')) !== String(process.pid)) return new Map();
+  // Any read of /proc may fail: processes end at any time, and those of other users are hidden.
+  if (unlessThrown(() => readlinkSync('/proc/self')) !== String(process.pid)) return new Map();
   const sockets = new Map<string, string>();
   for (const table of ['tcp', 'tcp6']) {
-    const text = unlessHidden(() => readFileSync(`/proc/net/${table}`, 'latin1')) ?? '';
+    const text = unlessThrown(() => readFileSync(`/proc/net/${table}`, 'latin1')) ?? '';
     for (const row of text.trim().split('\n').slice(1)) {
       const [, local = '', remote = '', , , , , , , inode] = row.trim().split(/\s+/);
       sockets.set(`socket:[${inode}]`, `${endOf(local)}->${endOf(remote)}`);
@@ -87,8 +88,8 @@ function filesInProc(): OpenFiles {
   }
   const files = new Map<number, readonly string[]>();
   for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
-    const names = (unlessHidden(() => readdirSync(`/proc/${pid}/fd`)) ?? []).map((descriptor) => {
-      const name = unlessHidden(() => readlinkSync(`/proc/${pid}/fd/${descriptor}`)) ?? '';
+    const names = (unlessThrown(() => readdirSync(`/proc/${pid}/fd`)) ?? []).map((descriptor) => {
+      const name = unlessThrown(() => readlinkSync(`/proc/${pid}/fd/${descriptor}`)) ?? '';
       return sockets.get(name) ?? name;
     });
     files.set(Number(pid), names);
@@ -103,18 +104,6 @@ function filesInProc(): OpenFiles {
 function endOf(text: string): string {
   const [host = '', port = ''] = text.split(':');
   return `${host.replace(/^0{16}FFFF0000/, '')}:${Number.parseInt(port, 16)}`;
-}
-
-/**
- * Reads from /proc; null if that fails. Processes may end at any time, and those of other users
- * cannot be read.
- */
-function unlessHidden<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch {
-    return null;
-  }
 }
 
 /** The open files according to `lsof`, which is part of macOS. */

@@ -14,6 +14,7 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { createInterface } from 'node:readline';
 import { portOf } from '../../base/encoding/addresses.js';
+import { unlessThrown } from '../../base/errors.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import { ownProgram } from '../own-program.js';
 import { localAddress } from '../remote-status.js';
@@ -193,11 +194,7 @@ export function runSnapshotCommand(
 /** Parses a line of a command's output as JSON. Returns null for other text, because NODE_OPTIONS
  * can make a process print anything. */
 function parsed(line: string): unknown {
-  try {
-    return line.startsWith('{') ? JSON.parse(line) : null;
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => (line.startsWith('{') ? JSON.parse(line) : null));
 }
 
 /** Makes a child process the first to be killed when memory runs out, and lowers its CPU priority

@@ -11,7 +11,7 @@
 import * as fs from 'node:fs';
 import * as v from 'valibot';
 import { parseJson } from '../../base/encoding/schemas.js';
-import { QuorateError } from '../../base/errors.js';
+import { QuorateError, unlessThrown } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
 
@@ -58,9 +58,5 @@ export function rejectIfCopied(directory: string, incarnation: string): void {
 /** Reads the mark of a copied data directory. Returns null if the mark is unreadable; the caller
  * must then assume that it applies. */
 function readMark(path: string): Mark | null {
-  try {
-    return parseJson(markSchema, fs.readFileSync(path), path);
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => parseJson(markSchema, fs.readFileSync(path), path));
 }

@@ -4,6 +4,7 @@
  */
 
 import { readdirSync, readFileSync } from 'node:fs';
+import { unlessThrown } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 
 /** File descriptors that are reserved for the server itself. In a busy cluster of five, a server
@@ -28,11 +29,7 @@ export function socketsMax(log: Log): number {
 
 /** The open files of this process, and their limit; null: this system does not list them. */
 export function openFiles(): { readonly open: number; readonly most: number } | null {
-  try {
-    return { open: readdirSync('/proc/self/fd').length, most: openFilesMax() };
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => ({ open: readdirSync('/proc/self/fd').length, most: openFilesMax() }));
 }
 
 /** The limit of open files of this process; Infinity: none is known. Node has already raised the

@@ -29,7 +29,7 @@ import {
 import * as net from 'node:net';
 import { hostname } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import { QuorateError } from '../../base/errors.js';
+import { QuorateError, unlessThrown } from '../../base/errors.js';
 import { isOutOfSpace } from '../disk/disk.js';
 
 /** A lock that is held until `release`, the end of a `using` block, or the end of the process. */
@@ -431,11 +431,7 @@ async function textOf(path: string): Promise<string | null> {
 }
 
 function parse(text: string | null): Holder | null {
-  try {
-    return JSON.parse(text ?? 'null') as Holder | null;
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => JSON.parse(text ?? 'null') as Holder | null);
 }
 
 function nameOf(holder: Holder | null): string {

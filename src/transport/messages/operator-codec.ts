@@ -4,6 +4,7 @@
  */
 
 import { WireError } from '../../base/encoding/wire-error.js';
+import { unlessThrown } from '../../base/errors.js';
 import { methods } from '../../proto/client/api.js';
 import {
   type LeaderMethod,
@@ -40,9 +41,5 @@ export function decodeResponse<Method extends LeaderMethod>(method: Method, byte
 }
 
 function decoded(type: MessageType<object>, bytes: Uint8Array): object | null {
-  try {
-    return decode(type, bytes);
-  } catch {
-    return null;
-  }
+  return unlessThrown(() => decode(type, bytes));
 }
