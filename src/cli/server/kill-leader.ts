@@ -73,10 +73,10 @@ export function serverProcess(files: OpenFiles, clientPid: number, address: stri
   return null;
 }
 
-/** The open files and connections of all visible processes, from Linux's /proc. */
+/** The open files and connections of all visible processes, from Linux's /proc. Any read may fail:
+ * processes end at any time, and those of other users are hidden. */
 function filesInProc(): OpenFiles {
   // The /proc of another pid namespace has ids that mean other processes here.
-  // Any read of /proc may fail: processes end at any time, and those of other users are hidden.
   if (unlessThrown(() => readlinkSync('/proc/self')) !== String(process.pid)) return new Map();
   const sockets = new Map<string, string>();
   for (const table of ['tcp', 'tcp6']) {

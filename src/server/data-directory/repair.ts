@@ -12,11 +12,10 @@
  * since the others may still be starting, and can be stopped at any time.
  */
 
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock } from '../../base/clock.js';
 import { hasCode } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { nodeClock } from '../../base/node-clock.js';
-import { until } from '../../client/support/abort.js';
 import { Seeds } from '../../cluster/discovery/seeds.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import type { Membership } from '../../raft/types.js';
@@ -111,9 +110,7 @@ async function firstAnswer(
         'start the other members; until then nothing is changed, and you can stop this server';
       log.warn({ addresses, errors: [...errors], todo }, 'no leader found yet; still asking');
     }
-    let pause: Timer | undefined;
-    await until(giveUp, (done) => (pause = clock.after(pauseMillis, done)));
-    pause?.cancel();
+    await pause(clock, giveUp);
   }
   return null;
 }
@@ -131,6 +128,18 @@ function answerIn(
   // this server's admission yet.
   const isSure = isMember || self.memberId === leader.memberId;
   return isSure ? { leader: leader.name, isMember } : null;
+}
+
+function pause(clock: Clock, giveUp: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      giveUp.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = clock.after(pauseMillis, end);
+    giveUp.addEventListener('abort', end);
+  });
 }
 
 /** Most addresses at which an evicted or damaged server looks for its cluster. */
