@@ -3,8 +3,6 @@
  * servers, print what the page shows.
  */
 
-// short: the CI runs the tutorial
-
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { test } from 'uvu';
