@@ -207,7 +207,7 @@ install_groups() {
     tests) install_groups etcd zookeeper grpc minio chromium prometheus helm actionlint lab shells system ;;
     ci)
       install_groups etcd actionlint lab
-      packages python3-kazoo python3-pure-sasl openssl
+      packages python3-kazoo python3-pure-sasl openssl bsdutils
       ;;
     etcd)
       packages etcd-server etcd-client

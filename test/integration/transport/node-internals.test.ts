@@ -3,6 +3,8 @@
  * version of Node, and most of these uses would fail without any error.
  */
 
+// long: one case needs the program script
+
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { openSync } from 'node:fs';
