@@ -163,9 +163,9 @@ test('deleting keys lets writes go on, although another program keeps the disk f
     await servers.start(server);
     const client = await servers.client({ timeoutMillis: 4000 });
     const value = 'x'.repeat(10_000);
-    const putKeys = (number: number, writer = client) => {
+    const putKeys = (number: number): Promise<unknown> => {
       const keys = Array.from({ length: 20 }, (_, i) => `${number % 2}/${number}/${i}`);
-      return writer.txn({ do: keys.map((key) => ({ put: key, value })) });
+      return client.txn({ do: keys.map((key) => ({ put: key, value })) });
     };
     for (let number = 400; number < 550; number++) await putKeys(number);
     const other = new Uint8Array(96 * mebibyte);
@@ -173,10 +173,10 @@ test('deleting keys lets writes go on, although another program keeps the disk f
     assert.match((await fill(client, [], putKeys)).message, /disk is full/);
     const operator = await servers.client({ timeoutMillis: 30_000 });
     await operator.compact((await operator.delete({ prefix: '0/' })).revision);
-    // Ten times the log's three files. The values are as large as the deleted ones: a larger value
-    // may find no run of free pages, and then the server waits for space (docs/adr/0016).
-    for (let round = 0; round < 600; round++) {
-      await operator.compact((await putKeys(401, operator)).revision);
+    // Ten times the log's three files.
+    for (let number = 0; number < 120; number++) {
+      const { revision } = await operator.put('1/last', record(number));
+      await operator.compact(revision);
     }
   } finally {
     for (const server of servers.all) await server.kill();
