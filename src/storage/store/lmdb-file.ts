@@ -297,12 +297,12 @@ export class RawCursor {
     return addon.getByBinary(this.#tree, writeKey(key, 0), 0, this.#transaction) >= 0;
   }
 
-  /** Returns a copy of a value, without moving; null: the key does not exist. */
+  /** Returns a value as a view of `buffer`, without moving; null: the key does not exist. */
   get(key: string): Uint8Array | null {
     const length = addon.getByBinary(this.#tree, writeKey(key, 0), 0, this.#transaction);
     if (length === notFound) return null;
     if (length < 0) this.file.call(() => addon.lmdbError(length));
-    return valueBytes.slice(0, length);
+    return valueBytes.subarray(0, length);
   }
 
   close(): void {

@@ -5,22 +5,30 @@
  *
  *     checksum  4 bytes, little-endian: CRC-32 of the payload, seeded by key hash and kind
  *     link      4 bytes, little-endian: the hash of the key of the record before this one
- *     kind      1 byte: 0, the payload is the value; 1, it is the checksum of a long value
+ *     kind      1 byte: 0, the payload is the value; 1, it is a long value's checksum and length
  *
  * The links prove that no record is missing between two others, as NSEC records do in DNS (RFC
  * 4034). They form a ring: the first record, which holds the totals, links to the last record.
  *
  * A change rewrites the link of its neighbour. To keep that cheap, a long value is stored outside
- * the ring, under the key of its record with `longValuePrefix`.
+ * the ring, in pieces of one page. LMDB would put a whole value into adjacent pages. On a full disk
+ * it might find none, however many scattered pages are free.
  */
 
 import { crc32 } from 'node:zlib';
 import type { ValueUse } from '../../base/store.js';
 import type { RawCursor } from './lmdb-file.js';
 
-/** The prefix of the keys under which long values are stored. It sorts before all records, so that
- * a copy of the file can add records with LMDB's append, which fills pages completely. */
-export const longValuePrefix = '\x00';
+/** The length of each piece of a long value but the last, bytes: a page without its header. */
+export const pieceBytes = 4072;
+
+/** The key of the piece that begins at `offset` of a record's long value. It sorts before all
+ * records, so that a copy of the file can add records with LMDB's append, which fills pages
+ * completely. */
+export function pieceKey(key: string, offset: number): string {
+  const number = offset / pieceBytes;
+  return `\x00${key}${String.fromCharCode(number >> 16, (number >> 8) & 0xff, number & 0xff)}`;
+}
 
 /** The key of the first record, which holds the count and the checksum sum of all other records
  * (record-totals.ts). */
@@ -33,11 +41,11 @@ const endKey = '\xff';
 export const headerBytes = 9;
 
 /** The longest value that is stored within its record, bytes, so that a record fits in one page. A
- * longer value is stored under a separate key. */
+ * longer value is stored in pieces, under keys of their own. */
 export const payloadBytesMax = 4000;
 
-/** What the payload of a record holds: the value itself, or the checksum of a long value that is
- * stored separately. */
+/** What the payload of a record holds: the value itself, or the checksum and the length of a long
+ * value, each in 4 bytes. */
 export const recordKind = { value: 0, longValue: 1 } as const;
 
 /** The 32-bit FNV-1a hash of a key. Keys that differ in one byte never have the same hash. */
@@ -112,9 +120,19 @@ export class RecordCursor {
   value(use: ValueUse = 'kept'): Uint8Array {
     if (this.kind === recordKind.value) return use === 'kept' ? this.payload.slice() : this.payload;
     const checksum = wordAt(this.payload, 0);
-    const value = this.raw.get(longValuePrefix + this.key);
-    if (value !== null && checksumOf(this.hash, this.kind, value) === checksum) return value;
+    const value = new Uint8Array(this.longValueBytes);
+    for (let offset = 0; offset < value.length; offset += pieceBytes) {
+      const piece = this.raw.get(pieceKey(this.key, offset));
+      if (piece?.length !== Math.min(pieceBytes, value.length - offset)) throw this.#lost();
+      value.set(piece, offset);
+    }
+    if (checksumOf(this.hash, this.kind, value) === checksum) return value;
     throw this.raw.file.damage('a long value has a wrong checksum');
+  }
+
+  /** The length of this record's long value; 0: it has none. Read it right after a move. */
+  get longValueBytes(): number {
+    return this.kind === recordKind.value ? 0 : wordAt(this.payload, 4);
   }
 
   #loadUpwards(key: string | null): void {

@@ -8,8 +8,9 @@ import {
   checksumOf,
   headerBytes,
   keyHash,
-  longValuePrefix,
   payloadBytesMax,
+  pieceBytes,
+  pieceKey,
   RecordCursor,
   recordKind,
   totalsKey,
@@ -85,10 +86,8 @@ export class RecordWriter {
     const [raw, cursor, hash] = [this.#raw, this.cursor, keyHash(key)];
     const exists = cursor.seek(key);
     if (!exists && cursor.key === totalsKey) return this.#append(key, value, cursor.link);
+    if (exists) this.#removePieces(key, cursor.longValueBytes);
     const record = this.#recordOf(key, hash, value);
-    if (exists && cursor.kind === recordKind.longValue && record.kind === recordKind.value) {
-      raw.remove(longValuePrefix + key);
-    }
     raw.put(key, encodeRecord(record, cursor.link));
     if (exists) {
       this.#changed(key, value, 0, record.checksum - cursor.checksum);
@@ -102,11 +101,11 @@ export class RecordWriter {
   remove(key: string): void {
     const [raw, cursor] = [this.#raw, this.cursor];
     if (!cursor.seek(key)) return;
-    const { checksum, link, kind } = cursor;
+    const { checksum, link, longValueBytes } = cursor;
     cursor.next();
     raw.put(cursor.key, encodeRecord(cursor, link));
     raw.remove(key);
-    if (kind === recordKind.longValue) raw.remove(longValuePrefix + key);
+    this.#removePieces(key, longValueBytes);
     this.#changed(key, null, -1, -checksum);
   }
 
@@ -120,16 +119,24 @@ export class RecordWriter {
     this.#changed(key, value, 1, record.checksum);
   }
 
-  /** Builds the record for a value. A value that is too long for a record is written under its
-   * separate key here. */
+  /** Builds the record for a value. A value that is too long for a record is written in pieces
+   * here. */
   #recordOf(key: string, hash: number, value: Uint8Array): RecordFields {
     const kind = value.length > payloadBytesMax ? recordKind.longValue : recordKind.value;
     let payload = value;
     if (kind === recordKind.longValue) {
-      this.#raw.put(longValuePrefix + key, value);
-      payload = new Uint8Array(Int32Array.of(checksumOf(hash, kind, value)).buffer);
+      for (let offset = 0; offset < value.length; offset += pieceBytes) {
+        this.#raw.put(pieceKey(key, offset), value.subarray(offset, offset + pieceBytes));
+      }
+      payload = new Uint8Array(Int32Array.of(checksumOf(hash, kind, value), value.length).buffer);
     }
     return { checksum: checksumOf(hash, kind, payload), kind, payload };
+  }
+
+  #removePieces(key: string, longValueBytes: number): void {
+    for (let offset = 0; offset < longValueBytes; offset += pieceBytes) {
+      this.#raw.remove(pieceKey(key, offset));
+    }
   }
 
   #changed(key: string, value: Uint8Array | null, count: number, sum: number): void {

@@ -24,11 +24,13 @@ import { MemoryStore } from '../../sim/env/memory-store.js';
 import { sample, soakWith } from '../../soak.js';
 import {
   assertSame,
+  type Change,
   close,
   newDirectory,
   numbered,
   randomBatch,
   scanned,
+  text,
   tryWrite,
   write,
 } from '../../support/storage/store-fixture.js';
@@ -81,12 +83,44 @@ test('rows that follow all others fill their pages', async () => {
   await close(store);
 });
 
+test('large values fit into the scattered pages of small values that were deleted', async () => {
+  // The writer alone never shrinks the file, which would hide its growth.
+  loadAddon(addonPath());
+  const writer = new StoreWriter(newDirectory());
+  const fileBytesAfter = (changes: readonly Change[]): number => {
+    const chunks = [...encodeChunks(changes)].map(({ buffer }) => buffer);
+    writer.write(chunks, '');
+    return fs.statSync(writer.file().path).size;
+  };
+  fileBytesAfter(numbered('a', 2000, 10_000));
+  fileBytesAfter(numbered('a', 2000, null).filter((_, at) => at % 2 === 0));
+  // LMDB reuses pages two transactions after they were freed.
+  fileBytesAfter([]);
+  const before = fileBytesAfter([]);
+  assert.is(fileBytesAfter(numbered('b', 6, 2 ** 20)), before);
+  writer.close();
+});
+
+test('a long value leaves nothing behind when it gets shorter, or is removed', async () => {
+  const store = await openStore(newDirectory());
+  const empty = store.sizes.usedBytes;
+  for (const length of [2 ** 20, 50_000, 4001, 2 ** 20, 10, 2 ** 20, null]) {
+    const rows = numbered('a', 1, length);
+    await write(store, rows);
+    assert.is(text(store.get('a0000000')), text(rows[0]?.[1] ?? null));
+    const spare = store.sizes.usedBytes - empty - (length ?? 0);
+    assert.ok(spare <= 1024 + (length ?? 0) / 12, `${spare} bytes beside a value of ${length}`);
+  }
+  await close(store);
+});
+
 soakWith(linux, tool('prlimit', 'system'))('a failed write leaves no half line in the log', () => {
   const module = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
+  const fixture = '../../support/storage/store-fixture.ts';
   const program = `
     const { execFileSync } = await import('node:child_process');
     const { openStore } = await import(${module('../../../src/storage/store/lmdb-store.ts')});
-    const { close, numbered, tryWrite } = await import(${module('./store-fixture.ts')});
+    const { close, numbered, tryWrite } = await import(${module(fixture)});
     const store = await openStore(${JSON.stringify(newDirectory())});
     execFileSync('prlimit', ['--pid', String(process.pid), '--fsize=8192']);
     console.error((await tryWrite(store, numbered('a', 100, 1000))).code);

@@ -72,7 +72,7 @@ export function randomKey(rng: Rng): string {
 export function randomBatch(rng: Rng, rows: number, deletedPercent: number): Change[] {
   const keys = new Set(Array.from({ length: rows }, () => randomKey(rng)));
   return [...keys].sort().map((key) => {
-    const length = [0, 1, 30, 300, 300, 2100, 4000, 4001, 20_000][rng.below(9)] ?? 0;
+    const length = [0, 1, 30, 300, 300, 2100, 4000, 4001, 8144, 20_000][rng.below(10)] ?? 0;
     return [key, rng.below(100) < deletedPercent ? null : testValue(rng.uint32(), length)];
   });
 }
