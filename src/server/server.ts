@@ -158,6 +158,7 @@ export async function startServer(
     setAside: async () => {
       if (directory.membership !== null) await directory.setAside(directory.membership);
     },
+    discard: (giveUp) => directory.discard(giveUp),
     repaired: (error, giveUp) => repairDirectory(error, { config, directory, log }, giveUp),
     close,
     fatal,
@@ -281,7 +282,7 @@ class RunningServer implements ServerRun {
           void this.#stop({ reason: 'renamed', message: 'stopped', clusterName });
         },
         gaveUp: (addresses) => void this.#stop({ reason: 'gaveUp', message: 'stopped' }, addresses),
-        removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
+        removed: (...removal) => this.#removed(...removal),
         copyDetected: (peer, notice) => copies.reported(peer, notice),
         ownKeyAt: (address) => copies.ownKeyAt(address),
         distrusted: (reason) => this.#distrusted(reason),
@@ -559,13 +560,14 @@ class RunningServer implements ServerRun {
     );
   }
 
-  #removed(index: number, mayRejoin: boolean): void {
+  #removed(index: number, mayRejoin: boolean, isDiskFull: boolean): void {
     if (mayRejoin) {
+      const step = isDiskFull ? 'deletes its data from its full disk' : 'sets its log aside';
       const message =
-        `the cluster evicted this server with log entry ${index}: it sets its log aside and ` +
+        `the cluster evicted this server with log entry ${index}: it ${step} and ` +
         'asks to join again';
       this.#log.warn({ index }, message);
-      void this.#stop({ reason: 'evicted', message });
+      void this.#stop({ reason: isDiskFull ? 'evictedFull' : 'evicted', message });
       return;
     }
     const message =

@@ -179,6 +179,14 @@ export const membershipMutants: readonly Mutant[] = [
     why: 'a change of voters depends on a new voter that has acknowledged nothing yet',
   },
   {
+    name: 'full-member-evicted-in-vain',
+    file: 'src/cluster/membership/planner/eviction.ts',
+    from: 'return isFull && freeableBytes > joinSpaceFactor * input.stateBytes;',
+    to: 'return isFull;',
+    killer: { file: 'unit/cluster/membership/healing.test.ts', test: 'full of deleted data' },
+    why: 'a member with a full disk deletes its data, although the state will not fit again',
+  },
+  {
     name: 'dead-by-raft-alone',
     traps: [51],
     file: 'src/cluster/membership/planner/member-health.ts',

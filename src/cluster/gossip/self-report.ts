@@ -50,7 +50,7 @@ export interface SelfReportDeps {
 type Reported = Pick<Member, 'writeTimes' | 'standbys'> & {
   readonly membership: Pick<Member['membership'], 'isLeading' | 'unhealthy'>;
   readonly roundTrips: Pick<Member['roundTrips'], 'links'>;
-  readonly alarm: Pick<Member['alarm'], 'line'>;
+  readonly alarm: Pick<Member['alarm'], 'line' | 'freeableBytes'>;
   readonly snapshots: { readonly scrub: Pick<ScrubReport, 'isUnfitToLead'> };
 };
 
@@ -94,6 +94,7 @@ export class SelfReport {
       writeMillis: this.#writeMillis,
       majorityMillis: this.#majorityMillis,
       unlinkedVoters,
+      freeableBytes: member.alarm.freeableBytes,
       ...backups?.(),
       ...(settings !== undefined && { settings }),
     });

@@ -67,7 +67,11 @@ import type { Reply } from '../../state/commands/commands.js';
 import type { Machine } from '../../state/machine.js';
 import { sessionsMax } from '../../state/sessions/sessions.js';
 import type { MachineVersions } from '../../state/versions.js';
-import type { LogStore, WriteTimes } from '../../storage/log/log-store.js';
+import {
+  type LogStore,
+  segmentBytesMaxDefault,
+  type WriteTimes,
+} from '../../storage/log/log-store.js';
 import { type Standbys, standbysMax } from '../../transport/messages/member-record.js';
 import type { Channel, PeerId, Transport } from '../../transport/transport.js';
 import type { GossipOfMembers } from '../gossip/gossip-options.js';
@@ -235,7 +239,8 @@ export class Member {
     this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace, rows: opened.state.store });
     this.membership = this.#makeMembership(newest.configuration);
     const parts = { clock, core, requests, machine };
-    this.alarm = new DiskAlarm({ ...parts, self, log, store, gossip });
+    const { segmentBytes = segmentBytesMaxDefault } = options;
+    this.alarm = new DiskAlarm({ ...parts, self, log, store, gossip, segmentBytes });
     this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
     store.watchSpace((shortage) => this.alarm.changed(shortage));
     [this.versions, this.states] = this.#makeGuards();
@@ -541,6 +546,7 @@ export class Member {
       isLinked: (peerId) => this.#deps.transport.isLinked(peerId),
       snapshotBytes: (id) => this.snapshots.orders.snapshotBytes(id),
       tombstones: () => this.machine.members.tombstones,
+      stateBytes: () => this.machine.weight.total,
     });
   }
 

@@ -65,7 +65,9 @@ export interface DiskNews {
 export interface DiskAlarmDeps extends PartDeps<'clock' | 'log' | 'core'> {
   readonly self: MemberId;
   readonly requests: Pick<Requests, 'rejectCommands'>;
-  readonly machine: Pick<Machine, 'stream'>;
+  readonly machine: Pick<Machine, 'stream' | 'weight'>;
+  /** Length of a segment of the log, bytes. */
+  readonly segmentBytes: number;
   readonly store: Pick<LogStore, 'segmentLeft'>;
   readonly gossip: DiskNews;
 }
@@ -119,6 +121,17 @@ export class DiskAlarm {
   get reach(): Index {
     if (this.#shortage === null) return Number.POSITIVE_INFINITY;
     return this.#deps.core.status().lastIndex;
+  }
+
+  /**
+   * The space for data that this server would have if it deleted its own, bytes. Two segments are
+   * subtracted, because its log may lack the next segment and the reserve. Undefined unless the
+   * disk is full while a majority has space: only then does no deletion reach this server, so that
+   * the leader may have to evict it (cluster/membership/planner/eviction.ts).
+   */
+  get freeableBytes(): number | undefined {
+    if (this.#shortage === null || this.#blockedAt !== null) return undefined;
+    return Math.max(0, Math.floor(this.#deps.machine.weight.total) - 2 * this.#deps.segmentBytes);
   }
 
   // ---- events ----

@@ -350,6 +350,27 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   }
 
   /**
+   * Does what `setAside` does, but deletes the log and the state, for an evicted server whose disk
+   * is full. The state is deleted first, because the new identity needs some space.
+   * @param giveUp ends a wait for disk space
+   */
+  async discard(giveUp: AbortSignal): Promise<void> {
+    const { membership } = this.#identity;
+    assert(membership !== null, 'only a member is evicted');
+    await removeState(this.#options.path);
+    const setAside = (done: (error: DiskError | null, result: null) => void): void => {
+      this.setAside(membership).then(
+        () => done(null, null),
+        (error) => done(diskErrorOf(error), null),
+      );
+    };
+    await promised((done) => new SpaceWaiter(this, this.#deps).repeat(setAside, done, giveUp));
+    const { former } = this.#identity;
+    assert(former !== undefined, 'the log was set aside');
+    await fs.promises.rm(`${this.#options.path}/${former.log}`, { recursive: true });
+  }
+
+  /**
    * Gives the directory a new identity without a cluster, durably, after its server has abandoned
    * an unused cluster. The log must be closed; it is deleted when the next log is created. The key
    * is new, because a copy of this directory may abandon its cluster too.

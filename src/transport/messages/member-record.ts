@@ -88,6 +88,9 @@ export const memberRecord = v.object({
   disk: v.picklist(diskFitnesses),
   /** How full the server's disk is, in percent, for operators. @default not known */
   diskPercent: v.exactOptional(counter),
+  /** The space for data that the server would have if it deleted its own, bytes.
+   * @default the server is not left behind with a full disk */
+  freeableBytes: v.optional(counter),
   /** The learners that are ready to replace a voter; null if the server does not lead, or has no
    * such learner. */
   standbys: v.nullish(standbys, null),

@@ -185,6 +185,53 @@ test('deleting keys lets writes go on, although another program keeps the disk f
   }
 });
 
+/** Writes a mebibyte of each kind of data, and deletes all of that kind. */
+const kindsOfData = {
+  keys: {
+    write: (client: Client, number: number) => client.put(`key/${number}`, record(number)),
+    remove: async (client: Client) => {
+      await client.compact((await client.delete({ prefix: 'key/' })).revision);
+    },
+  },
+  records: {
+    write: (client: Client, number: number) => client.append(record(number)),
+    remove: (client: Client) => client.trim(71),
+  },
+};
+
+for (const [kind, { write, remove }] of Object.entries(kindsOfData)) {
+  test(`deleting ${kind} frees a follower that is the only one with a full disk`, async () => {
+    const servers = new Servers([...noQuota, '--stabilisation', '300']);
+    const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '64m');
+    try {
+      await servers.add('first');
+      const second = await servers.add('second');
+      const small = await servers.add('small');
+      await servers.untilVoters(3);
+      const client = await servers.client({ timeoutMillis: 60_000 });
+      await client.put('kept', 'value');
+      for (let number = 0; number < 70; number++) await write(client, number);
+      await small.says('the disk is full');
+      await remove(client);
+      const isBack = ({ joint, members }: ClusterStatus): boolean => {
+        const one = members.find(({ name }) => name === 'small');
+        return !joint && one?.role === 'voter' && one.memberId > 70;
+      };
+      await servers.until('small votes as a new member', isBack, 90_000);
+      await second.kill();
+      await client.put('written', 'without the second');
+      assert.is((await statusAt(small.address)).self.alarm, null);
+      const reader = await connect({ targets: [small.address], preferLeader: false });
+      const kept = await reader.get('kept', { consistency: 'stale' }).finally(() => reader.close());
+      assert.is(Buffer.from(kept?.value ?? []).toString(), 'value');
+    } finally {
+      for (const server of servers.all) await server.kill();
+      disk.unmount();
+      await servers.stopAll();
+    }
+  });
+}
+
 test('a directory that cannot be created on a full disk is reported as ENOSPC', async () => {
   const servers = new Servers();
   const small = SmallDisk.mount(path.join(servers.directory, 'small'), '1m,nr_inodes=2');

@@ -1,17 +1,31 @@
 /**
- * Evicts learners that are long dead, stuck, or replaced by a new server of their name.
+ * Evicts learners that are long dead, stuck, or replaced by a new server of their name, and members
+ * whose disk is full of data that the cluster has deleted.
  *
- * Invariants: a voter is never evicted. While half of the voters or more look dead, nobody is. An
- * evicted server that comes back joins again by itself; the reason says that it may.
- * Source: docs/adr/0009.
+ * Invariants: a voter is never evicted; it becomes a learner first. While half of the voters or
+ * more look dead, nobody is. An evicted server that comes back joins again by itself; the reason
+ * says that it may. Source: docs/adr/0009 and 0016.
  */
 
 import { formatDuration } from '../../../base/text/units.js';
 import type { MemberId } from '../../../raft/types.js';
 import { evictionReason } from '../../../state/cluster/may-rejoin.js';
-import { deathText, hasSuccessor, isDead, isLongDead, whyPaused } from './member-health.js';
+import { planLeave } from './leaving.js';
+import {
+  deathText,
+  hasSuccessor,
+  isDead,
+  isLongDead,
+  isUp,
+  problemOf,
+  whyPaused,
+} from './member-health.js';
 import { nameOf, type Plan, type PlannerInput, rest } from './plan.js';
 import { checked } from './quorums.js';
+
+/** A server that joins needs up to this many times the size of the state on its disk: once for the
+ * snapshot, and twice for the store. */
+const joinSpaceFactor = 3;
 
 /** Plans the eviction of one learner that is dead or stuck; null: no learner is to be evicted. */
 export function evictLearner(input: PlannerInput): Plan | null {
@@ -29,6 +43,27 @@ export function evictLearner(input: PlannerInput): Plan | null {
   if (gone !== undefined) why = `has been dead ${deathText(input, id)}`;
   if (replaced !== undefined) why = `has a successor with its name, and ${why}`;
   return checked(input, [{ op: 'remove', id }], evictionReason(`${name} evicted: it ${why}`));
+}
+
+/**
+ * Plans the next step to evict a member with a full disk, if the state has shrunk so much that it
+ * would fit in place of the member's old data; null: there is no such member. The member stores no
+ * entries, so no deletion reaches it. Once evicted, it deletes its data and joins again. The
+ * minimum of voters does not prevent this, because the member's vote commits nothing anyway.
+ */
+export function evictFull(input: PlannerInput): Plan | null {
+  const member = input.configuration.members.find(({ id }) => {
+    const freeableBytes = input.members.get(id)?.report?.freeableBytes ?? 0;
+    const isFull = id !== input.leader && isUp(input, id) && problemOf(input, id) === 'full';
+    return isFull && freeableBytes > joinSpaceFactor * input.stateBytes;
+  });
+  if (member === undefined) return null;
+  const frozen = whyPaused(input);
+  if (frozen !== null) return rest(frozen);
+  const why = 'evicted: its disk is full of data that the cluster has deleted';
+  const step = planLeave(input, { member: member.id, why, force: true });
+  if (step.kind === 'change') return { ...step, reason: evictionReason(step.reason) };
+  return step.kind === 'rest' ? step : null;
 }
 
 /** Whether a member answers the leader, but its log has not grown for `stuckAfterMillis`. */

@@ -26,6 +26,7 @@ export type MemberReport = Pick<
   | 'host'
   | 'role'
   | 'disk'
+  | 'freeableBytes'
   | 'writeMillis'
   | 'loopDelayMillis'
   | 'localHealth'
@@ -70,6 +71,8 @@ export interface PlannerInput {
   /** False for a while after a transfer of the leadership has failed. */
   readonly mayTransfer: boolean;
   readonly lastIndex: Index;
+  /** The size of the leader's state, bytes. */
+  readonly stateBytes: number;
   /** What the leader knows about each member. A member that is missing here is unknown: neither
    * healthy nor dead. */
   readonly members: ReadonlyMap<MemberId, MemberView>;

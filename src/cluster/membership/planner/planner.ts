@@ -7,7 +7,7 @@
  * towards the best leader among them (leadership.ts). Source: docs/adr/0010.
  */
 
-import { evictLearner } from './eviction.js';
+import { evictFull, evictLearner } from './eviction.js';
 import { handOver, placeLeader } from './leadership.js';
 import { type Plan, type PlannerInput, rest } from './plan.js';
 import { keepsVote, placeVoters } from './voters.js';
@@ -17,6 +17,7 @@ import { keepsVote, placeVoters } from './voters.js';
 const rules: readonly ((input: PlannerInput) => Plan | null)[] = [
   placeVoters,
   evictLearner,
+  evictFull,
   (input) => placeLeader(input, keepsVote),
 ];
 

@@ -28,7 +28,7 @@ class Stage {
   loopDelayMillis = 0;
   isMember = true;
   ids: readonly number[] = [];
-  alarm: { line: string | null } = { line: null };
+  alarm = { line: null as string | null, freeableBytes: undefined };
   isDamaged = false;
   times: WriteTimes = { count: 0, millis: 0 };
   readonly report: SelfReport;

@@ -5,14 +5,14 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { evictLearner } from '../../../../src/cluster/membership/planner/eviction.js';
+import { evictFull, evictLearner } from '../../../../src/cluster/membership/planner/eviction.js';
 import { sharedNames } from '../../../../src/cluster/membership/planner/member-health.js';
 import type { Plan, PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
 import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
 import { placeVoters } from '../../../../src/cluster/membership/planner/voters.js';
 import type { MemberChange, MemberId } from '../../../../src/raft/types.js';
 import { mayRejoin } from '../../../../src/state/cluster/may-rejoin.js';
-import { dead, deadFor, longDead, silent, well, world } from './planner-world.js';
+import { dead, deadFor, longDead, reporting, silent, well, world } from './planner-world.js';
 
 const promote = (id: MemberId): MemberChange => ({ op: 'promote', id });
 const demote = (id: MemberId): MemberChange => ({ op: 'demote', id });
@@ -200,6 +200,31 @@ test('dead and stuck learners are evicted, one at a time', () => {
     ],
     ['a voter is never put out', world([1, 2, 3], [], { 3: longDead }), null],
   ]);
+});
+
+test('a member that is full of deleted data loses its vote, and is then evicted', () => {
+  const behind = { ...well, matchIndex: 5, behindForMillis: defaultPolicy.deadAfterMillis };
+  const full = reporting({ disk: 'full', freeableBytes: 3001 }, behind);
+  const five = [1, 2, 3, 4, 5];
+  validate(evictFull, [
+    ['a voter', world([1, 2, 3], [], { 3: full }), [demote(3)]],
+    ['a learner', world([1, 2], [3], { 3: full }), [remove(3)]],
+    ['a standby takes its vote', world([1, 2, 3], [4], { 3: full }), [demote(3), promote(4)]],
+    ['one of five', world(five, [], { 3: full, 4: silent }), [demote(3), demote(4)]],
+    ['the state would not fit', world([1, 2, 3], [], { 3: full }, { stateBytes: 1001 }), null],
+    ['not for long', world([1, 2, 3], [], { 3: { ...full, behindForMillis: 100 } }), null],
+    ['it is silent', world([1, 2, 3], [], { 3: { ...full, alive: false } }), null],
+    ['it leads', world([1, 2, 3], [], { 1: full }), null],
+    ['it gets deletions', world([1, 2], [], { 2: reporting({ disk: 'full' }, behind) }), null],
+    ['the majority needs it', world([1, 2, 3], [], { 2: silent, 3: full }), /only 1 of the 2/],
+    [
+      'the leader is unwell',
+      world([1, 2, 3], [], { 3: full }, { localHealthGood: false }),
+      /detection paused/,
+    ],
+  ]);
+  const evicted = evictFull(world([1, 2], [3], { 3: full }));
+  assert.ok(evicted?.kind === 'change' && mayRejoin(evicted.reason));
 });
 
 test.run();

@@ -63,7 +63,8 @@ export class Stage {
         },
       },
       store: { segmentLeft: ({ entries, bytes }) => this.left - entries / 10 - bytes / 2 ** 20 },
-      machine: { stream: () => null },
+      machine: { stream: () => null, weight: { total: 5 * 2 ** 20, heap: 0 } },
+      segmentBytes: 2 ** 20,
       gossip: {
         disk: (fitness) => void this.reported.push(fitness),
         isDiskFull: (peer) => this.full.has(peer),

@@ -33,6 +33,16 @@ test('it is said once when it begins and once when it ends, with what to do', ()
   assert.equal(stage.reported, ['full', 'well']);
 });
 
+test('it offers the space of its data only while no deletion can reach it', () => {
+  const stage = new Stage();
+  assert.is(stage.alarm.freeableBytes, undefined);
+  stage.alarm.changed(shortage);
+  assert.is(stage.alarm.freeableBytes, 3 * 2 ** 20, 'its data, less two segments');
+  stage.full.add(peerOf(stage, 2));
+  stage.pass(600);
+  assert.is(stage.alarm.freeableBytes, undefined, 'no majority has space');
+});
+
 test('a leader rejects commands for as long as it leads', () => {
   const stage = new Stage();
   stage.alarm.roleChanged(true);
