@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = 'a45f2f4fc12433280cb7ddfffb8c88440e91071f';
+const pinnedCommit = '9a641090828232b6ea3cb3c787f9f392fdd7aac9';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
