@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { unlessThrown } from '../base/errors.js';
 
 /** Length of a host id: enough that two of a thousand hosts practically never get the same id. */
 const hexDigits = 12;
@@ -14,11 +15,8 @@ const hexDigits = 12;
  * share it, unlike the host name, and clones of an image do not, unlike /etc/machine-id.
  */
 export function detectHostId(): string {
-  let source = hostname();
-  try {
-    source = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8');
-  } catch {
-    // Systems other than Linux have no boot id, so the host name is used.
-  }
+  const bootId = unlessThrown(() => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'));
+  // Systems other than Linux have no boot id, so the host name is used.
+  const source = bootId ?? hostname();
   return createHash('sha256').update(source).digest('hex').slice(0, hexDigits);
 }

@@ -8,6 +8,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
+import { unlessThrown } from '../../base/errors.js';
 import { credentialsOf, openClient, print } from '../common/context.js';
 import { exitCodes } from '../common/error-text.js';
 import type { GlobalOptions } from '../common/global-options.js';
@@ -126,12 +127,8 @@ function historyFile(): string {
  * Reads the history file, the newest line first, as readline expects. Empty if it cannot be read.
  */
 function readHistory(): string[] {
-  try {
-    const lines = readFileSync(historyFile(), 'utf8').split('\n').filter(Boolean);
-    return lines.slice(-historyLinesMax).reverse();
-  } catch {
-    return [];
-  }
+  const text = unlessThrown(() => readFileSync(historyFile(), 'utf8')) ?? '';
+  return text.split('\n').filter(Boolean).slice(-historyLinesMax).reverse();
 }
 
 /** Adds a line to the history. Errors are ignored. */

@@ -7,6 +7,7 @@
  */
 
 import { readFileSync } from 'node:fs';
+import { unlessThrown } from '../../base/errors.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import { UsageError } from '../common/error-text.js';
 
@@ -41,12 +42,9 @@ function mayBeReplaced(argument: string): boolean {
 }
 
 function keptArguments(commandLine: () => Uint8Array): readonly string[] {
-  try {
-    return Buffer.from(commandLine()).toString('latin1').split('\0').slice(0, -1);
-  } catch {
-    // The system is not Linux, or has no /proc, so the original bytes cannot be read.
-    return [];
-  }
+  // If the system is not Linux, or has no /proc, the original bytes cannot be read.
+  const bytes = unlessThrown(commandLine) ?? [];
+  return Buffer.from(bytes).toString('latin1').split('\0').slice(0, -1);
 }
 
 /**

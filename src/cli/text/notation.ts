@@ -8,6 +8,7 @@
  * `dataOf` return these bytes.
  */
 
+import { unlessThrown } from '../../base/errors.js';
 import { printable } from '../../base/text/one-line.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import { UsageError } from '../common/error-text.js';
@@ -48,12 +49,9 @@ export function keyOf(argument: string): Uint8Array {
 export function dataOf(argument: string): Uint8Array {
   if (argument.startsWith(mark)) return decoded(argument);
   if (!argument.startsWith('"')) return argumentBytes(argument);
-  try {
-    const text: unknown = JSON.parse(argument);
-    if (typeof text === 'string') return Buffer.from(text);
-  } catch {
-    // Invalid JSON gets the usage error below.
-  }
+  const text: unknown = unlessThrown(() => JSON.parse(argument));
+  if (typeof text === 'string') return Buffer.from(text);
+  // Invalid JSON gets this usage error too.
   throw new UsageError(`${printable(argument)} begins with a quote but is not a JSON string`);
 }
 

@@ -12,7 +12,7 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import type { GroupName, RecordRetry } from '../../base/data.js';
-import { hasCode, invalidInput, QuorateError } from '../../base/errors.js';
+import { hasCode, invalidInput, QuorateError, unlessThrown } from '../../base/errors.js';
 import { deliveredAtOnceMax } from '../../base/limits.js';
 import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type { ConsumeRequest } from '../../proto/generated/quorate/v1/quorate.js';
@@ -567,11 +567,7 @@ class Delivery implements Job {
 
 /** The text of a thrown value. A program may throw anything, even a value that `String` rejects. */
 function textOf(error: unknown): string {
-  try {
-    return String(error);
-  } catch {
-    return 'the handler has thrown something that is no error';
-  }
+  return unlessThrown(() => String(error)) ?? 'the handler has thrown something that is no error';
 }
 
 /** Splits ascending numbers into ranges of consecutive numbers, each as [first, last + 1]. */

@@ -7,6 +7,7 @@ import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { Clock } from '../../base/clock.js';
+import { unlessThrown } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.js';
 import { type Certificates, certificateOf } from '../../transport/port/http-access.js';
@@ -96,11 +97,6 @@ export class Expiry {
  * certificates are skipped, as OpenSSL does too. */
 function endsOf(pem: string): readonly number[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  return blocks.flatMap((block) => {
-    try {
-      return [Date.parse(new X509Certificate(block).validTo)];
-    } catch {
-      return [];
-    }
-  });
+  const readable = blocks.flatMap((block) => unlessThrown(() => new X509Certificate(block)) ?? []);
+  return readable.map(({ validTo }) => Date.parse(validTo));
 }

@@ -8,7 +8,7 @@ import './patches/node-shim.js';
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
-import { QuorateError } from '../../base/errors.js';
+import { QuorateError, unlessThrown } from '../../base/errors.js';
 import type { PeerId } from '../transport.js';
 
 /** Makes a new private key. Store the bytes, and pass them to `createTransport`. */
@@ -29,12 +29,9 @@ export function peerIdOfKey(keyBytes: Uint8Array): PeerId {
  * @throws QuorateError DAMAGED if the bytes are not an Ed25519 private key.
  */
 export function decodePeerKey(keyBytes: Uint8Array): Ed25519PrivateKey {
-  try {
-    const key = privateKeyFromProtobuf(keyBytes);
-    if (key.type === 'Ed25519') return key;
-  } catch {
-    // The error below is thrown instead, because the library's message would not help an operator.
-  }
+  const key = unlessThrown(() => privateKeyFromProtobuf(keyBytes));
+  if (key?.type === 'Ed25519') return key;
+  // This error replaces that of the library, whose message would not help an operator.
   throw new QuorateError(
     'DAMAGED',
     'the peer key is not an Ed25519 private key: restore it from a copy, or remove the ' +

@@ -11,7 +11,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { parseJson } from '../../../base/encoding/schemas.js';
-import { invalidInput } from '../../../base/errors.js';
+import { invalidInput, unlessThrown } from '../../../base/errors.js';
 import { randomHex } from '../../../server/data-directory/bootstrap.js';
 import { directoryAt, lockStopped } from '../../../server/data-directory/directory-access.js';
 import { type Identity, loadIdentity } from '../../../storage/directory/directory-files.js';
@@ -100,12 +100,10 @@ async function isRestored(data: string, incarnation: string): Promise<boolean> {
 }
 
 function parseClaim(text: string, file: string): Claim {
-  try {
-    return parseJson(claimSchema, text, 'the request');
-  } catch {
-    const advice = 'delete it, unless a cluster that was restored from here still runs';
-    throw invalidInput(`${file} is damaged: ${advice}`);
-  }
+  const claim = unlessThrown(() => parseJson(claimSchema, text, 'the request'));
+  if (claim !== null) return claim;
+  const advice = 'delete it, unless a cluster that was restored from here still runs';
+  throw invalidInput(`${file} is damaged: ${advice}`);
 }
 
 /** Removes the files that a killed restore has left. The directory's lock protects a restore that
