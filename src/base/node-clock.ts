@@ -47,3 +47,15 @@ export const backgroundClock: Clock = {
   ...nodeClock,
   after: (delayMillis, then) => new NodeTimer(delayMillis, then, false),
 };
+
+/**
+ * Waits for `work`, but no longer than `millis` on `clock`. The work is not cancelled at that time.
+ * This function is not in base/clock, because pure code has no promises.
+ * @throws the error of `work`, if it fails in time
+ */
+export function waitAtMost(clock: Clock, millis: number, work: Promise<unknown>): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const late = clock.after(millis, resolve);
+    void work.then(() => resolve(), reject).finally(() => late.cancel());
+  });
+}

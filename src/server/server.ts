@@ -13,7 +13,7 @@ import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { Meters } from '../base/metrics/meters.js';
 import type { Usage } from '../base/metrics/usage.js';
-import { backgroundClock, nodeClock } from '../base/node-clock.js';
+import { backgroundClock, nodeClock, waitAtMost } from '../base/node-clock.js';
 import { Rng } from '../base/rng.js';
 import type { Signer } from '../base/signer.js';
 import { createClientDialer } from '../client/connection/client-dialer.js';
@@ -503,13 +503,8 @@ class RunningServer implements ServerRun {
   }
 
   #handOver(): Promise<void> {
-    return new Promise((handedOver) => {
-      const late = nodeClock.after(handOverMillisMax, handedOver);
-      this.#replica.handOver(() => {
-        late.cancel();
-        handedOver();
-      });
-    });
+    const handedOver = new Promise<void>((done) => this.#replica.handOver(done));
+    return waitAtMost(nodeClock, handOverMillisMax, handedOver);
   }
 
   /** Creates a cluster of one in the data directory, and opens its log. */

@@ -7,6 +7,7 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import { waitAtMost } from '../../base/node-clock.js';
 import { type ByteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { TopResponse_LargePrefix } from '../../proto/generated/quorate/v1/quorate.js';
@@ -71,11 +72,7 @@ export class LargestPrefixes {
     this.#search ??= this.#find().finally(() => {
       this.#search = null;
     });
-    const search = this.#search;
-    await new Promise<void>((done, fail) => {
-      const late = this.#clock.after(waitMillisMax, done);
-      void search.then(done, fail).finally(() => late.cancel());
-    });
+    await waitAtMost(this.#clock, waitMillisMax, this.#search);
     return this.#found;
   }
 

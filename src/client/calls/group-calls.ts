@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.js';
 import type { GroupState } from '../../base/data.js';
 import { QuorateError } from '../../base/errors.js';
 import { counterMax, leaseTtlMillisDefault } from '../../base/limits.js';
+import { waitAtMost } from '../../base/node-clock.js';
 import { callOf, methods } from '../../proto/client/api.js';
 import { takes } from '../arguments.js';
 import { awaitCall } from '../readers/follow.js';
@@ -212,11 +213,8 @@ export class Consumers {
     for (const consumer of consumers) {
       consumer.close(new QuorateError('FENCED', 'the client of this consumer was closed'));
     }
-    return new Promise((resolve) => {
-      const timer = this.#clock.after(closeMillisMax, () => resolve(null));
-      const ended = Promise.allSettled(consumers.map((consumer) => consumer.ended));
-      void ended.then(() => resolve(timer.cancel()));
-    });
+    const ended = Promise.allSettled(consumers.map((consumer) => consumer.ended));
+    return waitAtMost(this.#clock, closeMillisMax, ended);
   }
 
   /** Waits until a consumer has ended. Stops the consumer when `signal` is aborted. */

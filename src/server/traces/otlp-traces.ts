@@ -20,7 +20,7 @@ import {
 } from '@opentelemetry/sdk-trace-base';
 import type { Log } from '../../base/log.js';
 import type { Tracer } from '../../base/metrics/tracer.js';
-import { nodeClock } from '../../base/node-clock.js';
+import { nodeClock, waitAtMost } from '../../base/node-clock.js';
 import { programVersion } from '../program-version.js';
 import type { ServerConfig } from '../settings/config.js';
 import { SpanTracer } from './span-tracer.js';
@@ -57,15 +57,7 @@ export function startTraces(
   });
   return {
     tracer: new SpanTracer(provider.getTracer('quorate', programVersion()), nodeClock),
-    stop: () =>
-      new Promise((stopped) => {
-        const late = nodeClock.after(flushMillisMax, stopped);
-        const done = (): void => {
-          late.cancel();
-          stopped();
-        };
-        provider.shutdown().then(done, done);
-      }),
+    stop: () => waitAtMost(nodeClock, flushMillisMax, provider.shutdown()).catch(() => {}),
   };
 }
 
