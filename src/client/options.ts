@@ -122,12 +122,7 @@ const targets = v.pipe(
     (given) => Array.isArray(given) && given.length > 0,
     'a list of servers, such as ["10.0.0.4:5555"]',
   ),
-  v.transform((given) => {
-    const errors: string[] = [];
-    const resolved = resolveTargets([...given], errors);
-    if (errors.length > 0) throw wrong(errors.join('; '));
-    return resolved;
-  }),
+  v.transform((given) => resolveTargets([...given], wrong)),
 );
 
 const server = having<LocalServer>('what createServer gave', {
@@ -201,16 +196,17 @@ export function resolveOptions(options?: ConnectOptions) {
  * @throws QuorateError BAD_REQUEST if QUORATE_TARGETS is wrong.
  */
 function targetsOfMachine(): readonly string[] {
-  const errors: string[] = [];
-  const resolved = resolveTargets(defaultTargets(), errors);
-  if (resolved.length > 0 && errors.length === 0) return resolved;
-  const error = errors.join('; ') || 'expected HOST:PORT';
-  throw invalidInput(`QUORATE_TARGETS: ${error}`);
+  const errorOf = (message: string) => invalidInput(`QUORATE_TARGETS: ${message}`);
+  const resolved = resolveTargets(defaultTargets(), errorOf);
+  if (resolved.length > 0) return resolved;
+  throw errorOf('expected HOST:PORT');
 }
 
-/** Returns the targets as `host:port`, with defaults filled in. Adds errors to `errors`. */
-export function resolveTargets(named: readonly string[], errors: string[]): readonly string[] {
-  return named.flatMap((target: unknown, at) => {
+/** Returns the targets as `host:port`, with defaults filled in.
+ * @throws what `errorOf` makes of a message that lists all errors */
+export function resolveTargets(named: readonly string[], errorOf: (message: string) => Error) {
+  const errors: string[] = [];
+  const resolved = named.flatMap((target: unknown, at) => {
     if (typeof target !== 'string') {
       errors.push(`targets[${at}] must be text such as "10.0.0.4:5555", not ${typeof target}`);
       return [];
@@ -220,4 +216,6 @@ export function resolveTargets(named: readonly string[], errors: string[]): read
     errors.push(parsed.ok ? `"${target}": port 0 is not allowed here` : parsed.error);
     return [];
   });
+  if (errors.length > 0) throw errorOf(errors.join('; '));
+  return resolved;
 }

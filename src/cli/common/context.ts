@@ -137,10 +137,7 @@ export function timeLimitOf(options: GlobalOptions): number {
 /** Targets with defaults filled in. @throws UsageError that lists all errors. */
 export async function checkedTargets(named: readonly string[]): Promise<readonly string[]> {
   const { resolveTargets } = await import('../../client/options.js');
-  const errors: string[] = [];
-  const targets = resolveTargets(named, errors);
-  if (errors.length > 0) throw new UsageError(`-t: ${errors.join('; ')}`);
-  return targets;
+  return resolveTargets(named, (message) => new UsageError(`-t: ${message}`));
 }
 
 /** The servers to try: -t, QUORATE_TARGETS, or this machine. */
