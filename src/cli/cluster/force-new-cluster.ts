@@ -43,7 +43,7 @@ space of up to three times the data. The old data is kept in a subdirectory.`,
   ],
   async run({ data, yes }, context) {
     const { openSurvivor } = await import('../../tools/backup/force-new-cluster.js');
-    const survivor = await withProgress('verified', (update) => {
+    using survivor = await withProgress('verified', (update) => {
       let done = 0;
       const onProgress = (bytes: number): void => {
         done += bytes;
@@ -51,22 +51,17 @@ space of up to three times the data. The old data is kept in a subdirectory.`,
       };
       return openSurvivor(data, { onProgress });
     });
-    try {
-      const answers = await askOthers(context.options, survivor);
-      const report = survivor.report(answers.filter((answer) => answer !== null));
-      const silent = answers.filter((answer) => answer === null).length;
-      if (!context.json) print(reportText(report, silent));
-      if (report.error !== null) throw new CommandError(printable(report.error));
-      if (!yes) await confirm(context, report);
-      // The other servers are asked again, because they may have come back while the user was
-      // typing.
-      const latest = yes ? answers : await askOthers(context.options, survivor);
-      const answered = latest.filter((answer) => answer !== null);
-      const rebuilt = await withProgress('copied', (update) => survivor.rebuild(answered, update));
-      context.report({ ...report, rescued: rebuilt }, doneText(data, report, rebuilt));
-    } finally {
-      survivor.close();
-    }
+    const answers = await askOthers(context.options, survivor);
+    const report = survivor.report(answers.filter((answer) => answer !== null));
+    const silent = answers.filter((answer) => answer === null).length;
+    if (!context.json) print(reportText(report, silent));
+    if (report.error !== null) throw new CommandError(printable(report.error));
+    if (!yes) await confirm(context, report);
+    // The other servers are asked again, because they may have come back while the user was typing.
+    const latest = yes ? answers : await askOthers(context.options, survivor);
+    const answered = latest.filter((answer) => answer !== null);
+    const rebuilt = await withProgress('copied', (update) => survivor.rebuild(answered, update));
+    context.report({ ...report, rescued: rebuilt }, doneText(data, report, rebuilt));
   },
 });
 
@@ -82,17 +77,13 @@ async function askOthers(
   const timeoutMillis = options.timeout ?? askMillisDefault;
   const ask = async (target: string): Promise<AnsweredStatus | null> => {
     try {
-      const client = await connect({
+      await using client = await connect({
         targets: [target],
         timeoutMillis,
         preferLeader: false,
         ...credentials,
       });
-      try {
-        return await client.status({ timeoutMillis });
-      } finally {
-        await client.close();
-      }
+      return await client.status({ timeoutMillis });
     } catch (error) {
       if (!(error instanceof QuorateError && rejections.includes(error.code))) return null;
       throw new CommandError(`a server runs, so nothing was changed: ${printable(error.message)}`);

@@ -178,17 +178,13 @@ class LocalCluster {
   async #statusWithLeader() {
     const { connect } = await import('../../client/connect.js');
     const targets = this.#addresses;
-    const client = await connect({
+    await using client = await connect({
       targets,
       timeoutMillis: readyMillisMax,
       ...(await secretOf({})),
     });
-    try {
-      await client.get('ready');
-      return await client.status();
-    } finally {
-      await client.close();
-    }
+    await client.get('ready');
+    return await client.status();
   }
 
   /** Prints the leader's name, if there was an election since the last leader was printed. */

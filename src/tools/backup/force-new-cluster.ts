@@ -193,7 +193,7 @@ export class SurvivorDirectory {
   }
 
   /** Releases the lock of the data directory. */
-  close(): void {
+  [Symbol.dispose](): void {
     this.#lock.release();
   }
 

@@ -55,8 +55,8 @@ function copyOf(from: string, name: string): string {
 }
 
 async function rebuild(data: string, reported: Reported = quiet) {
-  const survivor = await openSurvivor(data);
-  return await survivor.rebuild([], reported).finally(() => survivor.close());
+  using survivor = await openSurvivor(data);
+  return await survivor.rebuild([], reported);
 }
 
 /** Starts the server with peers that do not answer, and checks that it has all data and writes. */

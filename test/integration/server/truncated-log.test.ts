@@ -44,7 +44,7 @@ test('a log that ends before the checkpoint is damaged, and the store is kept', 
   }
   const slices: number[] = [];
   const refusal = await openSurvivor(data, { onProgress: (slice) => slices.push(slice) }).then(
-    (survivor) => survivor.close(),
+    (survivor) => survivor[Symbol.dispose](),
     (error) => error,
   );
   assert.is(refusal?.code, 'DAMAGED');
