@@ -5,7 +5,7 @@
  */
 
 import { createSocket } from 'node:dgram';
-import type { AddressInfo } from 'node:net';
+import { once } from 'node:events';
 
 /** The multicast group that mDNS uses (RFC 6762). The check uses a random port, not the port of
  * mDNS. */
@@ -16,26 +16,19 @@ const group = '224.0.0.251';
 const waitMillis = 1000;
 
 /** Returns null when multicast works, else why it does not. */
-export function probeMulticast(): Promise<string | null> {
+export async function probeMulticast(): Promise<string | null> {
   const socket = createSocket('udp4');
-  return new Promise((resolve) => {
-    const done = (problem: string | null): void => {
-      clearTimeout(timer);
-      socket.close();
-      resolve(problem);
-    };
-    const timer = setTimeout(() => done('a datagram to the group does not arrive'), waitMillis);
-    socket.once('error', (error) => done(error.message));
-    socket.once('message', () => done(null));
-    socket.bind(0, () => {
-      try {
-        socket.addMembership(group);
-        socket.setMulticastTTL(0);
-      } catch (error) {
-        return done((error as Error).message);
-      }
-      const { port } = socket.address() as AddressInfo;
-      socket.send('quorate', port, group);
-    });
-  });
+  const signal = AbortSignal.timeout(waitMillis);
+  try {
+    await once(socket.bind(0), 'listening', { signal });
+    socket.addMembership(group);
+    socket.setMulticastTTL(0);
+    socket.send('quorate', socket.address().port, group);
+    await once(socket, 'message', { signal });
+    return null;
+  } catch (error) {
+    return signal.aborted ? 'a datagram to the group does not arrive' : (error as Error).message;
+  } finally {
+    socket.close();
+  }
 }
