@@ -9,18 +9,10 @@ if (typeof Promise.withResolvers !== 'function') {
     configurable: true,
     writable: true,
     value: function withResolvers<T>(this: PromiseConstructor): PromiseWithResolvers<T> {
-      let resolve: PromiseWithResolvers<T>['resolve'] | undefined;
-      let reject: PromiseWithResolvers<T>['reject'] | undefined;
-      // The executor runs before the constructor returns, so both are set below.
-      const promise = new this<T>((onResolve, onReject) => {
-        resolve = onResolve;
-        reject = onReject;
-      });
-      return {
-        promise,
-        resolve: resolve as PromiseWithResolvers<T>['resolve'],
-        reject: reject as PromiseWithResolvers<T>['reject'],
-      };
+      const made = {} as PromiseWithResolvers<T>;
+      // The executor runs before the constructor returns, so the result has both functions.
+      made.promise = new this<T>((resolve, reject) => Object.assign(made, { resolve, reject }));
+      return made;
     },
   });
 }
