@@ -9,6 +9,7 @@
 import * as fs from 'node:fs';
 import { WireError } from '../../base/encoding/wire-error.js';
 import { QuorateError } from '../../base/errors.js';
+import { decodeUtf8 } from '../../base/text/utf8.js';
 import { clusterIdOf } from '../../cluster/bootstrap/rules/bootstrap-record.js';
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import type { Entry } from '../../raft/types.js';
@@ -162,7 +163,5 @@ function plain(value: unknown): unknown {
   if (!(value instanceof Uint8Array)) {
     return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, plain(part)]));
   }
-  const text = Buffer.from(value).toString('utf8');
-  if (Buffer.from(text, 'utf8').equals(value)) return text;
-  return { base64: Buffer.from(value).toString('base64') };
+  return decodeUtf8(value) ?? { base64: Buffer.from(value).toString('base64') };
 }
