@@ -47,11 +47,7 @@ export async function withProgress<T>(
 
 /** A count of bytes for people, such as `1.5 GiB`. */
 export function sizeText(bytes: number): string {
-  let size = bytes;
-  let unit = 0;
-  while (size >= unitBytes && unit < units.length - 1) {
-    size /= unitBytes;
-    unit += 1;
-  }
-  return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`;
+  if (bytes < unitBytes) return `${bytes} ${units[0]}`;
+  const unit = units.findLastIndex((_, power) => bytes >= unitBytes ** power);
+  return `${(bytes / unitBytes ** unit).toFixed(1)} ${units[unit]}`;
 }
