@@ -261,13 +261,6 @@ export interface ReplicaApi {
   /** Answers null once this server has applied entry `index`, or BEHIND when that takes too long.
    * So a read can be as new as one that the caller made elsewhere. */
   whenApplied(index: Index, answer: (error: ErrorInfo | null) => void): void;
-  /**
-   * Calls `applied` for each command that this server applies, before anyone gets the command's
-   * reply. So a front end can send events before answers. Commands that arrive in a snapshot are
-   * not reported.
-   * @returns a function that unsubscribes
-   */
-  onApplied(applied: (reply: Reply, entry: AppliedEntry) => void): () => void;
   /** Users and roles as this server has applied them; null while it is in no cluster. */
   readonly auth: AuthView | null;
   /** Whether `auth` may be outdated: the log that this server had at its start, or that it needs in

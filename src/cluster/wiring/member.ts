@@ -116,8 +116,6 @@ export interface MemberDeps extends Pick<ApplierDeps, 'meters'>, Pick<StateQuota
 /** Receives the events of a member. */
 export interface MemberListener {
   roleChanged(role: Role, term: Term, leader: MemberId): void;
-  /** Called when a command was applied, before any client gets the reply. */
-  commandApplied(reply: Reply, entry: Entry): void;
   /** Called after a batch of log entries was applied, with the index of the last entry. */
   applied(index: Index): void;
   configurationApplied(index: Index, configuration: Configuration): void;
@@ -486,7 +484,6 @@ export class Member {
     const { clock, listener, meters } = this.#deps;
     const applied: AppliedListener = {
       applied: (entry: Entry, reply: Reply | null) => {
-        if (reply !== null) listener.commandApplied(reply, entry);
         this.requests.applied(entry, reply);
         this.leaseManager.applied(entry, reply);
         this.snapshots.checkpointer.applied(entry);

@@ -115,7 +115,6 @@ function subscriptions(changes: ChangeNotifier) {
   const { streams } = changes;
   return {
     watches: (listener) => changes.watches(listener),
-    onApplied: (applied) => changes.onApplied(applied),
     onAuthChanged: (changed) => changes.onAuthChanged(changed),
     onAppended: (stream, changed) => streams.onAppended(stream, changed),
     readPrefix: (prefix, position, changed) => streams.readPrefix(prefix, position, changed),

@@ -442,7 +442,6 @@ export class Replica {
         this.#leaders.changed(leader === noMember ? null : name, term);
         log.debug({ role, term, leader: name, hasLeader: leader !== noMember }, 'role changed');
       },
-      commandApplied: (reply, entry) => this.#changes.commandApplied(reply, entry),
       applied: (index) => this.#applied(index),
       configurationApplied: (index, configuration) => {
         this.#configured(member(), index, configuration);

@@ -10,13 +10,10 @@ import type { LocalReadsDeps } from '../reads/local-reads.js';
 import { StreamChanges } from '../reads/stream-changes.js';
 import { KeyWatches } from './key-watches.js';
 
-type CommandListener = Parameters<ReplicaApi['onApplied']>[0];
-
 /** Tells the clients of one server about applied changes of streams, keys, users and roles. */
-export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'> {
+export class ChangeNotifier implements Pick<ReplicaApi, 'watches'> {
   readonly streams: StreamChanges;
   readonly #keys: KeyWatches;
-  readonly #commands = new Set<CommandListener>();
   readonly #authListeners = new Set<() => void>();
   /** Users and roles as they were when the listeners were last called. */
   #auth: AuthState | undefined;
@@ -50,24 +47,14 @@ export class ChangeNotifier implements Pick<ReplicaApi, 'watches' | 'onApplied'>
   /** Whether a client of this server waits for a change. ZooKeeper clients always count: they read
    * from their own server, and expect to see the writes of other clients there. */
   get hasListeners(): boolean {
-    if (this.#keys.count + this.#commands.size > 0 || this.streams.hasListeners) return true;
+    if (this.#keys.count > 0 || this.streams.hasListeners) return true;
     return this.#machine?.znodes.listener?.hasClients === true;
-  }
-
-  onApplied(applied: CommandListener): () => void {
-    this.#commands.add(applied);
-    return () => void this.#commands.delete(applied);
   }
 
   onAuthChanged(changed: () => void): () => void {
     this.#authListeners.add(changed);
     return () => void this.#authListeners.delete(changed);
   }
-
-  /** Tells the `onApplied` listeners that a command was applied, before anyone gets its reply. */
-  readonly commandApplied: CommandListener = (reply, entry) => {
-    if (this.#commands.size > 0) for (const applied of this.#commands) applied(reply, entry);
-  };
 
   /** Notifies the clients that wait for changes. Call it after each batch of applied entries. */
   applied(): void {

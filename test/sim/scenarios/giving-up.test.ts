@@ -12,6 +12,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { encodeCommand } from '../../../src/state/commands/command-codec.js';
+import { Machine } from '../../../src/state/machine.js';
 import { sample } from '../../soak.js';
 import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.js';
 import { simulate } from './simulate.js';
@@ -127,9 +128,17 @@ simulate('a server gives up only once for a cluster that it then does not join',
 
 /** Calls `then` at the moment at which the present run of a server applies `giveUp`. */
 function atGivingUp(local: LocalNetwork, server: UncheckedServer, then: () => void): void {
-  server.replica?.onApplied(({ kind }) => {
-    if (kind === 'givenUp') local.soon(1, then);
-  });
+  const { replica } = server;
+  const look = (): void => {
+    if (replica == null || server.replica !== replica) return;
+    const machine = replica.state instanceof Machine ? replica.state : null;
+    if (machine?.stage === 'givenUp') return local.soon(1, then);
+    replica.whenApplied((machine?.appliedIndex ?? 0) + 1, (error) => {
+      if (error === null) look();
+      else local.soon(10, look);
+    });
+  };
+  look();
 }
 
 let raced = 0;

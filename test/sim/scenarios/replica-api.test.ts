@@ -27,12 +27,9 @@ test('place, term and revision are known, and a stale read is answered at once',
     const written: CommandOutcome[] = [];
     const key = Uint8Array.of(97);
     const put = { op: 'put', tag: null, key, value: key, lease: 0, prevKv: false } as const;
-    const answersBefore: number[] = [];
-    replica.onApplied(({ kind }) => kind === 'put' && answersBefore.push(written.length));
     replica.execute(encodeCommand(put), (outcome) => written.push(outcome));
     world.runTo(world.scheduler.nowMillis + 5000, () => written.length > 0);
     assert.ok(written[0]?.ok);
-    assert.equal(answersBefore, [0], 'the notification comes before the reply');
     assert.is(replica.revision, before + 1);
     const { clusterId, term, self } = replica.status();
     assert.equal(

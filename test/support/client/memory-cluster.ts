@@ -396,9 +396,6 @@ export class MemoryCluster implements ClientDialer {
       },
       auth: null,
       onAuthChanged: () => () => undefined,
-      onApplied: () => {
-        throw new Error('the API does not listen to commands');
-      },
       readRecords: (stream, range, _consistency, answer) =>
         later((outcome) => {
           if (outcome.ok) this.#reader.read(stream, range, answer);

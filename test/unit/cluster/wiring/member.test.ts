@@ -213,7 +213,6 @@ class Stage {
       distrusted: (reason: string) => this.events.push(`repairs: ${reason}`),
       listener: {
         roleChanged: () => {},
-        commandApplied: () => {},
         applied: () => {},
         configurationApplied: () => {},
         campaigned: () => {},
