@@ -177,7 +177,7 @@ TOOLS ?= $(or $(TMPDIR),/tmp)/quorate-tools
 compat: build test-packages
 	@PATH="$$PATH:$(TOOLS)/bin" $(NODE_TS) test/compat/run.ts $(only)
 
-# All suites as a whole, for hours. SIZE=small takes five. DOCKER=0 leaves out the test in containers.
+# All suites as a whole, for hours. SIZE=small takes five.
 soak: build install
 	@mkdir -p soak; exec 9>soak/.lock; \
 	flock -n 9 || { echo "soak: another one runs in this clone: wait for it" >&2; exit 2; }; \

@@ -23,6 +23,8 @@ Usage: bin/install-tools.sh GROUP ...
   outside      etcd's client for Go and kazoo, for `make lab SCENARIO=outside`
   bench        etcd with its benchmark, ZooKeeper, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
+  podman       Podman, Compose and Node.js 24, for test/containers without Docker; needs micromamba
+  kubelet      Kubernetes, containerd, CoreDNS and Helm, for test/containers; needs micromamba
 
 Debian's packages are installed with apt-get, through sudo unless you are root. Other versions go
 to ~/.cache/quorate. Programs from conda-forge go to $TOOLS, by default quorate-tools in the
@@ -101,7 +103,7 @@ release_apt() {
     -o Acquire::Languages=none -o "APT::Sandbox::User=$(id -un)" "$@"
 }
 
-# unpack_package NAME: for a package whose installation would start a server.
+# unpack_package NAME: for a package whose installation would start a server, or remove Docker.
 unpack_package() {
   apt-get download -qq -o "APT::Sandbox::User=$(id -un)" "$1"
   dpkg-deb --extract "$1"_*.deb files
@@ -243,6 +245,18 @@ install_groups() {
       install_groups etcd zookeeper grpc helm system
       install_etcd_clients
       install_zookeeper_clients
+      ;;
+    podman)
+      packages podman runc netavark aardvark-dns catatonit iproute2 iptables
+      conda_forge "$tools-compose" docker-compose docker-compose
+      conda_forge "$tools-node" node nodejs=24
+      ;;
+    kubelet)
+      install_groups etcd helm
+      packages containernetworking-plugins catatonit iproute2 iptables libseccomp2
+      once "$cache/containerd" unpack_package containerd
+      once "$cache/runc" unpack_package runc
+      install_etcd_programs
       ;;
     *) fail "there is no group $group: see bin/install-tools.sh --help" ;;
     esac

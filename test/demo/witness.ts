@@ -27,14 +27,20 @@ export async function electionAfter(servers: Servers, sinceMillis: number): Prom
   });
 }
 
+/** A server that is asked for its own records. */
+export interface Witness extends Pick<ServerProcess, 'name' | 'address'> {
+  /** @default the cluster is open */
+  readonly secret?: string | undefined;
+}
+
 /** The records of the default stream that a server has itself, once it has applied `index`. */
 export async function ownRecords(
-  server: Pick<ServerProcess, 'name' | 'address'>,
+  server: Witness,
   index: number,
   millisMax = 20_000,
 ): Promise<readonly string[]> {
   const options = { targets: [server.address], timeoutMillis: 5000, preferLeader: false };
-  const client = await connect(options);
+  const client = await connect({ ...options, secret: server.secret });
   try {
     await applied(client, { server, index, millisMax });
     const found: string[] = [];

@@ -40,22 +40,17 @@ function choose(steps: readonly Step[], words: readonly string[]): readonly Step
   if (wrong !== undefined) {
     throw new BadWord(`no step matches ${wrong}; there are ${steps.map(({ name }) => name)}`);
   }
-  const chosen = steps
-    .filter(({ name }) => words.length === 0 || words.some((word) => name.includes(word)))
-    .filter(({ name }) => name !== 'containers' || process.env['DOCKER'] !== '0');
-  if (chosen.length === 0) throw new BadWord('DOCKER=0 leaves out the only step that you chose');
-  return chosen;
+  if (words.length === 0) return steps;
+  return steps.filter(({ name }) => words.some((word) => name.includes(word)));
 }
 
 /** Installs what these steps need. @throws BadWord if this machine cannot run them */
 function prepare(steps: readonly Step[]): void {
-  if (steps.some(({ name }) => name === 'containers') && !succeeds('docker', 'info')) {
-    throw new BadWord('the step "containers" needs Docker: start it, or add DOCKER=0');
-  }
-  if (steps.every(({ isPortable }) => isPortable)) return;
+  const needed = new Set(steps.flatMap(({ tools = ['tests', 'outside', 'compat'] }) => tools));
+  if (needed.has('podman') && succeeds('docker', 'info')) needed.delete('podman');
+  if (needed.size === 0) return;
   demand(root);
-  const groups = ['tests', 'outside', 'compat'];
-  const tools = spawnSync('sh', ['bin/install-tools.sh', ...groups], { stdio: 'inherit' });
+  const tools = spawnSync('sh', ['bin/install-tools.sh', ...needed], { stdio: 'inherit' });
   if (tools.status !== 0) throw new BadWord('the tools are not installed');
 }
 

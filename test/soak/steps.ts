@@ -10,8 +10,9 @@ export interface Step {
   /** Takes the counts for the report from the output. If it finds none, the step fails.
    * @default the step has no counts */
   readonly counts?: (output: string) => string | undefined;
-  /** It needs neither root nor the programs of bin/install-tools.sh, and so not Debian. */
-  readonly isPortable?: true;
+  /** The groups of bin/install-tools.sh that it needs; `podman` only where Docker does not run.
+   * Without any, it needs neither root nor Debian. @default those of the usual suites */
+  readonly tools?: readonly string[];
 }
 
 /** `full` runs all of each suite. `small` has every kind of step, and takes about five hours on two
@@ -45,6 +46,10 @@ function ofPrograms(output: string): string | undefined {
   return output.match(/^(?:ok {2}|FAIL) [\w-]+: .*/gm)?.join('; ');
 }
 
+function ofContainers(output: string): string | undefined {
+  return /^counts: (.+)$/m.exec(output)?.[1];
+}
+
 function inShards(count: number, step: Step): readonly Step[] {
   return Array.from({ length: count }, (_, at) => ({
     ...step,
@@ -65,7 +70,7 @@ function worldsOf(commit: string, size: Size): readonly Step[] {
     name: `worlds-${String(at).padStart(2, '0')}`,
     command: `make sim SEED=${first + at * each} COUNT=${each}`,
     counts: ofWorlds,
-    isPortable: true,
+    tools: [],
   }));
 }
 
@@ -82,6 +87,10 @@ const strictly = 'STRICT=1 JOBS=2';
 
 function testStep(name: string, command: string): Step {
   return { name, command, counts: ofTests };
+}
+
+function containerStep(name: string, test: string, tools: readonly string[]): Step {
+  return { name, command: `sh test/containers/run.sh ${test}`, counts: ofContainers, tools };
 }
 
 /** The steps that run the test files. */
@@ -122,7 +131,7 @@ export function stepsOf(commit: string, size: Size = 'full'): readonly Step[] {
     { name: 'executable', command: 'make executable && dist/executable/quorate --version' },
     { name: 'chart', command: `${node} test/integration/deploy/kubernetes.ts` },
     { name: 'kubernetes', command: 'make bench-store ONLY=kubernetes SYSTEMS=quorate ROUNDS=1' },
-    { name: 'containers', command: `${node} test/demo/compose-test.ts`, isPortable: true },
+    containerStep('containers', 'compose', ['podman']),
     ...worldsOf(commit, size),
   ];
 }
