@@ -247,13 +247,14 @@ install_groups() {
       install_zookeeper_clients
       ;;
     podman)
-      packages podman runc netavark aardvark-dns catatonit iproute2 iptables
+      packages podman netavark aardvark-dns catatonit iproute2 iptables
+      once "$cache/runc" unpack_package runc
       conda_forge "$tools-compose" docker-compose docker-compose
       conda_forge "$tools-node" node nodejs=24
       ;;
     kubelet)
       install_groups etcd helm
-      packages containernetworking-plugins catatonit iproute2 iptables libseccomp2
+      packages containernetworking-plugins catatonit iproute2 iptables libseccomp2 openssl
       once "$cache/containerd" unpack_package containerd
       once "$cache/runc" unpack_package runc
       install_etcd_programs

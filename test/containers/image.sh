@@ -21,7 +21,7 @@ trap 'exit 130' INT TERM HUP
 
 # Puts the files of the stand-in into the current directory.
 create_stand_in() {
-  mkdir -p usr/bin usr/lib usr/lib64 usr/local etc root home/node
+  mkdir -p usr/bin usr/lib usr/lib64 usr/local etc root
   mkdir -m 1777 tmp
   ln -s usr/bin usr/lib usr/lib64 .
   files=$(dpkg --listfiles dash bash coreutils | grep -E '^(/usr)?/bin/.')
@@ -31,7 +31,7 @@ create_stand_in() {
   libraries=$(ldd $files 2>&1 | grep -oE '\s/(usr/)?lib\S*' | sort -u)
   for file in $files $libraries; do install -D "$file" ".$file"; done
   cp -a "$node/bin" "$node/lib" usr/local
-  printf 'root:x:0:0::/root:/bin/sh\nnode:x:1000:1000::/home/node:/bin/sh\n' >etc/passwd
+  printf 'root:x:0:0::/root:/bin/sh\nnode:x:1000:1000::/tmp:/bin/sh\n' >etc/passwd
   printf 'root:x:0:\nnode:x:1000:\n' >etc/group
 }
 

@@ -27,7 +27,7 @@ cat >$CONTAINERS_CONF <<END
 log_driver = "k8s-file"
 default_ulimits = []
 [engine]
-runtime = "runc"
+runtime = "$HOME/.cache/quorate/runc/usr/sbin/runc"
 cgroup_manager = "cgroupfs"
 events_logger = "file"
 compat_api_enforce_docker_hub = false
