@@ -20,13 +20,14 @@ jobs:
           - memory,outside
           - mutants
           - compat,like,lab
-          - packages,executable,chart,kubernetes
+          - packages,executable,chart,kubernetes,pods
           - worlds-0
           - worlds-1
     runs-on: ubuntu-24.04
     container:
       image: node:24-bookworm
-      options: --privileged --init --cgroupns=host
+      # The step `pods` stores images in /tmp, and cannot do that on an overlay.
+      options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - uses: actions/checkout@v5
         with:

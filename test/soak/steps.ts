@@ -132,6 +132,7 @@ export function stepsOf(commit: string, size: Size = 'full'): readonly Step[] {
     { name: 'chart', command: `${node} test/integration/deploy/kubernetes.ts` },
     { name: 'kubernetes', command: 'make bench-store ONLY=kubernetes SYSTEMS=quorate ROUNDS=1' },
     containerStep('containers', 'compose', ['podman']),
+    containerStep('pods', 'pods', ['podman', 'kubelet']),
     ...worldsOf(commit, size),
   ];
 }

@@ -16,7 +16,7 @@ export const chartDirectory = 'docs/deploy/helm';
 export type Manifest = any;
 
 /** Where bin/install-tools.sh puts it, or else on the PATH. */
-const helmPath = [
+export const helmPath = [
   `${process.env['TOOLS'] ?? join(tmpdir(), 'quorate-tools')}-helm/bin/helm`,
   ...findPrograms('helm'),
 ].find((file) => existsSync(file));
