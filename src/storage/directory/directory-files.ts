@@ -35,7 +35,7 @@ const peersName = 'peers.json';
 const format = 1;
 /** The format number of `identity.json`. Raise it whenever any file of the data directory changes
  * its format, so that an older directory gets a clear error. */
-const identityFormat = 10;
+const identityFormat = 11;
 
 /** Longest string in the files of this module, bytes. */
 const textBytesMax = 4096;

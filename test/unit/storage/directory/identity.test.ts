@@ -110,14 +110,14 @@ test('every flipped bit and every cut of the file is noticed', () => {
 
 test('a newer or older format is rejected as such, and missing fields are damage', () => {
   const rows: [string, string][] = [
-    ['{"format":11}', 'NEWER_FORMAT'],
+    ['{"format":12}', 'NEWER_FORMAT'],
     ['{"format":9,"privateKey":"00","incarnation":"a","membership":null}', 'OLDER_FORMAT'],
-    ['{"format":10}', 'DAMAGED'],
-    ['{"format":10,"privateKey":"00","incarnation":"a","membership":null,"error":7}', 'DAMAGED'],
+    ['{"format":11}', 'DAMAGED'],
+    ['{"format":11,"privateKey":"00","incarnation":"a","membership":null,"error":7}', 'DAMAGED'],
     ['{}', 'NEWER_FORMAT'],
-    ['{"format":10}', 'DAMAGED'],
-    ['{"format":10,"privateKey":"0g","incarnation":"a","membership":null}', 'DAMAGED'],
-    ['{"format":10,"privateKey":"00","incarnation":"a","membership":{}}', 'DAMAGED'],
+    ['{"format":11}', 'DAMAGED'],
+    ['{"format":11,"privateKey":"0g","incarnation":"a","membership":null}', 'DAMAGED'],
+    ['{"format":11,"privateKey":"00","incarnation":"a","membership":{}}', 'DAMAGED'],
     [withFormer('{}'), 'DAMAGED'],
     [withFormer('{"clusterName":"c","clusterId":"c","memberId":1,"log":"../x"}'), 'DAMAGED'],
     ['[1]', 'NEWER_FORMAT'],
@@ -156,7 +156,7 @@ test('an address book comes back; one that cannot be read is empty, with a warni
 });
 
 function withFormer(former: string): string {
-  return `{"format":10,"privateKey":"00","incarnation":"a","membership":null,"former":${former}}`;
+  return `{"format":11,"privateKey":"00","incarnation":"a","membership":null,"former":${former}}`;
 }
 
 test.run();
