@@ -155,10 +155,9 @@ export async function startServer(
   const supervisor: Supervisor = new Supervisor({
     build: (hints) => new RunningServer(hints, runDeps),
     reset: (giveUp) => directory.reset(giveUp),
-    setAside: async () => {
-      if (directory.membership !== null) await directory.setAside(directory.membership);
+    setAside: async (giveUp) => {
+      if (directory.membership !== null) await directory.setAside(directory.membership, { giveUp });
     },
-    discard: (giveUp) => directory.discard(giveUp),
     repaired: (error, giveUp) => repairDirectory(error, { config, directory, log }, giveUp),
     close,
     fatal,
@@ -282,7 +281,7 @@ class RunningServer implements ServerRun {
           void this.#stop({ reason: 'renamed', message: 'stopped', clusterName });
         },
         gaveUp: (addresses) => void this.#stop({ reason: 'gaveUp', message: 'stopped' }, addresses),
-        removed: (...removal) => this.#removed(...removal),
+        removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
         copyDetected: (peer, notice) => copies.reported(peer, notice),
         ownKeyAt: (address) => copies.ownKeyAt(address),
         distrusted: (reason) => this.#distrusted(reason),
@@ -555,14 +554,13 @@ class RunningServer implements ServerRun {
     );
   }
 
-  #removed(index: number, mayRejoin: boolean, isDiskFull: boolean): void {
+  #removed(index: number, mayRejoin: boolean): void {
     if (mayRejoin) {
-      const step = isDiskFull ? 'deletes its data from its full disk' : 'sets its log aside';
       const message =
-        `the cluster evicted this server with log entry ${index}: it ${step} and ` +
+        `the cluster evicted this server with log entry ${index}: it sets its log aside and ` +
         'asks to join again';
       this.#log.warn({ index }, message);
-      void this.#stop({ reason: isDiskFull ? 'evictedFull' : 'evicted', message });
+      void this.#stop({ reason: 'evicted', message });
       return;
     }
     const message =

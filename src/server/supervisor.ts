@@ -28,19 +28,11 @@ export interface RunHints {
 export interface ServerRunEnd extends RunHints {
   /**
    * `stopped`: on request. `removed`: by an operator, for ever. `evicted`: by the leader, and the
-   * server may join again. `evictedFull`: the same, but its disk has no room to keep the old log.
-   * `gaveUp`: the server has abandoned its unused cluster. `renamed`: it has adopted `clusterName`,
-   * and must open its network again with that name. `damaged`: its state is wrong, and the
-   * directory needs a repair.
+   * server may join again. `gaveUp`: the server has abandoned its unused cluster. `renamed`: it has
+   * adopted `clusterName`, and must open its network again with that name. `damaged`: its state is
+   * wrong, and the directory needs a repair.
    */
-  readonly reason:
-    | 'stopped'
-    | 'removed'
-    | 'evicted'
-    | 'evictedFull'
-    | 'gaveUp'
-    | 'renamed'
-    | 'damaged';
+  readonly reason: 'stopped' | 'removed' | 'evicted' | 'gaveUp' | 'renamed' | 'damaged';
   /** The reason for the end, in one line for people. */
   readonly message: string;
 }
@@ -63,11 +55,9 @@ export interface ServerRun extends UsageSource {
 export interface SupervisorDeps {
   /** Creates the parts of the server for its next run, without starting them. */
   readonly build: (hints: RunHints) => ServerRun;
-  /** Sets the log aside, durably, so that the server can join as a new one. */
-  readonly setAside: () => Promise<void>;
-  /** Deletes the log and the state, so that the server has space to join as a new one.
+  /** Sets the log aside, durably, so that the server can join as a new one.
    * @param giveUp ends a wait for disk space */
-  readonly discard: (giveUp: AbortSignal) => Promise<void>;
+  readonly setAside: (giveUp: AbortSignal) => Promise<void>;
   /** Durably resets the data directory to that of a new server.
    * @param giveUp ends a wait for disk space */
   readonly reset: (giveUp: AbortSignal) => Promise<void>;
@@ -174,9 +164,8 @@ export class Supervisor {
   async #runEnded({ reason, message, ...hints }: ServerRunEnd): Promise<void> {
     const { signal } = this.#stop;
     if (reason === 'stopped' || reason === 'removed') return this.#finish({ reason, message });
-    if (reason === 'evicted') await this.#deps.setAside();
     try {
-      if (reason === 'evictedFull') await this.#deps.discard(signal);
+      if (reason === 'evicted') await this.#deps.setAside(signal);
       if (reason === 'gaveUp') await this.#deps.reset(signal);
       if (signal.aborted) return this.#finish({ reason: 'stopped', message });
       await this.#begin(this.#deps.build(hints), signal);

@@ -125,7 +125,7 @@ export interface ReplicaDeps
    * the leader evicted the server, not an operator. The server may then set its data aside and join
    * again as a new member.
    */
-  readonly removed: (index: Index, mayRejoin: boolean, isDiskFull: boolean) => void;
+  readonly removed: (index: Index, mayRejoin: boolean) => void;
   /** Called when a peer reports a second process on a copy of this server's data directory. */
   readonly copyDetected: TransportHandlers['copyDetected'];
   /**
@@ -495,7 +495,7 @@ export class Replica {
   #removed(index: Index, canRejoin: boolean): void {
     if (this.#removedAt !== null) return;
     this.#removedAt = index;
-    this.#deps.removed(index, canRejoin, (this.#member?.alarm.line ?? null) !== null);
+    this.#deps.removed(index, canRejoin);
   }
 
   // ---- for the API ----

@@ -52,10 +52,13 @@ import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
 import { rejectIfCopied } from './copy-mark.js';
 import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
-import { asideName, setLogAside } from './log-aside.js';
+import { asideName, freeBytesAt, setLogAside } from './log-aside.js';
 import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
 import { removeState, stateDirectories, withState } from './snapshots.js';
 import { storeScrub } from './store-scrub.js';
+
+/** More than the disk space that writing identity.json takes, bytes. */
+const identitySpaceBytes = 16 * 1024;
 
 /** The path of a data directory, and the server and cluster to which it must belong. */
 export interface DirectoryOptions {
@@ -334,40 +337,29 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
 
   /**
    * Lets this server start over as a new one, with a new incarnation. Renames its log, which must
-   * be closed. If this is interrupted, the next opening of the directory completes it.
-   * @param privateKey a new key if the cluster does not know that the old member is gone, because
-   * two members cannot have one key
+   * be closed, or deletes it on a full disk. If this is interrupted, the next opening of the
+   * directory completes it.
+   * @param options.privateKey a new key if the cluster does not know that the old member is gone,
+   * because two members cannot have one key
+   * @param options.giveUp ends a wait for disk space
    */
-  async setAside(membership: Membership, privateKey = this.#identity.privateKey): Promise<void> {
-    const { clusterName, clusterId, memberId } = membership;
+  async setAside(
+    { clusterName, clusterId, memberId }: Membership,
+    options: { readonly privateKey?: Uint8Array; readonly giveUp?: AbortSignal } = {},
+  ): Promise<void> {
+    const { privateKey = this.#identity.privateKey, giveUp } = options;
     const { clock, log } = this.#deps;
-    const name = asideName(this.#options.path, memberId, clock.wallMillis());
+    const { path } = this.#options;
+    const name = asideName(path, memberId, clock.wallMillis());
     const former = { clusterName, clusterId, memberId, log: name };
     const fresh = { privateKey, incarnation: randomHex(), membership: null, former };
     const change = ({ restored }: Identity) => ({ ...fresh, ...(restored && { restored }) });
-    await promised((done) => this.#saveIdentity(change, done));
-    setLogAside(this.#options.path, former, log);
-  }
-
-  /**
-   * Does what `setAside` does, but deletes the log and the state, for an evicted server whose disk
-   * is full. The state is deleted first, because the new identity needs some space.
-   * @param giveUp ends a wait for disk space
-   */
-  async discard(giveUp: AbortSignal): Promise<void> {
-    const { membership } = this.#identity;
-    assert(membership !== null, 'only a member is evicted');
-    await removeState(this.#options.path);
-    const setAside = (done: (error: DiskError | null, result: null) => void): void => {
-      this.setAside(membership).then(
-        () => done(null, null),
-        (error) => done(diskErrorOf(error), null),
-      );
-    };
-    await promised((done) => new SpaceWaiter(this, this.#deps).repeat(setAside, done, giveUp));
-    const { former } = this.#identity;
-    assert(former !== undefined, 'the log was set aside');
-    await fs.promises.rm(`${this.#options.path}/${former.log}`, { recursive: true });
+    const freeBytes = freeBytesAt(path);
+    // The state is normally deleted with the next log. It goes now only if the identity needs its
+    // space, because a member without a state could not start again after a crash.
+    if (freeBytes < identitySpaceBytes) await removeState(path);
+    await this.#saveIdentityWhenSpace(change, giveUp);
+    setLogAside(path, former, log, freeBytes);
   }
 
   /**
@@ -378,13 +370,15 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
    */
   async reset(giveUp: AbortSignal): Promise<void> {
     const empty = await newIdentity();
+    await this.#saveIdentityWhenSpace(() => empty, giveUp);
+  }
+
+  /** Changes identity.json durably. On a full disk it waits for space, until `giveUp`. */
+  #saveIdentityWhenSpace(change: (old: Identity) => Identity, giveUp?: AbortSignal): Promise<void> {
     const save = (done: (error: DiskError | null, result: null) => void): void => {
-      this.#saveIdentity(
-        () => empty,
-        (error) => done(error, null),
-      );
+      this.#saveIdentity(change, (error) => done(error, null));
     };
-    await promised((done) => new SpaceWaiter(this, this.#deps).repeat(save, done, giveUp));
+    return promised((done) => new SpaceWaiter(this, this.#deps).repeat(save, done, giveUp));
   }
 
   /** Durably marks the directory's state as wrong. Until `setAside`, `openLog` refuses the

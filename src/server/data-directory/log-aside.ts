@@ -1,7 +1,8 @@
 /**
  * Sets aside the log of a server that was evicted or damaged: moves it within the data directory to
  * a name with the time and the member id, and keeps it for people. The two newest are kept, or one
- * if space is short. Deleting an older one is logged.
+ * if space is short. If the disk has no room for a new log, even that one is emptied: the server
+ * could not join again beside it. Every deletion is logged.
  *
  * Invariant: the identity contains the new name before anything moves. So the next opening
  * completes an interrupted move, and a log that was set aside is never overwritten.
@@ -10,9 +11,13 @@
 import * as fs from 'node:fs';
 import type { Log } from '../../base/log.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
+import { segmentBytesFor } from './segment-bytes.js';
 
 /** How many logs that were set aside are kept: the newest, and one more to compare it with. */
 const keptMax = 2;
+
+/** The number of segments that a new log needs: the current one, the next, and the reserve. */
+const newLogSegments = 3;
 
 /** Matches the directory name of a log that was set aside. It is strict, so that an operator's
  * archive or renamed copy of such a log is never deleted. */
@@ -43,9 +48,15 @@ function namesAside(directory: string): readonly string[] {
  * Renames the subdirectory `log` to `former.log`, unless that name exists. The rename is durable
  * when this returns. A `log` that appears after the rename belongs to a new attempt to join, and
  * stays.
+ * @param freeBytes the disk's free space before the server has deleted anything
  * @throws Error of the file system.
  */
-export function setLogAside(directory: string, former: { readonly log: string }, log: Log): void {
+export function setLogAside(
+  directory: string,
+  former: { readonly log: string },
+  log: Log,
+  freeBytes = freeBytesAt(directory),
+): void {
   const from = `${directory}/log`;
   const to = `${directory}/${former.log}`;
   const isMoved = fs.existsSync(to);
@@ -57,6 +68,11 @@ export function setLogAside(directory: string, former: { readonly log: string },
   // on disk yet.
   syncDirectory(directory);
   deleteOldest(directory, log);
+  if (freeBytes >= newLogSegments * segmentBytesFor(directory) || !fs.existsSync(to)) return;
+  // The empty directory stays, because its name shows that the move is done.
+  const names = fs.readdirSync(to);
+  if (names.length > 0) log.warn({ log: to }, 'the old log is deleted, because the disk is full');
+  for (const name of names) fs.rmSync(`${to}/${name}`, { recursive: true });
 }
 
 function deleteOldest(directory: string, log: Log): void {
@@ -73,7 +89,12 @@ function deleteOldest(directory: string, log: Log): void {
  * much again to work with. */
 function hasSpaceLike(path: string): boolean {
   const sizes = fs.readdirSync(path).map((name) => fs.lstatSync(`${path}/${name}`).size);
+  return freeBytesAt(path) >= 2 * sizes.reduce((sum, bytes) => sum + bytes, 0);
+}
+
+/** The free space on the disk of `path`, bytes. Some network file systems report 0 blocks. They
+ * count as having enough space. */
+export function freeBytesAt(path: string): number {
   const { blocks, bavail, bsize } = fs.statfsSync(path);
-  // Some network file systems report 0 blocks. They count as having enough space.
-  return blocks === 0 || bavail * bsize >= 2 * sizes.reduce((sum, bytes) => sum + bytes, 0);
+  return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
 }

@@ -73,7 +73,8 @@ export async function setAsideIfClusterWorks(
   if (answer === null) return false;
   const { leader, isMember } = answer;
   if (!isMember) {
-    log.error({ leader }, 'the cluster has a leader, but this server is no longer a member');
+    const todo = 'to join as a new member, move the data directory away and start again';
+    log.error({ leader, todo }, 'the cluster has a leader, but this server is no longer a member');
     return false;
   }
   log.warn(
@@ -169,7 +170,8 @@ export async function repairDirectory(
     ask: (address: string, signal: AbortSignal) =>
       statusOf(config, address, signal, 'confirmedStatus'),
     setAside: async () => {
-      if (membership !== null) await directory.setAside(membership, await generatePeerKey());
+      const privateKey = await generatePeerKey();
+      if (membership !== null) await directory.setAside(membership, { privateKey, giveUp });
     },
   };
   return await setAsideIfClusterWorks(error, membership, deps, giveUp).finally(() => seeds.stop());

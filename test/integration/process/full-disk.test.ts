@@ -3,7 +3,7 @@
  * it, and goes on by itself when there is space; what was acknowledged is there.
  */
 
-// time limit: 300 s
+// time limit: 420 s
 
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
@@ -16,7 +16,7 @@ import { connect } from '../../../src/client/connect.js';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { openDataDirectory } from '../../../src/server/data-directory/data-directory.js';
 import { lockDirectory } from '../../../src/storage/directory/directory-lock.js';
-import { attempted } from '../../../src/storage/disk/disk-errors.js';
+import { attempted, promised } from '../../../src/storage/disk/disk-errors.js';
 import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
 import { reserveName } from '../../../src/storage/log/disk-space-guard.js';
 import { namespaces, root, testWith } from '../../requirements.js';
@@ -268,6 +268,39 @@ test('a server that has given up its cluster waits for space to start over', asy
     await servers.stopAll();
   }
 });
+
+for (const freeBytes of [0, mebibyte]) {
+  test(`an evicted server with ${freeBytes} free bytes deletes its log, for good`, async () => {
+    const servers = new Servers();
+    const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '24m');
+    const data = `${disk.directory}/data`;
+    const deps = { clock: nodeClock, log: new EventLog(), fatal: assert.unreachable };
+    const open = () => openDataDirectory({ path: data, serverName: 'a', clusterName: null }, deps);
+    const membership = { clusterName: 'test', clusterId: 'c1', memberId: 1, joinIndex: 0 };
+    let directory = await open();
+    try {
+      await promised((done) => directory.saveMembership(membership, done));
+      for (const name of ['log', 'store']) {
+        fs.mkdirSync(`${data}/${name}`);
+        fs.writeFileSync(`${data}/${name}/old`, new Uint8Array(4 * mebibyte));
+      }
+      const { bavail, bsize } = fs.statfsSync(data);
+      fs.writeFileSync(`${disk.directory}/other`, new Uint8Array(bavail * bsize - freeBytes));
+      await within(10_000, 'setting aside', directory.setAside(membership));
+      assert.is(fs.existsSync(`${data}/store`), freeBytes > 0, 'the state goes only if it must');
+      // The server begins to join, and is restarted.
+      fs.mkdirSync(`${data}/log`);
+      await directory.close();
+      directory = await open();
+      assert.equal(fs.readdirSync(`${data}/${directory.identity.former?.log}`), []);
+      assert.ok(fs.existsSync(`${data}/log`), 'the new log was set aside');
+    } finally {
+      await directory.close();
+      disk.unmount();
+      await servers.stopAll();
+    }
+  });
+}
 
 test('a server starts again on a disk that is full to the last block', async () => {
   const servers = new Servers(noQuota);

@@ -228,7 +228,6 @@ function stage(faults: readonly (string | null)[] = []): Stage {
       return false;
     },
     reset: async () => void story.push('reset'),
-    discard: async () => void story.push('discard'),
     build: ({ others }) => {
       story.push(`build ${others.join()}`);
       const run = new PuppetRun(story, faults[built.length] ?? null);

@@ -15,6 +15,7 @@ import {
   deathText,
   hasSuccessor,
   isDead,
+  isDrained,
   isLongDead,
   isUp,
   problemOf,
@@ -48,14 +49,14 @@ export function evictLearner(input: PlannerInput): Plan | null {
 /**
  * Plans the next step to evict a member with a full disk, if the state has shrunk so much that it
  * would fit in place of the member's old data; null: there is no such member. The member stores no
- * entries, so no deletion reaches it. Once evicted, it deletes its data and joins again. The
- * minimum of voters does not prevent this, because the member's vote commits nothing anyway.
+ * entries, so no deletion reaches it. Once evicted, it deletes its data and joins again. Until
+ * then the cluster may have fewer voters than its minimum. A drained member is left alone.
  */
 export function evictFull(input: PlannerInput): Plan | null {
   const member = input.configuration.members.find(({ id }) => {
     const freeableBytes = input.members.get(id)?.report?.freeableBytes ?? 0;
     const isFull = id !== input.leader && isUp(input, id) && problemOf(input, id) === 'full';
-    return isFull && freeableBytes > joinSpaceFactor * input.stateBytes;
+    return isFull && !isDrained(input, id) && freeableBytes > joinSpaceFactor * input.stateBytes;
   });
   if (member === undefined) return null;
   const frozen = whyPaused(input);

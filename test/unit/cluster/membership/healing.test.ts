@@ -214,6 +214,7 @@ test('a member that is full of deleted data loses its vote, and is then evicted'
     ['the state would not fit', world([1, 2, 3], [], { 3: full }, { stateBytes: 1001 }), null],
     ['not for long', world([1, 2, 3], [], { 3: { ...full, behindForMillis: 100 } }), null],
     ['it is silent', world([1, 2, 3], [], { 3: { ...full, alive: false } }), null],
+    ['it is drained', world([1, 2, 3], [], { 3: full }, { drained: [3] }), null],
     ['it leads', world([1, 2, 3], [], { 1: full }), null],
     ['it gets deletions', world([1, 2], [], { 2: reporting({ disk: 'full' }, behind) }), null],
     ['the majority needs it', world([1, 2, 3], [], { 2: silent, 3: full }), /only 1 of the 2/],
