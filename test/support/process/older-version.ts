@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '9a641090828232b6ea3cb3c787f9f392fdd7aac9';
+const pinnedCommit = '591d67f15082e9e5e76cdbca85d9983c6c4e66f4';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
