@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '591d67f15082e9e5e76cdbca85d9983c6c4e66f4';
+const pinnedCommit = '2b2f3a32be5bad940fc984d26fd2f7024b424633';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 
