@@ -302,6 +302,14 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'deleted keys come back, because a snapshot is loaded over the old store',
   },
   {
+    name: 'damage-of-new-store-unreported',
+    file: 'src/replica/consensus/restore.ts',
+    from: '    if (error instanceof StoreDamageError) {',
+    to: '    if (false) {',
+    killer: { file: 'unit/replica/checkpoints/open-state.test.ts', test: 'damage at any read' },
+    why: 'an installation never ends if the new store cannot read what it has just written',
+  },
+  {
     name: 'log-stays-open-without-store',
     file: 'src/replica/data-directory.ts',
     from: 'store.close(() => done(error, null));',

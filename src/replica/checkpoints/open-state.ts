@@ -129,7 +129,13 @@ function load(sources: StateSources, store: GuardedStore, done: StateDone): void
   restoreMachine({ ...sources, store }, (error, machine) => {
     if (machine === null) return fail(error);
     const checkpoint = new Checkpoint(sources.clusterId, machine, store);
-    while (checkpoint.encodeNext());
+    try {
+      while (checkpoint.encodeNext());
+    } catch (damage) {
+      // No member listens to `onDamage` yet, so only `done` can report this.
+      if (!(damage instanceof StoreDamageError)) throw damage;
+      return fail({ code: 'DAMAGED', message: `the store is damaged: ${damage.message}` });
+    }
     store.write(checkpoint.changes, (failure) => {
       if (failure !== null) return fail(failure);
       checkpoint.written();

@@ -11,7 +11,7 @@ import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { PackedRows } from '../../base/encoding/packed-rows.js';
 import { WireError } from '../../base/encoding/wire-error.js';
 import type { Log } from '../../base/log.js';
-import type { Store } from '../../base/store.js';
+import { type Store, StoreDamageError } from '../../base/store.js';
 import type { Index, Term } from '../../raft/types.js';
 import type { Machine } from '../../state/machine.js';
 import { MachineRestoring } from '../../state/restoring.js';
@@ -171,11 +171,15 @@ function termAt({ base, termRuns }: SnapshotContext['recovered'], index: Index):
 }
 
 /** Runs `work`, and turns a StateRowError into a WireError. So rows that form no valid state are
- * reported as damage, like bytes that form no rows. */
+ * reported as damage, like bytes that form no rows. The same goes for rows that the new store cannot
+ * read back: the reader catches only WireError, and would never end after another exception. */
 function asWireError<T>(work: () => T): T {
   try {
     return work();
   } catch (error) {
+    if (error instanceof StoreDamageError) {
+      throw new WireError(`the store is damaged: ${error.message}`);
+    }
     throw error instanceof StateRowError ? new WireError(error.message) : error;
   }
 }

@@ -7,8 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { LogBase } from '../../../../src/raft/types.js';
 import { misfit, restoreMachine } from '../../../../src/replica/consensus/restore.js';
-import { Machine } from '../../../../src/state/machine.js';
-import { StateChunks } from '../../../../src/state/snapshots/state-codec.js';
+import type { Machine } from '../../../../src/state/machine.js';
 import type { RecoveredLog } from '../../../../src/storage/log/log-store.js';
 import { MemoryStore } from '../../../sim/env/memory-store.js';
 import { configurationOf } from '../../../support/state/fixtures.js';
@@ -16,40 +15,17 @@ import { stateHash } from '../../../support/state/state-hash.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { headerAt, SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
 import { base } from '../../../support/storage/wal-fixture.js';
-import { applyPuts } from '../puts.js';
-
-const nothing: RecoveredLog = {
-  hardState: { term: 1, vote: 0 },
-  origin: base,
-  base,
-  termRuns: [],
-  configurations: [],
-  lastIndex: base.index,
-  tail: [],
-  tornBytes: 0,
-};
+import { emptyLog, withSnapshot } from '../with-snapshot.js';
 
 /** A log of term 1. */
 function logOf(lastIndex: number, given: Partial<RecoveredLog> = {}): RecoveredLog {
-  return { ...nothing, lastIndex, termRuns: [{ firstIndex: base.index + 1, term: 1 }], ...given };
-}
-
-/** A disk with a snapshot of a machine that has applied some entries. */
-function withSnapshot(entries: number) {
-  const machine = new Machine(base);
-  applyPuts(machine, entries);
-  const { base: at, timeMillis, version, rows } = machine.freeze();
-  const header = { clusterId: 'cluster-1', base: at, timeMillis, version };
-  const { disk, files } = new SnapshotFixture(new MemoryDisk());
-  files.write(header, new StateChunks(rows), (error) => assert.is(error, null));
-  disk.drain();
-  return { machine, header, disk };
+  return { ...emptyLog, lastIndex, termRuns: [{ firstIndex: base.index + 1, term: 1 }], ...given };
 }
 
 /** The machine of a log that begins at `at`, or the code of the error. */
 function restore(disk: MemoryDisk, at: LogBase, clusterId = 'cluster-1'): Machine | string {
   const { log, files: snapshots } = new SnapshotFixture(disk);
-  const recovered = { ...nothing, base: at, lastIndex: at.index };
+  const recovered = { ...emptyLog, base: at, lastIndex: at.index };
   const store = new MemoryStore();
   let found: Machine | string = 'it never ended';
   const order = { clusterId, recovered, snapshots, store, newestVersion: 1, log };

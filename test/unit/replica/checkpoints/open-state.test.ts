@@ -1,0 +1,77 @@
+/**
+ * The store that is built from a snapshot, on a disk that does not return what was just written.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { StoreDamageError } from '../../../../src/base/store.js';
+import { openState, type StoreDirectory } from '../../../../src/replica/checkpoints/open-state.js';
+import { MemoryStore } from '../../../sim/env/memory-store.js';
+import { SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
+import { emptyLog, withSnapshot } from '../with-snapshot.js';
+
+/** A store that finds damage after some reads. */
+class FailingStore extends MemoryStore {
+  readsLeft: number;
+  isOpen = true;
+
+  constructor(reads: number) {
+    super();
+    this.readsLeft = reads;
+  }
+
+  override get(key: string): Uint8Array | null {
+    this.#read();
+    return super.get(key);
+  }
+
+  override scan(...scan: Parameters<MemoryStore['scan']>): void {
+    this.#read();
+    super.scan(...scan);
+  }
+
+  override close(done: () => void): void {
+    this.isOpen = false;
+    super.close(done);
+  }
+
+  #read(): void {
+    if (this.readsLeft-- <= 0) throw new StoreDamageError('a page is unreadable');
+  }
+}
+
+/** Builds the state of a snapshot in `store`. @returns `opened`, or the error */
+function buildIn(store: MemoryStore): string {
+  const { header, disk } = withSnapshot(130);
+  const { log, files: snapshots } = new SnapshotFixture(disk);
+  const recovered = { ...emptyLog, base: header.base, lastIndex: header.base.index };
+  let present = new MemoryStore();
+  let outcome = 'it never ended';
+  const directory: StoreDirectory = {
+    open: (done) => done(null, present),
+    remove: (done) => {
+      present = store;
+      done(null);
+    },
+  };
+  const sources = { clusterId: 'cluster-1', newestVersion: 1, recovered, snapshots, log };
+  openState({ ...sources, directory }, (error) => {
+    outcome = error === null ? 'opened' : `${error.code}: ${error.message}`;
+  });
+  disk.drain();
+  return outcome;
+}
+
+test('damage at any read of the new store ends the opening with an error', () => {
+  const plenty = 1000;
+  const sound = new FailingStore(plenty);
+  assert.is(buildIn(sound), 'opened');
+  assert.ok(sound.readsLeft < plenty, 'the store is read while it is built');
+  for (let reads = 0; reads < plenty - sound.readsLeft; reads++) {
+    const store = new FailingStore(reads);
+    assert.match(buildIn(store), /^DAMAGED: .*the store is damaged: a page is unreadable/);
+    assert.not(store.isOpen, `the store stays open after ${reads} reads`);
+  }
+});
+
+test.run();

@@ -1,0 +1,36 @@
+/**
+ * A snapshot and a log, for the tests that restore a state.
+ */
+
+import * as assert from 'uvu/assert';
+import { Machine } from '../../../src/state/machine.js';
+import { StateChunks } from '../../../src/state/snapshots/state-codec.js';
+import type { RecoveredLog } from '../../../src/storage/log/log-store.js';
+import { MemoryDisk } from '../../support/storage/memory-disk.js';
+import { SnapshotFixture } from '../../support/storage/snapshot-fixture.js';
+import { base } from '../../support/storage/wal-fixture.js';
+import { applyPuts } from './puts.js';
+
+/** The log of a new cluster. */
+export const emptyLog: RecoveredLog = {
+  hardState: { term: 1, vote: 0 },
+  origin: base,
+  base,
+  termRuns: [],
+  configurations: [],
+  lastIndex: base.index,
+  tail: [],
+  tornBytes: 0,
+};
+
+/** A disk with a snapshot of a machine that has applied some entries. */
+export function withSnapshot(entries: number) {
+  const machine = new Machine(base);
+  applyPuts(machine, entries);
+  const { base: at, timeMillis, version, rows } = machine.freeze();
+  const header = { clusterId: 'cluster-1', base: at, timeMillis, version };
+  const { disk, files } = new SnapshotFixture(new MemoryDisk());
+  files.write(header, new StateChunks(rows), (error) => assert.is(error, null));
+  disk.drain();
+  return { machine, header, disk };
+}
