@@ -423,8 +423,10 @@ export class SimHost {
 
   /** An old server delays an upgrade, except for one that became a member just then. */
   #mayBeTooOld(): boolean {
-    const { id, configuration } = this.tracked as TrackedMember;
-    return this.isSetBack || !configuration.voters.includes(id);
+    // This comes first, because a server in a second cluster is not tracked.
+    if (this.isSetBack) return true;
+    const { tracked } = this;
+    return tracked !== null && !tracked.configuration.voters.includes(tracked.id);
   }
 
   #failed(reason: string): void {
