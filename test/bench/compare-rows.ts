@@ -133,6 +133,7 @@ export const usualRows = {
     atMost('an idle server: CPU, % of a core', 'idle', 'cpuPercent', 1.2),
     beside('idle', 'library/etcd', 'cpuPercent'),
     beside('idle', 'library/etcd', 'memoryMiB'),
+    beside('idle', "ZooKeeper's API", 'memoryMiB'),
   ],
   failover: [
     beside('failover', 'library', 'killedMillis'),
