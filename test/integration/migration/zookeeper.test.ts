@@ -132,6 +132,17 @@ function flip(file: string, at: number): void {
   fs.writeFileSync(file, bytes);
 }
 
+/** The offset of the checksum that follows the nodes of a snapshot. They end with the path "/", but
+ * the zxid 0x12f in a node has the same bytes. So only the checksum itself identifies the place. */
+function checksumOfNodesIn(snapshot: Buffer): number {
+  for (let from = 0; ; ) {
+    const pathAt = snapshot.indexOf('000000012f00000000', from, 'hex');
+    assert.ok(pathAt >= 0, 'the nodes of the snapshot have no checksum');
+    from = pathAt + 5;
+    if (snapshot.readUInt32BE(from + 4) === adler32(snapshot.subarray(0, from))) return from;
+  }
+}
+
 /** Changes that lose nothing. */
 const harmless: Readonly<Record<string, (files: Files) => void>> = {
   'only the first snapshot': ({ snapshots }) => remove(snapshots.slice(1)),
@@ -146,8 +157,7 @@ const harmless: Readonly<Record<string, (files: Files) => void>> = {
     remove(snapshots.filter((other) => other !== file));
     const bytes = fs.readFileSync(file);
     const ownerAt = bytes.indexOf('ff0000000036ee80', 0, 'hex');
-    // The nodes end with the path "/", and their checksum follows.
-    const checksumAt = bytes.indexOf('000000012f00000000', ownerAt, 'hex') + 5;
+    const checksumAt = checksumOfNodesIn(bytes);
     bytes.writeUInt8(0x80, ownerAt);
     bytes.writeBigUInt64BE(BigInt(adler32(bytes.subarray(0, checksumAt))), checksumAt);
     fs.writeFileSync(file, bytes);
