@@ -171,8 +171,8 @@ function termAt({ base, termRuns }: SnapshotContext['recovered'], index: Index):
 }
 
 /** Runs `work`, and turns a StateRowError into a WireError. So rows that form no valid state are
- * reported as damage, like bytes that form no rows. The same goes for rows that the new store cannot
- * read back: the reader catches only WireError, and would never end after another exception. */
+ * reported as damage, like bytes that form no rows. The same goes for rows that the new store
+ * cannot read back: the reader catches only WireError, and never ends after another exception. */
 function asWireError<T>(work: () => T): T {
   try {
     return work();
