@@ -303,11 +303,19 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     name: 'damage-of-new-store-unreported',
-    file: 'src/replica/consensus/restore.ts',
-    from: '    if (error instanceof StoreDamageError) {',
-    to: '    if (false) {',
+    file: 'src/storage/snapshots/snapshot-reader.ts',
+    from: 'if (!(error instanceof StoreDamageError)) throw error;',
+    to: 'if (error instanceof Error) throw error;',
     killer: { file: 'unit/replica/checkpoints/open-state.test.ts', test: 'damage at any read' },
     why: 'an installation never ends if the new store cannot read what it has just written',
+  },
+  {
+    name: 'damage-before-first-checkpoint-unreported',
+    file: 'src/replica/checkpoints/open-state.ts',
+    from: 'return fail(storeDamage(damage.message));',
+    to: 'return;',
+    killer: { file: 'unit/replica/checkpoints/open-state.test.ts', test: 'damage at any read' },
+    why: 'an installation never ends if the new store is unreadable for its first checkpoint',
   },
   {
     name: 'log-stays-open-without-store',

@@ -19,6 +19,7 @@ import {
   type RestoreInput,
   restoreMachine,
   type SnapshotContext,
+  storeDamage,
 } from '../consensus/restore.js';
 import { Checkpoint, checkpointHeader, restoreCheckpoint } from './checkpoint.js';
 import { GuardedStore } from './guarded-store.js';
@@ -134,7 +135,7 @@ function load(sources: StateSources, store: GuardedStore, done: StateDone): void
     } catch (damage) {
       // No member listens to `onDamage` yet, so only `done` can report this.
       if (!(damage instanceof StoreDamageError)) throw damage;
-      return fail({ code: 'DAMAGED', message: `the store is damaged: ${damage.message}` });
+      return fail(storeDamage(damage.message));
     }
     store.write(checkpoint.changes, (failure) => {
       if (failure !== null) return fail(failure);

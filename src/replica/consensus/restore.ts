@@ -11,7 +11,7 @@ import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { PackedRows } from '../../base/encoding/packed-rows.js';
 import { WireError } from '../../base/encoding/wire-error.js';
 import type { Log } from '../../base/log.js';
-import { type Store, StoreDamageError } from '../../base/store.js';
+import type { Store } from '../../base/store.js';
 import type { Index, Term } from '../../raft/types.js';
 import type { Machine } from '../../state/machine.js';
 import { MachineRestoring } from '../../state/restoring.js';
@@ -133,11 +133,17 @@ class RunWriter {
 function withAdvice(error: DiskError, isNewer: boolean): DiskError {
   const { code, message } = error;
   if (isNewer || code === 'NEWER_FORMAT') return { code: 'NEWER_FORMAT', message };
+  if (code === 'STORE_DAMAGED') return storeDamage(message);
   if (code !== 'DAMAGED' && code !== 'NOT_ADMITTED') return error;
   const advice =
     'the log begins on this snapshot; let this server repair itself from the other members, or ' +
     'restore a backup if there are none';
   return { code: 'DAMAGED', message: `${message}; ${advice}` };
+}
+
+/** The error for a new store that does not return what was just written to it. */
+export function storeDamage(reason: string): DiskError {
+  return { code: 'DAMAGED', message: `the new store is damaged: ${reason}; check its disk` };
 }
 
 /** Why a snapshot does not fit the log, in one line; null if the snapshot fits. */
@@ -171,15 +177,11 @@ function termAt({ base, termRuns }: SnapshotContext['recovered'], index: Index):
 }
 
 /** Runs `work`, and turns a StateRowError into a WireError. So rows that form no valid state are
- * reported as damage, like bytes that form no rows. The same goes for rows that the new store
- * cannot read back: the reader catches only WireError, and never ends after another exception. */
+ * reported as damage, like bytes that form no rows. */
 function asWireError<T>(work: () => T): T {
   try {
     return work();
   } catch (error) {
-    if (error instanceof StoreDamageError) {
-      throw new WireError(`the store is damaged: ${error.message}`);
-    }
     throw error instanceof StateRowError ? new WireError(error.message) : error;
   }
 }

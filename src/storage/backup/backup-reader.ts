@@ -52,7 +52,7 @@ export interface ReadBackup {
 }
 
 /** Reads and verifies a backup file. Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, NOT_ADMITTED,
- * or the disk's own. */
+ * STORE_DAMAGED, or the disk's own. */
 export function readBackup(
   path: string,
   deps: SnapshotReadDeps & BackupChecksums,

@@ -6,6 +6,7 @@
 
 import { decode } from '../../base/encoding/format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
+import { StoreDamageError } from '../../base/store.js';
 import { decodeRows } from '../../state/snapshots/state-codec.js';
 import { decodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.js';
 import {
@@ -56,7 +57,7 @@ export interface ReadSnapshot extends SnapshotCounts {
 export type Admit = (header: SnapshotHeader) => SnapshotSink | string;
 
 /** Reads and verifies a snapshot file. Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, NOT_ADMITTED,
- * or the disk's own. */
+ * STORE_DAMAGED, or the disk's own. */
 export function readSnapshot(
   path: string,
   deps: SnapshotReadDeps,
@@ -188,14 +189,21 @@ export abstract class FrameReading<Result> {
     this.fail('DAMAGED', `damaged at byte ${this.wholeBytes} (${why})`);
   }
 
+  /** Reports an error of the sink. Damage of the store that it fills gets the code STORE_DAMAGED,
+   * or a good file would be taken for damaged. */
+  protected sinkFailed({ code, message }: DiskError): void {
+    this.failed({ code: code === 'DAMAGED' ? 'STORE_DAMAGED' : code, message });
+  }
+
   /** Runs `work`, and turns a WireError into a step that reports damage. Content that cannot be
    * decoded is damage, even if its CRC is correct. */
   protected orDamaged(work: () => Next): Next {
     try {
       return work();
     } catch (error) {
-      if (!(error instanceof WireError)) throw error;
-      return () => this.damaged(error.message);
+      if (error instanceof WireError) return () => this.damaged(error.message);
+      if (!(error instanceof StoreDamageError)) throw error;
+      return () => this.sinkFailed({ code: 'DAMAGED', message: error.message });
     }
   }
 
@@ -258,7 +266,7 @@ export class SnapshotReading extends FrameReading<ReadSnapshot> {
   #drained(isLast: boolean, then: Next): Next {
     const drain = this.#sink?.drain;
     if (drain === undefined) return then;
-    return () => drain((error) => (error === null ? then() : this.failed(error)), isLast);
+    return () => drain((error) => (error === null ? then() : this.sinkFailed(error)), isLast);
   }
 
   #end(payload: Uint8Array): Next {

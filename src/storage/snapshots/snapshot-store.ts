@@ -19,12 +19,13 @@ export type ChunkSource = Pick<StateChunks, 'next' | 'count'>;
 /** Receives the chunks of a snapshot that is being read. */
 export interface SnapshotSink {
   /** Processes the next chunk; its CRC is correct. @returns the number of its rows. @throws
-   * WireError */
+   * WireError, StoreDamageError */
   chunk(bytes: Uint8Array): number;
   /** Lets the sink slow the reader down. Called before the next chunk is read, and with `isLast`
    * before `end`. The reading waits for `done`. @default it never waits */
   readonly drain?: (done: Done, isLast?: boolean) => void;
-  /** Called after all chunks of a good file. @throws WireError when they are not a whole state. */
+  /** Called after all chunks of a good file.
+   * @throws WireError when they are not a whole state; StoreDamageError */
   end(): void;
 }
 
@@ -84,7 +85,7 @@ export interface SnapshotStore {
   has(index: Index, done: (exists: boolean) => void): void;
   /**
    * Reads the snapshot at this entry. Errors: DAMAGED, OLDER_FORMAT, NEWER_FORMAT, NOT_ADMITTED,
-   * the sink's or the disk's own.
+   * STORE_DAMAGED, the sink's or the disk's own.
    * @param admit checks the header before the rest is read. Returns the receiver of the chunks, or
    * the reason not to use this snapshot, one line.
    */

@@ -147,6 +147,7 @@ export async function readWhole(
   const deps = directoryAt(path.dirname(file));
   const backup = await promised<ReadBackup>((done) => readBackup(file, deps, sink, done), {
     DAMAGED: 'take another backup, or use another copy of this one',
+    STORE_DAMAGED: 'check the disk of this temporary store, and try again',
     OLDER_FORMAT: 'use the version that made it',
     NEWER_FORMAT: 'use the newer version',
     NOT_ADMITTED: 'use the newer version',

@@ -12,12 +12,19 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../src/base/errors.js';
 import { Rng } from '../../../src/base/rng.js';
+import { StoreDamageError } from '../../../src/base/store.js';
 import { type Client, connect } from '../../../src/client/connect.js';
 import type { Server } from '../../../src/server/server.js';
-import { type BackupSummary, saveBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
+import {
+  type BackupSummary,
+  readWhole,
+  saveBackup,
+  verifyBackup,
+} from '../../../src/tools/backup/backup.js';
 import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
 import { saveFile } from '../../../src/tools/backup/save-file.js';
 import { verifyDirectory } from '../../../src/tools/verify/verify.js';
+import { MemoryStore } from '../../sim/env/memory-store.js';
 import { createTestServer } from '../../support/server/test-server.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backup-'));
@@ -249,6 +256,20 @@ test('a file that is damaged, cut or longer is rejected, at every kind of place'
   const data = path.join(directory, 'never');
   assert.match(await error(restoreBackup(copy, { data, id: 'a' }, reported)), /^DAMAGED: /);
   assert.not.ok(fs.existsSync(data));
+});
+
+test('damage of the temporary store is not blamed on the backup', async () => {
+  const message = 'a page is unreadable';
+  const unreadable = new MemoryStore();
+  unreadable.get = unreadable.scan = () => {
+    throw new StoreDamageError(message);
+  };
+  const unwritable = new MemoryStore();
+  unwritable.write = (_changes, done) => done({ code: 'DAMAGED', message });
+  for (const store of [unreadable, unwritable]) {
+    const found = await error(readWhole(file, reported, store));
+    assert.match(found, /^DISK_FAILED: a page is unreadable; check the disk/);
+  }
 });
 
 test('a backup without some of its records is none, whatever its checksums say', async () => {

@@ -69,7 +69,7 @@ test('damage at any read of the new store ends the opening with an error', () =>
   assert.ok(sound.readsLeft < plenty, 'the store is read while it is built');
   for (let reads = 0; reads < plenty - sound.readsLeft; reads++) {
     const store = new FailingStore(reads);
-    assert.match(buildIn(store), /^DAMAGED: .*the store is damaged: a page is unreadable/);
+    assert.match(buildIn(store), /^DAMAGED: the new store is damaged: a page is unreadable;/);
     assert.not(store.isOpen, `the store stays open after ${reads} reads`);
   }
 });
