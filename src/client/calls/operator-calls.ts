@@ -251,7 +251,8 @@ export class OperatorCalls {
 
   /**
    * Makes one change to users, roles or authentication. Rejects with BAD_REQUEST if the change is
-   * not possible.
+   * not possible. A change that ends this client's own login cannot be repeated: if the client
+   * changes its server meanwhile, the outcome is unknown (SESSION_EXPIRED).
    * @internal
    */
   changeAuth(

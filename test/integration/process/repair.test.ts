@@ -70,7 +70,9 @@ test('the repair needs no login, in a cluster with users and without a secret', 
   const servers = await Servers.cluster(3, quick);
   try {
     await servers.untilVoters(3);
-    const client = await servers.client();
+    // Like the command line, this client stays with its server. After a move to the leader it would
+    // repeat `enable`, which by then needs a login.
+    const client = await servers.client({ only: servers.all[0] as ServerProcess });
     await changeAuth(client, { kind: 'addUser', user: 'root', hash: null });
     await changeAuth(client, { kind: 'grantRole', user: 'root', role: 'root' });
     await changeAuth(client, { kind: 'enable' });
