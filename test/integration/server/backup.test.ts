@@ -12,7 +12,6 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../src/base/errors.js';
 import { Rng } from '../../../src/base/rng.js';
-import { StoreDamageError } from '../../../src/base/store.js';
 import { type Client, connect } from '../../../src/client/connect.js';
 import type { Server } from '../../../src/server/server.js';
 import {
@@ -26,6 +25,7 @@ import { saveFile } from '../../../src/tools/backup/save-file.js';
 import { verifyDirectory } from '../../../src/tools/verify/verify.js';
 import { MemoryStore } from '../../sim/env/memory-store.js';
 import { createTestServer } from '../../support/server/test-server.js';
+import { FailingStore } from '../../support/storage/failing-store.js';
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-backup-'));
 const file = path.join(directory, 'one.backup');
@@ -259,16 +259,26 @@ test('a file that is damaged, cut or longer is rejected, at every kind of place'
 });
 
 test('damage of the temporary store is not blamed on the backup', async () => {
+  // The index of a long stream is in the store, which the search for missing records then reads.
+  const long = path.join(directory, 'long.backup');
+  const server = await start('a', 'long');
+  const client = await connect({ server });
+  for (let i = 0; i < 600; i++) await client.append('', { stream: `${i % 2}` });
+  await save(client, long);
+  await client.close();
+  await server.stop();
   const message = 'a page is unreadable';
-  const unreadable = new MemoryStore();
-  unreadable.get = unreadable.scan = () => {
-    throw new StoreDamageError(message);
-  };
+  const plenty = 1000;
+  const sound = new FailingStore(plenty);
+  await readWhole(long, reported, sound);
+  const reads = plenty - sound.readsLeft;
+  assert.ok(reads > 0, 'the store is read while a backup is loaded');
+  const unreadable = Array.from({ length: reads }, (_, good) => new FailingStore(good));
   const unwritable = new MemoryStore();
   unwritable.write = (_changes, done) => done({ code: 'DAMAGED', message });
-  for (const store of [unreadable, unwritable]) {
-    const found = await error(readWhole(file, reported, store));
-    assert.match(found, /^DISK_FAILED: a page is unreadable; check the disk/);
+  for (const store of [...unreadable, unwritable]) {
+    const found = await error(readWhole(long, reported, store));
+    assert.match(found, /^DISK_FAILED: a page is unreadable; check the disk/, found);
   }
 });
 

@@ -4,41 +4,11 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { StoreDamageError } from '../../../../src/base/store.js';
 import { openState, type StoreDirectory } from '../../../../src/replica/checkpoints/open-state.js';
 import { MemoryStore } from '../../../sim/env/memory-store.js';
+import { FailingStore } from '../../../support/storage/failing-store.js';
 import { SnapshotFixture } from '../../../support/storage/snapshot-fixture.js';
 import { emptyLog, withSnapshot } from '../with-snapshot.js';
-
-/** A store that finds damage after some reads. */
-class FailingStore extends MemoryStore {
-  readsLeft: number;
-  isOpen = true;
-
-  constructor(reads: number) {
-    super();
-    this.readsLeft = reads;
-  }
-
-  override get(key: string): Uint8Array | null {
-    this.#read();
-    return super.get(key);
-  }
-
-  override scan(...scan: Parameters<MemoryStore['scan']>): void {
-    this.#read();
-    super.scan(...scan);
-  }
-
-  override close(done: () => void): void {
-    this.isOpen = false;
-    super.close(done);
-  }
-
-  #read(): void {
-    if (this.readsLeft-- <= 0) throw new StoreDamageError('a page is unreadable');
-  }
-}
 
 /** Builds the state of a snapshot in `store`. @returns `opened`, or the error */
 function buildIn(store: MemoryStore): string {
