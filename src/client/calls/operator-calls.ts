@@ -251,8 +251,8 @@ export class OperatorCalls {
 
   /**
    * Makes one change to users, roles or authentication. Rejects with BAD_REQUEST if the change is
-   * not possible. A change that ends this client's own login cannot be repeated: if the client
-   * changes its server meanwhile, the outcome is unknown (SESSION_EXPIRED).
+   * not possible. A change that ends this client's own login cannot be repeated. So if the client
+   * moves to another server meanwhile, the call may fail although the change was made.
    * @internal
    */
   changeAuth(
