@@ -138,6 +138,7 @@ function load(sources: StateSources, store: GuardedStore, done: StateDone): void
       return fail(storeDamage(damage.message));
     }
     store.write(checkpoint.changes, (failure) => {
+      if (failure?.code === 'DAMAGED') return fail(storeDamage(failure.message));
       if (failure !== null) return fail(failure);
       checkpoint.written();
       done(null, { machine, store });

@@ -44,4 +44,23 @@ test('damage at any read of the new store ends the opening with an error', () =>
   }
 });
 
+test('damage at any write of the new store ends the opening with an error', () => {
+  const failingAt = (number: number): MemoryStore => {
+    const store = new MemoryStore();
+    const write = store.write.bind(store);
+    let writes = 0;
+    store.write = (changes, done) => {
+      if (++writes === number) done({ code: 'DAMAGED', message: 'a page is unreadable' });
+      else write(changes, done);
+    };
+    return store;
+  };
+  // The first write has the rows, and the second one the checkpoint.
+  for (const number of [1, 2]) {
+    const outcome = buildIn(failingAt(number));
+    assert.match(outcome, /^DAMAGED: the new store is damaged: a page is unreadable;/);
+  }
+  assert.is(buildIn(failingAt(3)), 'opened');
+});
+
 test.run();
