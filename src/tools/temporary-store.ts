@@ -8,6 +8,7 @@ import * as path from 'node:path';
 import { QuorateError } from '../base/errors.js';
 import type { Store } from '../base/store.js';
 import { mebibyte } from '../base/text/units.js';
+import { GuardedStore } from '../replica/checkpoints/guarded-store.js';
 import { openStore } from '../storage/store/lmdb-store.js';
 import { temporaryPath } from './temporary-path.js';
 
@@ -19,7 +20,7 @@ const inMemoryBytesMax = 16 * mebibyte;
  * Calls `use` with an empty store for the state of a backup, and removes the store afterwards.
  * @param parent the directory in which the store is created
  * @param use gets no store if the backup is small
- * @throws QuorateError when the store cannot be created; errors of `use`.
+ * @throws QuorateError when the store cannot be created, or is damaged; errors of `use`.
  */
 export async function withTemporaryStore<T>(
   backup: string,
@@ -43,8 +44,26 @@ export async function withStoreIn<T>(
   using directory = temporaryPath(await fs.promises.mkdtemp(prefix).catch(fail));
   const store = await openStore(directory.path).catch(fail);
   try {
-    return await use(store);
+    return await withDamageCheck(store, use);
   } finally {
     await new Promise<void>((closed) => store.close(closed));
   }
+}
+
+/**
+ * Calls `use` with a temporary store. If `use` fails after the store has found damage, the error
+ * names the store. The error of `use` may blame a good backup, or give no advice.
+ * @throws QuorateError when the store is damaged; errors of `use`.
+ */
+export function withDamageCheck<T>(store: Store, use: (store: Store) => Promise<T>): Promise<T> {
+  const guarded = new GuardedStore(store);
+  let damage: string | null = null;
+  guarded.onDamage = (reason) => {
+    damage = reason;
+  };
+  return use(guarded).catch((error: unknown) => {
+    if (damage === null) throw error;
+    const advice = 'check the disk of this temporary store, and try again';
+    throw new QuorateError('DISK_FAILED', `${damage}; ${advice}`);
+  });
 }

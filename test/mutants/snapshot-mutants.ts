@@ -318,6 +318,14 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'an installation never ends if the new store is unreadable for its first checkpoint',
   },
   {
+    name: 'restore-ignores-damage-of-its-store',
+    file: 'src/storage/snapshots/snapshot-files.ts',
+    from: "next({ code: 'STORE_DAMAGED', message: error.message })",
+    to: 'next(null)',
+    killer: { file: 'integration/server/backup.test.ts', test: 'damaged after the load' },
+    why: 'a restore reports success, although its snapshot ends at the damaged row',
+  },
+  {
     name: 'log-stays-open-without-store',
     file: 'src/replica/data-directory.ts',
     from: 'store.close(() => done(error, null));',

@@ -1,7 +1,7 @@
 /**
- * A wrapper around the store of a member. The wrapper reports damage where it is found, so the
- * repair does not depend on who catches the exception: the applier, a front end or a watch. The
- * wrapper also knows all open views (read snapshots), and can end them.
+ * A wrapper around the store of a member or a tool. The wrapper reports damage where it is found,
+ * so the repair does not depend on who catches the exception: the applier, a front end or a watch.
+ * The wrapper also knows all open views (read snapshots), and can end them.
  *
  * Invariant: after damage, and after `close`, no row is read any more.
  */

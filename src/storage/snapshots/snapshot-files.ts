@@ -9,6 +9,7 @@
 import { encode } from '../../base/encoding/format.js';
 import { lengthOf } from '../../base/encoding/join-bytes.js';
 import type { Log } from '../../base/log.js';
+import { StoreDamageError } from '../../base/store.js';
 import type { Index } from '../../raft/types.js';
 import { encodeSnapshotHeader, type SnapshotHeader } from '../codecs/snapshot-codec.js';
 import {
@@ -73,7 +74,8 @@ export class SnapshotFiles implements SnapshotStore {
     return new SpoolFile(this.#deps.disk, this.#directory, `${this.#spools}.spool`);
   }
 
-  /** Writes a snapshot without pausing for other work, for a directory that no server is using. */
+  /** Writes a snapshot without pausing for other work, for a directory that no server is using.
+   * Errors: STORE_DAMAGED, or the disk's own. */
   write(header: SnapshotHeader, chunks: ChunkSource, done: Done): void {
     const { disk } = this.#deps;
     const name = { directory: this.#directory, name: snapshotName(header.base.index) };
@@ -174,11 +176,18 @@ export function* encodeSnapshot(
 /** The steps that write frames to a new file, and sync it. */
 function* writeFrames(file: DiskFile, frames: Iterable<Uint8Array>): Generator<Step> {
   let at = 0;
-  for (const frame of frames) {
-    yield (next) => file.write([frame], at, next);
-    at += frame.length;
+  try {
+    for (const frame of frames) {
+      yield (next) => file.write([frame], at, next);
+      at += frame.length;
+    }
+    yield (next) => file.sync(next);
+  } catch (error) {
+    // The frames are read from a store in the disk's callbacks, where an exception would end the
+    // process.
+    if (!(error instanceof StoreDamageError)) throw error;
+    yield (next) => next({ code: 'STORE_DAMAGED', message: error.message });
   }
-  yield (next) => file.sync(next);
 }
 
 /**

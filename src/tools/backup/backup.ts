@@ -12,7 +12,7 @@ import * as path from 'node:path';
 import { pipe } from 'it-pipe';
 import { assert } from '../../base/assert.js';
 import { invalidInput, QuorateError } from '../../base/errors.js';
-import { type Store, StoreDamageError } from '../../base/store.js';
+import type { Store } from '../../base/store.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { machineSink } from '../../replica/consensus/restore.js';
 import { directoryAt } from '../../server/data-directory/directory-access.js';
@@ -29,8 +29,6 @@ import type { TransferPart } from '../../transport/messages/transfer-position.js
 import { temporaryPath } from '../temporary-path.js';
 import { withTemporaryStore } from '../temporary-store.js';
 import { saveFile } from './save-file.js';
-
-const damagedStoreAdvice = 'check the disk of this temporary store, and try again';
 
 /** Receives the progress of a task: the bytes done, and the total bytes, or 0 if the total is
  * unknown. */
@@ -117,7 +115,7 @@ export function verifyBackup(
 
 /** Reads a backup into a state machine, and checks that no record of a stream is missing.
  * @param store an empty store for the data of the state machine @default the data stays in memory
- * @throws QuorateError when the file is damaged or incomplete. */
+ * @throws QuorateError when the file is damaged or incomplete; StoreDamageError. */
 export async function readWhole(
   file: string,
   progress: Reported,
@@ -149,7 +147,6 @@ export async function readWhole(
   const deps = directoryAt(path.dirname(file));
   const backup = await promised<ReadBackup>((done) => readBackup(file, deps, sink, done), {
     DAMAGED: 'take another backup, or use another copy of this one',
-    STORE_DAMAGED: damagedStoreAdvice,
     OLDER_FORMAT: 'use the version that made it',
     NEWER_FORMAT: 'use the newer version',
     NOT_ADMITTED: 'use the newer version',
@@ -189,7 +186,7 @@ function addToRuns({ firsts, lasts }: Runs, index: Index): void {
 }
 
 /** The index of the first log entry that holds retained records but is not in the backup; null if
- * no such entry is missing. @throws QuorateError when the temporary store is damaged. */
+ * no such entry is missing. */
 function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
   let at = 0;
   const retained = machine.retainedRecords();
@@ -200,9 +197,6 @@ function firstMissing(machine: Machine, { firsts, lasts }: Runs): Index | null {
       if (at === lasts.length || (firsts[at] as Index) > entry.index) return entry.index;
     }
     return null;
-  } catch (error) {
-    if (!(error instanceof StoreDamageError)) throw error;
-    throw new QuorateError('DISK_FAILED', `${error.message}; ${damagedStoreAdvice}`);
   } finally {
     retained.release();
   }

@@ -12,6 +12,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../src/base/errors.js';
 import { Rng } from '../../../src/base/rng.js';
+import type { Store } from '../../../src/base/store.js';
 import { type Client, connect } from '../../../src/client/connect.js';
 import type { Server } from '../../../src/server/server.js';
 import {
@@ -20,8 +21,9 @@ import {
   saveBackup,
   verifyBackup,
 } from '../../../src/tools/backup/backup.js';
-import { restoreBackup } from '../../../src/tools/backup/restore-backup.js';
+import { restoreBackup, restoreFrom, sourceOf } from '../../../src/tools/backup/restore-backup.js';
 import { saveFile } from '../../../src/tools/backup/save-file.js';
+import { withDamageCheck, withStoreIn } from '../../../src/tools/temporary-store.js';
 import { verifyDirectory } from '../../../src/tools/verify/verify.js';
 import { MemoryStore } from '../../sim/env/memory-store.js';
 import { createTestServer } from '../../support/server/test-server.js';
@@ -258,7 +260,18 @@ test('a file that is damaged, cut or longer is rejected, at every kind of place'
   assert.not.ok(fs.existsSync(data));
 });
 
-test('damage of the temporary store is not blamed on the backup', async () => {
+/** Restores a backup through `store` into the directory `data`.
+ * @param loaded called when the backup is in the store */
+function restoreThrough(store: Store, backup: string, data: string, loaded = (): void => {}) {
+  const read = async () => {
+    const whole = await readWhole(backup, reported, store);
+    loaded();
+    return sourceOf(backup, whole, {});
+  };
+  return restoreFrom(read, { data }, reported);
+}
+
+test('damage at any read or write of the temporary store is blamed on that store', async () => {
   // The index of a long stream is in the store, which the search for missing records then reads.
   const long = path.join(directory, 'long.backup');
   const server = await start('a', 'long');
@@ -270,16 +283,41 @@ test('damage of the temporary store is not blamed on the backup', async () => {
   const message = 'a page is unreadable';
   const plenty = 1000;
   const sound = new FailingStore(plenty);
-  await readWhole(long, reported, sound);
+  await restoreThrough(sound, long, path.join(directory, 'sound'));
   const reads = plenty - sound.readsLeft;
-  assert.ok(reads > 0, 'the store is read while a backup is loaded');
+  assert.ok(reads > 0, 'the store is read while a backup is restored');
   const unreadable = Array.from({ length: reads }, (_, good) => new FailingStore(good));
   const unwritable = new MemoryStore();
   unwritable.write = (_changes, done) => done({ code: 'DAMAGED', message });
-  for (const store of [...unreadable, unwritable]) {
-    const found = await error(readWhole(long, reported, store));
+  const data = fs.mkdtempSync(path.join(directory, 'unsound-'));
+  for (const failing of [...unreadable, unwritable]) {
+    const found = await error(withDamageCheck(failing, (it) => restoreThrough(it, long, data)));
     assert.match(found, /^DISK_FAILED: a page is unreadable; check the disk/, found);
+    assert.equal(fs.readdirSync(data), []);
   }
+});
+
+test('a restore whose store on disk is damaged after the load leaves nothing behind', async () => {
+  const marked = path.join(directory, 'marked.backup');
+  const server = await start('a', 'marked');
+  const client = await connect({ server });
+  await client.put('key', 'a value to be damaged');
+  await save(client, marked);
+  await client.close();
+  await server.stop();
+  const parent = fs.mkdtempSync(path.join(directory, 'stores-'));
+  const damage = (): void => {
+    const stored = path.join(parent, fs.readdirSync(parent)[0] as string, '1.mdb');
+    const position = fs.readFileSync(stored).indexOf('to be damaged');
+    assert.ok(position > 0, 'the value is in the file of the store');
+    const descriptor = fs.openSync(stored, 'r+');
+    fs.writeSync(descriptor, 'X', position);
+    fs.closeSync(descriptor);
+  };
+  const data = path.join(parent, 'data');
+  const found = await error(withStoreIn(parent, (it) => restoreThrough(it, marked, data, damage)));
+  assert.match(found, /^DISK_FAILED: .*damaged.*; check the disk of this temporary store/, found);
+  assert.equal(fs.readdirSync(parent, { recursive: true }), ['data']);
 });
 
 test('a backup without some of its records is none, whatever its checksums say', async () => {

@@ -11,7 +11,7 @@ import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { hasCode, invalidInput, QuorateError } from '../../../base/errors.js';
-import type { Store } from '../../../base/store.js';
+import { type Store, StoreDamageError } from '../../../base/store.js';
 import { mebibyte } from '../../../base/text/units.js';
 import type { Entry, Index } from '../../../raft/types.js';
 import { temporaryNameFor } from '../../../server/backup/commands.js';
@@ -191,6 +191,7 @@ async function load(
  */
 function damageOf(error: unknown): string {
   const { code = '', message } = error as NodeJS.ErrnoException;
+  if (error instanceof StoreDamageError) throw error;
   if (/^(DISK_FAILED|BAD_REQUEST|E[A-Z]+)$/.test(code)) throw error;
   return message;
 }
