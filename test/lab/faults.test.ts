@@ -34,7 +34,9 @@ test(
     await network.partition([lonely.host], [...others.map(({ host }) => host), lab.clientHost]);
     await lab.append('the majority goes on', { to: others });
     const alone = { to: [lonely], from: lonely.host, millis: 3000 };
-    await fails(lab.append('a minority', alone), /1 of 3 voters reachable|in time/);
+    // The reason depends on whether the server had stepped down when the client connected.
+    const why = /^nothing was written .*(1 of 3 voters reachable|the leader did not answer)/;
+    await fails(lab.append('a minority', alone), why);
     await network.heal();
     await lab.untilVoters(3);
 
@@ -78,7 +80,7 @@ async function fails(work: Promise<unknown>, why: RegExp): Promise<void> {
     (error: Error) => error,
   );
   assert.ok(failure !== null, 'it should have been rejected');
-  assert.match(failure.message, why);
+  assert.match(failure.message, why, failure.message);
 }
 
 test.run();
