@@ -62,6 +62,7 @@ export type {
 } from './proto/client/client-messages.js';
 export type { DiskFitness, Problem } from './proto/client/problems.js';
 export { createServer, type ServerOptions } from './server/embed.js';
+export type { ReadyOptions } from './server/readiness.js';
 export type { Server } from './server/server.js';
 export type { ServerConfig } from './server/settings/config.js';
 export type { ServerEnd } from './server/supervisor.js';

@@ -6,7 +6,7 @@
 import * as v from 'valibot';
 import { callback, having, optionsOf, take, text } from '../base/arguments.js';
 import { invalidInput } from '../base/errors.js';
-import { type Log, silentLog } from '../base/log.js';
+import type { Log } from '../base/log.js';
 import type { Server } from './server.js';
 import type { ServerConfig } from './settings/config.js';
 
@@ -14,6 +14,8 @@ import type { ServerConfig } from './settings/config.js';
  * are milliseconds, and sizes are bytes. */
 export interface ServerOptions
   extends Partial<Omit<ServerConfig, 'host' | 'port' | 'secret' | 'secretFile' | 'metricsListen'>> {
+  /** The name of this server. @default the name in the data directory, or else a new, unique one */
+  readonly id?: string;
   /** The file with the secret of a closed cluster. @default none: the cluster is open */
   readonly secretFile?: string;
   /** The text of a secret, in the format of `secretFile`, for programs that keep it elsewhere. */
@@ -22,7 +24,7 @@ export interface ServerOptions
   readonly listen?: string;
   /** Address for metrics, health and status over HTTP, `host:port`. @default none */
   readonly metricsListen?: string;
-  /** Receives the log messages of the server. @default none */
+  /** Receives the log messages of the server. @default warnings and errors go to standard error */
   readonly log?: Log | undefined;
   /**
    * Called when the disk failed or an invariant broke. Nothing may be written any more: end the
@@ -49,7 +51,6 @@ const ownOptions = optionsOf<Pick<ServerOptions, 'log' | 'onFatal' | 'secret' | 
       info: 'function',
       debug: 'function',
     }),
-    silentLog,
   ),
   onFatal: v.optional(callback<(reason: string) => void>()),
   secret: v.optional(text),
@@ -69,14 +70,29 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
   const own = ownOptions({ log, onFatal, secret, signal });
   // The server's code is loaded only here, because most programs are only clients, and a server is
   // ten times the code.
-  const [{ readConfig, withAbsolutePaths }, { startServer }] = await Promise.all([
+  const [{ readConfig, withAbsolutePaths }, { startServer }, { stderrLog }] = await Promise.all([
     import('./settings/config.js'),
     import('./server.js'),
+    import('./process/stderr-log.js'),
   ]);
   const read = readConfig({ flags: {}, environment: {}, options: settings, secret: own.secret });
   if (!read.ok) throw invalidInput(read.errors.join('; '));
-  const surroundings = { log: own.log, fatal: own.onFatal ?? crash, giveUp: own.signal };
-  return startServer(withAbsolutePaths(read.config), surroundings);
+  const given = withAbsolutePaths(read.config);
+  const config = settings.id == null ? { ...given, id: await nameWithoutId(given) } : given;
+  return startServer(config, {
+    log: own.log ?? stderrLog(config.id, settings.logLevel == null ? 'warn' : config.logLevel),
+    fatal: own.onFatal ?? crash,
+    giveUp: own.signal,
+  });
+}
+
+async function nameWithoutId({ data, restoreFrom }: ServerConfig): Promise<string> {
+  const { serverNameIn, uniqueServerName } = await import('./data-directory/server-name.js');
+  const kept = await serverNameIn(data);
+  if (kept === null && restoreFrom !== null) {
+    throw invalidInput('restoreFrom needs id: only the same name can continue a failed restore');
+  }
+  return kept ?? uniqueServerName();
 }
 
 function crash(reason: string): void {

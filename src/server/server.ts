@@ -47,6 +47,7 @@ import { LoopDelay } from './process/loop-delay.js';
 import { socketsMax } from './process/open-files.js';
 import { checkPort } from './process/port-check.js';
 import { programVersion } from './program-version.js';
+import { isReady, type ReadyOptions, whenReady } from './readiness.js';
 import { statusOf } from './remote-status.js';
 import type { ServerConfig } from './settings/config.js';
 import { hashText, usesTls } from './settings/http-settings.js';
@@ -86,8 +87,16 @@ export interface Server {
   readonly peerId: string;
   /** The addresses at which others reach this server, `host:port`. */
   readonly addresses: readonly string[];
-  /** The state of the cluster, as this server sees it. */
+  /** The state of the cluster, as this server sees it. After the server's end, `self.role` is
+   * `stopped`, and there is no leader. */
   status(): ClusterStatus;
+  /**
+   * Resolves when the server is a member, has caught up with its cluster, and has a leader.
+   * @throws QuorateError STOPPING if the server ends first. If aborted, the signal's reason.
+   * @example
+   * await server.ready({ signal: AbortSignal.timeout(30_000) });
+   */
+  ready(options?: ReadyOptions): Promise<void>;
   /** Connects to this server without a socket. `connect({ server })` calls it. */
   dialer(): ClientDialer;
   /** Transfers leadership, answers waiting requests, and closes the network and the log. */
@@ -196,6 +205,7 @@ function serverOf(supervisor: Supervisor, deps: RunDeps, stop: () => Promise<voi
       return supervisor.run.addresses;
     },
     status: () => supervisor.run.status(),
+    ready: (options) => whenReady(supervisor, options),
     dialer: () => localDialer(supervisor, deps),
     stop,
     ended: supervisor.ended,
@@ -426,6 +436,10 @@ class RunningServer implements ServerRun {
     return this.#replica.api.status();
   }
 
+  isReady(): Promise<boolean> {
+    return isReady(this.#replica.api);
+  }
+
   usages(): readonly Usage[] {
     const parts = [...this.#fronts.all, this.#replica.api, this.#transport];
     return parts.flatMap((part) => part.usages?.() ?? []);
@@ -436,7 +450,8 @@ class RunningServer implements ServerRun {
     const meter = this.#fronts.meters.activity.open({ address, disconnect: () => stream.close() });
     // An in-process client is root, because a program that runs the server can read its data
     // directory anyway.
-    const client = { isOnThisHost: true, usesTls: false, isRoot: true, meter };
+    const isRootOnlyHere = this.#config.secret === null;
+    const client = { isOnThisHost: true, usesTls: false, isRoot: true, isRootOnlyHere, meter };
     this.#localClients += 1;
     const account = this.#fronts.memory.open(() => stream.close());
     serveStream(this.#fronts.grpc.apis, stream, { client, account }, () => {

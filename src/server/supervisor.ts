@@ -41,6 +41,8 @@ export interface ServerRunEnd extends RunHints {
 export interface ServerRun extends UsageSource {
   readonly addresses: readonly string[];
   status(): ClusterStatus;
+  /** Checks once whether the server is a member, has caught up, and has a leader. */
+  isReady(): Promise<boolean>;
   /** Serves a client's stream. */
   accept(stream: ClientStream): void;
   start(): Promise<void>;

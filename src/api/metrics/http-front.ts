@@ -315,7 +315,7 @@ async function listening(server: Server, { host, port }: Address): Promise<strin
       reject(invalidInput(`metrics-listen: cannot listen at ${where}: ${why}`));
     };
     server.once('error', failed);
-    server.listen(port, host, () => {
+    server.listen({ host, port, exclusive: true }, () => {
       server.off('error', failed);
       resolve();
     });

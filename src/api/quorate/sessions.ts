@@ -12,7 +12,7 @@ import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
 import { decodeRequest, encode, ProtobufError } from '../../proto/protobuf.js';
 import type { CommandOutcome } from '../../replica/api.js';
-import { mainRangeOf } from '../../state/commands/auth-commands.js';
+import { anonymous, mainRangeOf } from '../../state/commands/auth-commands.js';
 import {
   needOf,
   noKeys,
@@ -59,8 +59,7 @@ export function sessionMethods(backend: Backend) {
           opened.set(principal, session);
           call.reply({ session });
         });
-        const { isRoot, caller } = principal;
-        execute(isRoot ? { op: 'registerSession' } : { op: 'registerCaller', caller }, answer);
+        execute(registration(backend, principal, call.client), answer);
       },
     },
 
@@ -73,6 +72,14 @@ export function sessionMethods(backend: Backend) {
       },
     },
   } satisfies Partial<Methods>;
+}
+
+/** The command that opens a client's session. Root's writes are not checked. But a client that is
+ * anonymous at other servers gets an anonymous session, or it could not repeat its writes there. */
+function registration({ authorizer }: Backend, principal: Principal, client: ClientPath): Command {
+  if (!principal.isRoot) return { op: 'registerCaller', caller: principal.caller };
+  const isAnonymous = client.isRootOnlyHere === true && !authorizer.hasUsers;
+  return isAnonymous ? { op: 'registerCaller', caller: anonymous } : { op: 'registerSession' };
 }
 
 /** Whether a client may use a session. Session ids are easy to guess. If a client used up a
@@ -178,6 +185,10 @@ export class SessionWrite {
     const { value: reply, entry } = outcome;
     const { index } = entry;
     if (reply.kind === 'rejected') {
+      // Authentication was turned on after root had opened an anonymous session (`registration`).
+      // Nothing in that session is applied any more, so root continues in a new one.
+      const isOutdated = this.#principal.isRoot && reply.error.code === 'UNAUTHENTICATED';
+      if (isOutdated) return { error: foreignSession, index: 0 };
       return { error: reply.error, isApplied: !notAdmitted.has(reply.error.code), index };
     }
     // A skip is an empty transaction. Any other reply means that an earlier copy of the write was

@@ -174,6 +174,7 @@ export class Replica {
   #catchUp: CatchUp | null = null;
   #removedAt: Index | null = null;
   #hasServed = false;
+  #isStopped = false;
 
   constructor(options: ReplicaOptions, deps: ReplicaDeps) {
     this.#options = options;
@@ -302,6 +303,7 @@ export class Replica {
     const entering = this.#formation?.close() ?? null;
     if (entering !== null) await entering;
     for (const part of this.#parts.toReversed()) await part.stop?.();
+    this.#isStopped = true;
   }
 
   #makeBootstrapRunner(clusterId: string | null): BootstrapRunner | null {
@@ -522,6 +524,7 @@ export class Replica {
       gossipSent: this.#deps.transport.gossipSent(),
       clients: this.#deps.clients?.() ?? 0,
       error: this.#deps.error?.() ?? null,
+      isStopped: this.#isStopped,
     });
     const { run: id } = this.#options;
     const backup = backupStatus(status, this.#gossip, this.#deps.clock.wallMillis());

@@ -40,15 +40,29 @@ export interface StatusSources {
   /** The error that keeps this server from starting over to join again, while its data directory is
    * being repaired; null: none. */
   readonly error: string | null;
+  /** Whether this server has closed its log and its network. */
+  readonly isStopped: boolean;
 }
 
 /** The status as this server sees it. */
 export function clusterStatus(sources: StatusSources): ClusterStatus {
   const { member, error } = sources;
   const status = member === null ? statusWithoutCluster(sources) : statusOfMember(member, sources);
-  if (error === null) return status;
+  if (error === null) return sources.isStopped ? afterStop(status) : status;
   const waitingFor = 'a leader of its cluster, to join again';
   return { ...status, leader: null, self: { ...status.self, waitingFor, alarm: error } };
+}
+
+/** The status of a server that has stopped. The core and gossip still have what they knew last,
+ * which is not true any more. */
+function afterStop(last: ClusterStatus): ClusterStatus {
+  const members = last.members.map((member): MemberStatus => {
+    return { ...member, health: member.peerId === last.self.peerId ? 'left' : 'unknown' };
+  });
+  const self = { ...last.self, role: 'stopped', waitingFor: null, leaderless: null } as const;
+  const zoneTolerance = last.zoneTolerance === null ? null : 0;
+  const tolerance = { faultTolerance: 0, hostTolerance: 0, zoneTolerance };
+  return { ...last, ...tolerance, leader: null, members, self };
 }
 
 function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {

@@ -179,7 +179,7 @@ export interface BackupStatus extends Decoded<v1.StatusResponse_Backup> {}
 export interface ServerStatus
   extends Omit<Decoded<v1.Server>, 'run' | keyof SecurityStatus>,
     SecurityStatus {
-  readonly role: 'leader' | 'follower' | 'candidate' | 'joining';
+  readonly role: 'leader' | 'follower' | 'candidate' | 'joining' | 'stopped';
   /** Identifies this start of the server's process by a random id. `hasServed`: since that start,
    * the server has answered a write, or was connected to another server. */
   readonly run?: { readonly id: string; readonly hasServed: boolean };

@@ -25,6 +25,9 @@ export interface ClientPath {
   /** True if the client has proved that it has the secret of the cluster, or runs in the server's
    * process. */
   readonly isRoot?: boolean;
+  /** True if the client runs in the process of a server that has no secret. Other servers take the
+   * client for an anonymous one. */
+  readonly isRootOnlyHere?: boolean;
   /** True if the client may see the status without a login, because it has connected with the
    * pre-shared key that the servers use among themselves. */
   readonly seesStatus?: boolean;

@@ -443,7 +443,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
    * @param change gets the identity as all earlier queued writes have left it */
   #saveIdentity(change: (identity: Identity) => Identity, done: Done): void {
     this.#write((saved) => {
-      const identity = change(this.#identity);
+      const identity = { ...change(this.#identity), serverName: this.#options.serverName };
       saveIdentity(this.#files, identity, (error) => {
         if (error === null) {
           this.#identity = identity;

@@ -50,6 +50,8 @@ const identitySchema = v.object({
   privateKey: v.pipe(hex(2, textBytesMax), v.regex(/^(..)+$/), v.transform(fromHex)),
   /** The random id that was created with this data directory, in hexadecimal. */
   incarnation: text,
+  /** The name with which the server ran last. An embedded server without `id` keeps it. */
+  serverName: v.exactOptional(text),
   membership: v.nullable(
     v.object({ clusterName: text, clusterId: text, memberId: counter, joinIndex: counter }),
   ),

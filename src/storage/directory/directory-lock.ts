@@ -218,7 +218,8 @@ class OwnClaim implements DirectoryLock {
         // not crash the process.
         this.#server.on('error', () => resolve(false));
         // The lock alone must not keep a process alive that has nothing else to do.
-        this.#server.listen({ path }, () => resolve(true)).unref();
+        // Without `exclusive`, the primary of `node:cluster` would hold the socket of its worker.
+        this.#server.listen({ path, exclusive: true }, () => resolve(true)).unref();
       });
     });
   }

@@ -53,7 +53,10 @@ export interface RecoveredLog {
 }
 
 /** The last configuration of a recovered log, committed or not. */
-export function newestConfiguration({ base, configurations }: RecoveredLog): ConfigurationAt {
+export function newestConfiguration({
+  base,
+  configurations,
+}: Pick<RecoveredLog, 'base' | 'configurations'>): ConfigurationAt {
   const { configurationIndex: index, configuration } = base;
   return configurations.at(-1) ?? { index, configuration };
 }

@@ -30,8 +30,14 @@ import { decodePeerKey } from './peer-key.js';
 import { type CompleteOptions, socketBytesMax } from './transport-options.js';
 
 /** Socket options that libp2p passes on to Node, although its types lack them. A listener on `::`
- * accepts IPv4 too, as people expect. `sharePort` needs paused sockets. */
-const listenOpts: object = { ipv6Only: false, pauseOnConnect: true, highWaterMark: socketBytesMax };
+ * accepts IPv4 too, as people expect. `sharePort` needs paused sockets. Without `exclusive`,
+ * workers of `node:cluster` would share one port, also for port 0. */
+const listenOpts: object = {
+  exclusive: true,
+  ipv6Only: false,
+  pauseOnConnect: true,
+  highWaterMark: socketBytesMax,
+};
 const dialOpts: object = { writableHighWaterMark: socketBytesMax };
 
 /** Sockets beyond `socketsMax`, so that wanted peers can still connect when all others are

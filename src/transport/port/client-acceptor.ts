@@ -162,7 +162,7 @@ export class ClientAcceptor {
     this.#listeners.push(listener);
     return new Promise((resolve, reject) => {
       listener.on('error', (error) => reject(listenError(error, host, port)));
-      listener.listen({ host, port }, resolve);
+      listener.listen({ host, port, exclusive: true }, resolve);
     });
   }
 

@@ -2,13 +2,14 @@
  * A real server in the process of a test.
  */
 
+import { silentLog } from '../../../src/base/log.js';
 import { mebibyte } from '../../../src/base/text/units.js';
 import { createServer, type ServerOptions } from '../../../src/server/embed.js';
 import type { Server } from '../../../src/server/server.js';
 
-/** Like `createServer`, on any free port of loopback, without mDNS, and with small segments: a new
+/** Like `createServer`, on any free port of loopback, without mDNS or a log, and with small segments: a new
  * server would otherwise write 128 MiB of zeros. */
 export function createTestServer(options: ServerOptions): Promise<Server> {
   const defaults = { listen: '127.0.0.1:0', mdns: false, segmentBytesMax: 4 * mebibyte };
-  return createServer({ ...defaults, ...options });
+  return createServer({ ...defaults, log: silentLog, ...options });
 }

@@ -177,6 +177,10 @@ class PuppetRun implements ServerRun {
     return { leader: { name: 'a', memberId: 1 }, self } as unknown as ClusterStatus;
   }
 
+  isReady(): Promise<boolean> {
+    throw new Error('nobody asks');
+  }
+
   usages(): readonly Usage[] {
     throw new Error('nobody asks');
   }

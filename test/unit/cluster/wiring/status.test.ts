@@ -93,6 +93,7 @@ function statusOf(
     clock,
     clients: 3,
     error: leads.error ?? null,
+    isStopped: false,
   });
 }
 
@@ -356,6 +357,7 @@ test('what gossip has sent is told, in a cluster and on the way to one', () => {
     otherClusters: [],
     clients: 0,
     error: null,
+    isStopped: false,
   });
   assert.equal(self.gossipSent, { frames: 2, bytes: 30 });
 });

@@ -1,0 +1,57 @@
+/**
+ * Chooses the name of an embedded server that was given no `id`. Identical programs start such
+ * servers on many machines, and a cluster admits each name only once.
+ *
+ * Invariant: a directory that has a name keeps it. Nothing on disk is changed here.
+ */
+
+import { hostname } from 'node:os';
+import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
+import {
+  type Identity,
+  loadBootstrap,
+  loadIdentity,
+} from '../../storage/directory/directory-files.js';
+import { attempted } from '../../storage/disk/disk-errors.js';
+import { newestConfiguration } from '../../storage/log/log-store.js';
+import { checkLog } from '../../storage/offline/log-check.js';
+import { settings } from '../settings/settings.js';
+import { randomHex } from './bootstrap.js';
+import { directoryAt } from './directory-access.js';
+
+/** The random part of a new name, bytes. Host names alone repeat, as in containers and clones. */
+const randomBytes = 4;
+
+/** The longest part of the host's name in a new name, which may have 64 characters in all. */
+const hostCharactersMax = 32;
+
+/** A name that no other server has. It begins with the host's name, so that people can find it. */
+export function uniqueServerName(): string {
+  const [host = 'server'] = hostname().match(/[A-Za-z0-9][\w-]*/) ?? [];
+  return `${host.slice(0, hostCharactersMax)}-${randomHex(randomBytes)}`;
+}
+
+/** The name of the server to which a data directory belongs; null: it belongs to none yet. Errors
+ * are ignored, because the start reads the same files and reports them. */
+export async function serverNameIn(path: string): Promise<string | null> {
+  const [, identity] = await attempted<Identity>((done) => loadIdentity(directoryAt(path), done));
+  if (identity === null) return null;
+  // Version 0.1.0 and restores do not write the name into the identity.
+  return identity.serverName ?? (await nameAmongMembers(path, identity)) ?? settings.id.fallback;
+}
+
+/** The name that this server has in its log, or in the bootstrap record that it has signed. */
+async function nameAmongMembers(path: string, identity: Identity): Promise<string | undefined> {
+  const { membership: owner, incarnation } = identity;
+  if (owner === null) {
+    const [, signed] = await attempted<SignedBootstrap>((done) =>
+      loadBootstrap(directoryAt(path), done),
+    );
+    return signed?.record.bootstrapMembers.find((one) => one.incarnation === incarnation)?.name;
+  }
+  const unheard = { found() {}, read() {} };
+  const log = await checkLog({ ...directoryAt(`${path}/log`), owner }, unheard).catch(() => null);
+  if (log === null) return undefined;
+  return newestConfiguration(log).configuration.members.find(({ id }) => id === owner.memberId)
+    ?.name;
+}

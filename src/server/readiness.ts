@@ -1,0 +1,55 @@
+/**
+ * Waits until a server can serve its program: it is a member, has a leader, and has applied
+ * everything that was committed when the wait began.
+ */
+
+import * as v from 'valibot';
+import { having, optionsOf } from '../base/arguments.js';
+import { QuorateError } from '../base/errors.js';
+import { nodeClock } from '../base/node-clock.js';
+import { abortReason, until } from '../client/support/abort.js';
+import type { ReplicaApi } from '../replica/api.js';
+import { noKeys } from '../state/commands/built-commands.js';
+import type { Supervisor } from './supervisor.js';
+
+/** The pause between two checks of a server that is not ready, milliseconds. A join takes several
+ * times as long. */
+const pauseMillis = 20;
+
+/** Options of `server.ready()`. */
+export interface ReadyOptions {
+  /** Ends the wait; the server keeps running. @default it waits without a limit */
+  readonly signal?: AbortSignal | undefined;
+}
+
+const readyOptions = optionsOf<ReadyOptions>()({
+  signal: v.optional(having<AbortSignal>('an AbortSignal', { aborted: 'boolean' })),
+});
+
+/** Checks once whether a replica is ready. A linearizable read proves both the leader and the
+ * state, whereas the status may still name a leader that has died. */
+export async function isReady(replica: ReplicaApi): Promise<boolean> {
+  const isCurrent = await new Promise<boolean>((answer) => {
+    replica.readKeys(noKeys, 'linearizable', ({ ok }) => answer(ok));
+  });
+  return isCurrent && !replica.isBehindJoin && replica.status().leader !== null;
+}
+
+/** Resolves when the server is ready, also if it restarts within its process on the way.
+ * @throws QuorateError STOPPING if the server ends first; the signal's reason if it is aborted */
+export async function whenReady(server: Supervisor, options: ReadyOptions = {}): Promise<void> {
+  const { signal = new AbortController().signal } = readyOptions(options);
+  for (;;) {
+    let wasReady = false;
+    await until(signal, async (done) => {
+      wasReady = await server.run.isReady();
+      if (wasReady || server.isStopping) done();
+      else nodeClock.after(pauseMillis, done);
+    });
+    if (signal.aborted) throw abortReason(signal);
+    if (server.isStopping) {
+      throw new QuorateError('STOPPING', 'the server has stopped, or was removed from its cluster');
+    }
+    if (wasReady) return;
+  }
+}
