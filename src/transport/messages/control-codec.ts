@@ -59,8 +59,10 @@ export function controlForRemote(message: ControlMessage): ControlMessage {
     case 'joined':
     case 'peers':
       return { ...message, peers: message.peers.map(forRemote) };
-    case 'sighting':
-      return { ...message, sees: message.sees.map(forRemote) };
+    case 'sighting': {
+      const named = message.named && { named: { peers: message.named.peers.map(forRemote) } };
+      return { ...message, sees: message.sees.map(forRemote), ...named };
+    }
     case 'rejected':
       return { ...message, error: errorForRemote(message.error) };
     default:

@@ -78,8 +78,8 @@ export function controlSchema({ line, list }: Limits, base: Schema<LogBase>) {
     expected: v.exactOptional(counter),
   });
   return v.variant('type', [
-    // A server that is to create a cluster with others (setting `expect`) reports its state, and
-    // which other servers it sees.
+    // A server that is to create a cluster with others reports its state, and which other
+    // servers it sees.
     of('sighting', {
       expect: positive,
       /** True if the sender was started with the setting `peers`, so an operator named the
@@ -89,6 +89,8 @@ export function controlSchema({ line, list }: Limits, base: Schema<LogBase>) {
       isSigned: v.boolean(),
       /** The servers without a cluster that the sender sees. */
       sees: list(v.object({ peerId, incarnation: hexId, addresses }), seenMax),
+      /** Only from a sender without the setting `expect`: the other servers at its `peers`. */
+      named: v.exactOptional(v.object({ peers })),
     }),
     // A proposed bootstrap record (the founding members of a new cluster), with the signatures that
     // the sender has. The receiver may sign the record, or take the signatures.

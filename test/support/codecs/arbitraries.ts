@@ -293,6 +293,17 @@ export const control: fc.Arbitrary<ControlMessage> = fc.oneof(
     isSigned: fc.boolean(),
     sees: fc.array(fc.record({ peerId: label, incarnation: hexId, addresses }), { maxLength: 3 }),
   }),
+  fc.record({
+    type: fc.constant('sighting' as const),
+    expect: positive,
+    hasPeers: fc.boolean(),
+    sawCluster: fc.boolean(),
+    isSigned: fc.boolean(),
+    sees: fc.constant([]),
+    named: fc.record({
+      peers: fc.array(fc.record({ peerId: label, addresses }), { maxLength: 3 }),
+    }),
+  }),
   fc.record({ type: fc.constant('bootstrapOffer' as const), bootstrap }),
   fc.record({
     type: fc.constant('bootstrapRejected' as const),
