@@ -79,6 +79,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   };
   const http = new HttpFront({
     ...shared,
+    admission: deps.security.admission,
     ...(config.metricsTls && certificates && { tls: metricsTlsOf(certificates) }),
     usages: () => [...usages(), ...memoryUsages(config.memoryBytesMax)],
     healthPage: (path, query) => {

@@ -345,7 +345,7 @@ export const permissionMutants: readonly Mutant[] = [
   {
     name: 'zk-closed-cluster-serves-all',
     file: 'src/transport/port/zookeeper-access.ts',
-    from: "if (isClosed) return error('secret');",
+    from: "if (isClosed && !client.isOnThisHost) return error('secret');",
     to: '',
     killer: { file: 'integration/zookeeper/server.test.ts', test: 'a server that is not open' },
     why: 'anyone in the network can fill a cluster that has a secret',

@@ -210,7 +210,7 @@ export class GrpcFront implements Front {
     socket.setKeepAlive(true, keepAliveMillis);
     const isBatch = 'alpnProtocol' in socket && socket.alpnProtocol === batchProtocol;
     if (isBatch) return this.#acceptBatch(socket, client);
-    const isServed = client.rejection === undefined;
+    const isServed = client.rejection === undefined || client.mayOpenConsole === true;
     const limitMillis = isServed ? silentMillisMax : rejectedMillisMax;
     const late = this.#deps.clock.after(limitMillis, () => socket.destroy());
     socket.once('close', () => late.cancel());

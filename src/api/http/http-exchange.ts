@@ -22,6 +22,11 @@ export interface Exchange {
   readonly account: Account;
 }
 
+/** Whether a request is for the web console. */
+export function isForConsole({ url = '' }: IncomingMessage): boolean {
+  return /^\/(?:$|\?|console\/)/.test(url);
+}
+
 /** Calls `serve` when there is memory for the client's request. Rejects the request if the client
  * is not allowed in, or has too many open requests.
  * @param readAheadBytes how much of the body Node may read before we ask for it */
@@ -30,7 +35,8 @@ export function admit(exchange: Exchange, readAheadBytes: number, serve: () => v
   const announced = Number(request.headers['content-length'] ?? readAheadBytes);
   const cost = requestCost + Math.min(announced, readAheadBytes);
   const kept = new Reservation(account, 'kept');
-  if (client.rejection !== undefined) return reject(exchange, 403, client.rejection);
+  const isExempt = client.mayOpenConsole && isForConsole(request);
+  if (client.rejection !== undefined && !isExempt) return reject(exchange, 403, client.rejection);
   if (!kept.resize(cost)) return reject(exchange, 429, noMemory.message);
   request.once('end', () => kept.resize(Math.min(kept.bytes, requestCost)));
   const releaseWrites = countWrites(response, account);

@@ -2,7 +2,8 @@
  * HTTP pages for monitoring: etcd's health checks, `/ready` for tools that start and replace
  * servers, `/metrics` for Prometheus, `/status` for programs. They are read-only and contain no
  * keys, values or records. While authentication is on, `/metrics` and `/status` need the permission
- * for the action `metrics`. The pages have a port of their own. `/metrics` is also served on the
+ * for the action `metrics`. Without it, strangers get no `/status`, which has the addresses and
+ * settings of all members. The pages have a port of their own. `/metrics` is also served on the
  * ports for clients.
  *
  * Invariant: the number of open sockets is limited, and only the method and path of a request are
@@ -73,6 +74,8 @@ export interface MetricsTls {
 export interface HttpFrontDeps extends HostRules {
   /** TLS for the port for monitoring. @default the port has no TLS */
   readonly tls?: MetricsTls;
+  /** Finds out whether a client is served without credentials. */
+  readonly admission: (socket: Socket, answer: (isAdmitted: boolean) => void) => void;
   readonly clock: Clock;
   readonly log: Log;
   readonly meters: Meters;
@@ -213,6 +216,13 @@ export class HttpFront implements Front {
     return authorizer.decide(principal, path, failure ?? principal.denial(() => toMonitor));
   }
 
+  #isStranger(socket: Socket, { isCertified }: Client): Promise<boolean> {
+    return new Promise((resolve) => {
+      if (isCertified) resolve(false);
+      else this.#deps.admission(socket, (isAdmitted) => resolve(!isAdmitted));
+    });
+  }
+
   async #page(request: IncomingMessage, client: Client): Promise<Page> {
     const { method, url = '', headers, socket: requester } = request;
     if (client.rejection !== undefined) return plain(403, client.rejection);
@@ -222,7 +232,12 @@ export class HttpFront implements Front {
     if (method !== 'GET' && method !== 'HEAD') return plain(405, 'only GET is allowed');
     const [path = '', query] = url.split('?');
     if (path === '/status' || path === '/metrics') {
-      const denial = await this.#denial(path, { client, token: headers.authorization });
+      const needsLogin =
+        client.needsLogin || (path === '/status' && (await this.#isStranger(requester, client)));
+      const denial = await this.#denial(path, {
+        client: { ...client, needsLogin },
+        token: headers.authorization,
+      });
       if (denial !== null) return plain(statusOf[denial.code] ?? 401, denial.message);
     }
     const isCheck = /^\/(?:health|livez|readyz)\b/.test(path);

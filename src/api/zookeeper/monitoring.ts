@@ -145,7 +145,8 @@ export function answerWord(word: string, client: ZooKeeperPath, deps: Monitoring
   if (word === 'envi') {
     return `Environment:\n${linesOf(environment(deps), (name, value) => `${name}=${value}`)}`;
   }
-  const report = reports[word] ?? (client.isOnThisHost ? localReports[word] : undefined);
+  const isLocal = client.isOnThisHost && !client.isStranger;
+  const report = reports[word] ?? (isLocal ? localReports[word] : undefined);
   if (report === undefined) return `${word} is not executed because it is not in the whitelist.\n`;
   const server = deps.serving();
   return server === null

@@ -15,7 +15,7 @@ import { validateOrigin } from '../../api/auth/foreign-page.js';
 import { serviceOf } from '../../api/auth/guarded-calls.js';
 import type { Front } from '../../api/common/front.js';
 import type { Service, UnaryMethod } from '../../api/grpc/methods.js';
-import type { Exchange } from '../../api/http/http-exchange.js';
+import { type Exchange, isForConsole } from '../../api/http/http-exchange.js';
 import { answerJson, type JsonGatewayDeps, sendError } from '../../api/http/json-gateway.js';
 import { browsing, errorOf } from '../../api/quorate/browsing.js';
 import { badRequest, failure, grpcError, malformed } from '../../api/quorate/calls.js';
@@ -151,8 +151,8 @@ export class ConsoleFront implements Front {
    */
   answers(exchange: Exchange, gateway: JsonGatewayDeps): boolean {
     const { request, response } = exchange;
+    if (!isForConsole(request)) return false;
     const [path = ''] = (request.url ?? '').split('?', 1);
-    if (path !== '/' && !path.startsWith('/console/')) return false;
     for (const [name, value] of Object.entries(securityHeaders)) response.setHeader(name, value);
     this.#answer(path, exchange, gateway).catch((error: unknown) => {
       // A client may leave before it has sent its whole request, and then no error can be sent.
@@ -240,8 +240,8 @@ export class ConsoleFront implements Front {
    * Why a principal may not use the console; null: it may.
    *  - A session from a link of `quorate console` may. Only a server with a secret makes links.
    *  - While authentication is on, a user with the role root may.
-   *  - While authentication is off, anyone may if the cluster has no secret. Its other APIs are
-   *    open then, too.
+   *  - While authentication is off, any admitted client may if the cluster has no secret. Its
+   *    other APIs serve that client, too.
    * The message tells the page what is needed: a `link`, a `login`, or the role `root`.
    */
   #denial({ hasUsers }: Authorizer, principal: Principal): ErrorInfo | null {

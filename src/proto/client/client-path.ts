@@ -19,9 +19,14 @@ export interface ClientPath {
   /** True if only a login can give the client access. Such a client has no access while
    * authentication is off. */
   readonly needsLogin?: boolean;
+  /** True if the client has no trusted certificate, and is on a machine or in an account that the
+   * server does not admit without credentials. */
+  readonly isStranger?: boolean;
   /** Why the client is not served, and what to do about it. All its requests get only this message.
    * @default the client is served */
   readonly rejection?: string | undefined;
+  /** True if the rejection does not apply to the web console, where a link is a credential. */
+  readonly mayOpenConsole?: boolean;
   /** True if the client has proved that it has the secret of the cluster, or runs in the server's
    * process. */
   readonly isRoot?: boolean;

@@ -7,6 +7,7 @@ import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock, nodeClock } from '../../base/node-clock.js';
 import type { SecurityStatus } from '../../proto/client/client-messages.js';
+import { anyAccount } from '../../transport/port/admission.js';
 import type { Certificates } from '../../transport/port/http-access.js';
 import { exposureWarning, openness, validateExposure } from '../process/exposure.js';
 import type { ServerConfig } from '../settings/config.js';
@@ -23,6 +24,7 @@ export type Security = Awaited<ReturnType<typeof securityOf>>;
 /** Opens the files that protect a server: certificates, revocation list, SASL users and audit log.
  * @throws QuorateError if a file cannot be used */
 export async function securityOf(config: ServerConfig, log: Log) {
+  const admission = anyAccount(config.secret !== null);
   const { clientCrlFile } = config;
   const revoked = clientCrlFile && {
     revocations: new RevokedClients(clientCrlFile, backgroundClock, log),
@@ -32,6 +34,7 @@ export async function securityOf(config: ServerConfig, log: Log) {
   const expiry = certificates && new Expiry(certificates, nodeClock, log);
   let open = openness(config);
   return {
+    admission,
     certificates,
     expiry,
     saslUsers: readSaslUsers(config),

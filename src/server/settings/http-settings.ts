@@ -60,7 +60,7 @@ export function hostNamesOf(config: ServerConfig): readonly string[] {
 /** TLS for the metrics port. A client without a certificate need not log in, just as without TLS,
  * but the handshake itself may require a certificate. */
 export function metricsTlsOf(certificates: Certificates): MetricsTls {
-  const protection = { certificates, hasSecret: false, hasUsers: false };
+  const protection = { certificates, hasSecret: false, hasUsers: false, isAdmitted: true };
   return {
     createServer: (limits) =>
       createTlsServer(certificates, (tls) => createServer({ ...tls, ...limits })),

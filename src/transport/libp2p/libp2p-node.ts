@@ -84,6 +84,7 @@ export async function createServerNode(
       log.debug({ peer, reason }, 'a connection ended in its negotiation'),
     unknownPeer: (remote, reason) => gate.unknownPeer(remote, reason),
     secret: options.secret,
+    admission: options.admission,
   });
   return createLibp2p({
     start: false,

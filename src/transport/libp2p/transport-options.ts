@@ -5,6 +5,7 @@
 import type { Address } from '../../base/encoding/addresses.js';
 import { frameBytesMax } from '../../base/limits.js';
 import type { NetworkSecret } from '../network/network-secret.js';
+import { type Admission, anyAccount } from '../port/admission.js';
 import type { Certificates } from '../port/http-access.js';
 import type { Channel } from '../transport.js';
 import type { QueueRules } from './streams/stream-writer.js';
@@ -73,6 +74,9 @@ export interface TransportOptions extends Readonly<Partial<typeof transportDefau
   /** Lets servers with the same cluster name find each other on the local network. */
   readonly mdns: boolean;
   readonly clusterName: string;
+  /** Who is served without credentials. @default all accounts of this machine; without a secret,
+   * everybody */
+  readonly admission?: Admission;
 }
 
 /** Options with all defaults filled in. */
@@ -85,6 +89,7 @@ export function completeOptions(options: TransportOptions): CompleteOptions {
   const connections = all.socketsMax - eighth;
   return Object.freeze({
     ...all,
+    admission: all.admission ?? anyAccount(all.secret !== null),
     handshakesMax: Math.min(all.handshakesMax, eighth),
     // One host gets only half of the limit, so that its unfinished handshakes cannot keep out the
     // other hosts.

@@ -30,7 +30,14 @@ export const secretErrors = {
     "or this port is only for etcd's or ZooKeeper's clients",
 } as const;
 
-const secretErrorTexts: readonly string[] = Object.values(secretErrors);
+/** Errors between servers without a secret that run in different accounts of one machine. A server
+ * sends `refused` before it closes such a connection. */
+export const accountErrors = {
+  refused: 'the server does not admit this account: see its setting local-accounts',
+  notAdmitted: 'it is a server of an account that this server does not admit: see local-accounts',
+} as const;
+
+const ownErrorTexts: readonly string[] = Object.values({ ...secretErrors, ...accountErrors });
 
 /** Why a dial failed, in one line without the address. */
 export function dialError(error: unknown): string {
@@ -42,7 +49,7 @@ export function dialError(error: unknown): string {
   const code = (error as NodeJS.ErrnoException).code;
   if (code !== undefined && systemErrors[code] !== undefined) return systemErrors[code];
   const { name, message } = error;
-  if (secretErrorTexts.includes(message)) return message;
+  if (ownErrorTexts.includes(message)) return message;
   if (/dial self/i.test(message)) return ownAnswer;
   if (name === 'AbortError' || name === 'TimeoutError' || /aborted|timed? ?out/i.test(message)) {
     return noAnswer;

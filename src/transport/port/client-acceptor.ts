@@ -17,9 +17,11 @@ import type { Address } from '../../base/encoding/addresses.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import { batchProtocol } from '../../proto/client/client-path.js';
 import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.js';
+import { accountErrors } from '../network/dial-error.js';
 import { listenError } from '../network/listen-error.js';
 import type { NetworkSecret } from '../network/network-secret.js';
 import { isOnThisHost, plainHost, remoteAddressOf } from '../network/socket-path.js';
+import type { Admission } from './admission.js';
 import { FairQueue } from './fair-queue.js';
 import { Floods } from './floods.js';
 import {
@@ -30,7 +32,7 @@ import {
   type Protection,
   validateAccess,
 } from './http-access.js';
-import { NewConnection } from './new-connection.js';
+import { NewConnection, type Protocol } from './new-connection.js';
 import { keepWritesShort } from './short-writes.js';
 import {
   validateZooKeeperAccess,
@@ -71,6 +73,7 @@ const silentInTlsMillisMax = 30_000;
 export interface ClientAcceptorDeps {
   readonly clock: Clock;
   readonly secret: NetworkSecret | null;
+  readonly admission: Admission;
   /** Most open connections, of all kinds. At the limit, a connection that is silent or waits for
    * its handshake is closed to make space for a new one. */
   readonly socketsMax: number;
@@ -109,6 +112,9 @@ export class ClientAcceptor {
    * counting the handshake. */
   readonly #handshakes = new Map<string, () => void>();
   readonly #open = new Set<Socket>();
+  /** The connections that are served without credentials, by `endsOf`. A TLS socket has the same
+   * ends as the socket below it. */
+  readonly #admitted = new Map<string, Socket>();
   readonly #floods: Floods;
   #isClosed = false;
   /** Sockets whose client has offered a key of the secret, not the publicly known key. */
@@ -200,13 +206,16 @@ export class ClientAcceptor {
     });
     const connection = new NewConnection(socket, this.#https !== null, (protocol) => {
       finish();
-      if (protocol === 'tls') this.#enqueue(connection);
-      else if (protocol === 'http') this.#acceptHttp(connection.release());
-      else if (protocol === 'zookeeper') this.#acceptZooKeeper(connection.release());
-      else {
-        stopWatching();
-        passToLibp2p(connection.release());
-      }
+      if (protocol !== 'tls') connection.release();
+      this.#checkAdmission(connection, protocol, () => {
+        if (protocol === 'tls') this.#enqueue(connection);
+        else if (protocol === 'http') this.#acceptHttp(socket);
+        else if (protocol === 'zookeeper') this.#acceptZooKeeper(socket);
+        else {
+          stopWatching();
+          this.#acceptServer(socket, passToLibp2p);
+        }
+      });
     });
     const stopWatching = this.#floods.watch(socket, messageBytesMin.plain);
     if (delayMillis === 0) socket.resume();
@@ -265,32 +274,84 @@ export class ClientAcceptor {
     connection.socket.destroy();
   }
 
+  /** Records whether a connection is served without credentials, and then calls `proceed`, unless
+   * the connection has ended. */
+  #checkAdmission(connection: NewConnection, protocol: Protocol, proceed: () => void): void {
+    const { socket } = connection;
+    const ends = endsOf(socket);
+    this.#admitted.delete(ends);
+    // Where the handshake asks for the secret, the account does not matter, and its look-up would
+    // only cost time.
+    const asksForSecret =
+      protocol === 'libp2p' || (protocol === 'tls' && this.#isKeyed(connection));
+    if (this.#deps.secret !== null && asksForSecret) return proceed();
+    this.#deps.admission(socket, (isAdmitted) => {
+      if (this.#isClosed || socket.destroyed) return void socket.destroy();
+      if (isAdmitted) {
+        this.#admitted.set(ends, socket);
+        socket.once(
+          'close',
+          () => this.#admitted.get(ends) === socket && this.#admitted.delete(ends),
+        );
+      }
+      proceed();
+    });
+  }
+
+  /** Whether a TLS connection uses a pre-shared key, and not certificates. */
+  #isKeyed(connection: NewConnection): boolean {
+    const isOurs = this.#https === null || connection.offers(clientProtocol);
+    return isOurs && !this.#onlyHttp.has(connection.socket);
+  }
+
   #enqueue(connection: NewConnection): void {
     this.#hasArrival = true;
     this.#reject(this.#waiting.add(connection.socket.remoteAddress ?? '', connection));
     this.#schedule();
   }
 
-  get #protection(): Protection {
+  #protectionOf(socket: Socket): Protection {
     const { secret, certificates = null } = this.#deps;
-    return { certificates, hasSecret: secret !== null, hasUsers: this.#deps.hasUsers?.() === true };
+    const hasUsers = this.#deps.hasUsers?.() === true;
+    const isAdmitted = this.#admitted.has(endsOf(socket));
+    return { certificates, hasSecret: secret !== null, hasUsers, isAdmitted };
+  }
+
+  /** Passes on the connection of another server. Without a secret, libp2p would accept anyone. */
+  #acceptServer(socket: Socket, passToLibp2p: (socket: Socket) => void): void {
+    const { secret, unknownPeer } = this.#deps;
+    if (secret !== null || this.#protectionOf(socket).isAdmitted) return passToLibp2p(socket);
+    unknownPeer(remoteAddressOf(socket), accountErrors.notAdmitted);
+    socket.resume().end(accountErrors.refused, () => socket.destroy());
   }
 
   /** Hands a client that has used a pre-shared key to the HTTP handler. With the secret, the client
-   * is root; with the publicly known key, it must log in if the cluster has a secret. */
+   * is root; with the publicly known key, it must log in, unless the cluster has no secret and
+   * admits it. */
   #acceptKeyed(socket: TLSSocket): void {
-    const { http, secret } = this.#deps;
+    const { http, secret, unknownPeer } = this.#deps;
     if (http === undefined) return void socket.destroy();
     const host = plainHost(socket.remoteAddress ?? '');
     const isRoot = this.#withSecret.has(socket);
-    const needsLogin = secret !== null && !isRoot;
+    const protection = this.#protectionOf(socket);
+    const needsLogin = secret === null ? !protection.isAdmitted : !isRoot;
     const path = { host, isOnThisHost: isOnThisHost(socket, host), usesTls: true };
-    http(socket, { ...path, isRoot, needsLogin, seesStatus: !needsLogin });
+    // With a secret, the handshake has already failed for a client that is not served.
+    const isChecked = needsLogin && secret === null;
+    const error = isChecked ? validateAccess({ ...path, usesTls: false }, protection) : null;
+    if (error !== null) unknownPeer(remoteAddressOf(socket), error);
+    http(socket, {
+      ...path,
+      isRoot,
+      needsLogin,
+      seesStatus: !needsLogin,
+      rejection: error ?? undefined,
+    });
   }
 
   #acceptHttp(socket: Socket): void {
     const { http, unknownPeer } = this.#deps;
-    const client = clientPathOf(socket, this.#protection);
+    const client = clientPathOf(socket, this.#protectionOf(socket));
     if (client.rejection !== undefined) unknownPeer(remoteAddressOf(socket), client.rejection);
     if (http !== undefined) http(socket, client);
     else socket.destroy();
@@ -298,15 +359,17 @@ export class ClientAcceptor {
 
   #acceptZooKeeper(socket: Socket): void {
     const { zooKeeper, unknownPeer } = this.#deps;
-    const { certificates, hasSecret, hasUsers } = this.#protection;
-    const path = clientPathOf(socket, this.#protection);
+    const protection = this.#protectionOf(socket);
+    const { certificates, hasSecret, hasUsers } = protection;
+    const path = clientPathOf(socket, protection);
     // A cluster with users counts as closed too. Otherwise an unauthenticated ZooKeeper client
     // could fill its memory.
     const isClosed = hasSecret || hasUsers;
     const error = zooKeeper?.isOpen ? null : validateZooKeeperAccess(path, certificates, isClosed);
-    // A client without a certificate may log in with a password instead, but only inside TLS, so
-    // that the password does not cross the network as plain text.
-    const needsLogin = error !== null && hasUsers && path.usesTls && path.rejection === undefined;
+    // A client without a certificate may log in with a password instead, but only inside TLS or
+    // on this machine, so that the password does not cross the network as plain text.
+    const isPrivate = path.usesTls || path.isOnThisHost;
+    const needsLogin = error !== null && hasUsers && isPrivate && path.rejection === undefined;
     const isServed = error === null || needsLogin;
     const cause = hasUsers ? '. Authentication is on, or this server has not caught up yet' : '';
     if (!isServed) unknownPeer(remoteAddressOf(socket), error + cause);
@@ -359,8 +422,7 @@ export class ClientAcceptor {
     const timer = this.#deps.clock.after(countedMillis, stopCounting);
     socket.once('close', stopCounting);
     this.#handshakes.set(remote, stopCounting);
-    const isOurs = this.#https === null || next.offers(clientProtocol);
-    const server = isOurs && !this.#onlyHttp.has(socket) ? this.#tls : this.#https;
+    const server = this.#isKeyed(next) ? this.#tls : this.#https;
     if (server === null) socket.destroy();
     else server.emit('connection', socket);
   }
@@ -382,10 +444,15 @@ export class ClientAcceptor {
    * server. A cluster with a secret allows that only if the client can log in, and would also be
    * allowed to send its password by HTTP without TLS. */
   #servesOpenKey(socket: TLSSocket): boolean {
-    const protection = this.#protection;
+    const protection = this.#protectionOf(socket);
     if (!protection.hasSecret) return true;
     const isHere = isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
     const error = validateAccess({ isOnThisHost: isHere, usesTls: false }, protection);
     return protection.hasUsers && error === null;
   }
+}
+
+/** Both addresses of a connection. No two open connections have the same. */
+function endsOf(socket: Socket): string {
+  return `${remoteAddressOf(socket)} ${socket.localAddress} ${socket.localPort}`;
 }

@@ -3,8 +3,8 @@
  * client has the secret of the cluster.
  *
  * Invariants: with trusted authorities, only clients with a certificate of one of them are served,
- * and, if certificates are optional, those that use TLS and must log in. Otherwise a closed cluster
- * serves only clients on the machine of the server, and those that must log in. A server with a
+ * and, if certificates are optional, those that use TLS and must log in. Otherwise a server serves
+ * only the clients that admission.ts admits, and those that must log in. A server with a
  * certificate serves no other machine without TLS.
  */
 
@@ -23,6 +23,10 @@ const needsTls = 'this server needs TLS: use https';
 const needsUsers =
   'this cluster has a secret, so other machines must log in: turn authentication on ' +
   '(quorate auth enable), or use client certificates (--tls)';
+
+const otherAccount =
+  'this server does not serve your account without credentials: use its secret (--secret-file), ' +
+  'a certificate or a login, or add the account to its setting local-accounts';
 
 /** The message for a client whose certificate fails verification. */
 const untrusted =
@@ -62,19 +66,21 @@ export interface Certificates {
 /** Serves a connection that speaks HTTP. */
 export type HttpHandler = (socket: Socket, client: ClientPath) => void;
 
-/** The security settings of a server that decide which clients it serves. */
+/** What decides whether a server serves one client. */
 export interface Protection {
   readonly certificates: Certificates | null;
   readonly hasSecret: boolean;
   /** Whether authentication is on, or may be. */
   readonly hasUsers: boolean;
+  /** Whether this client is served without credentials (admission.ts). */
+  readonly isAdmitted: boolean;
 }
 
 /** Describes how a client is connected: from where, with which certificate, and whether it must log
  * in or is rejected. Its TLS handshake, if any, must have succeeded. Call this once for each
  * connection. */
 export function clientPathOf(socket: Socket, protection: Protection): ClientPath {
-  const { certificates, hasSecret } = protection;
+  const { certificates, hasSecret, isAdmitted } = protection;
   const host = plainHost(socket.remoteAddress ?? '');
   const isHere = isOnThisHost(socket, host);
   const usesTls = socket instanceof TLSSocket;
@@ -90,10 +96,15 @@ export function clientPathOf(socket: Socket, protection: Protection): ClientPath
   // user.
   const name: unknown = hasName ? shown?.subject?.CN : undefined;
   const certifiedName = typeof name === 'string' && name.length <= nameCharsMax ? name : undefined;
-  const needsLogin = certificates?.ca === undefined ? hasSecret && !isHere : !isCertified;
+  const needsLogin = certificates?.ca === undefined ? !isAdmitted : !isCertified;
   const path = { isOnThisHost: isHere, usesTls, host, isCertified, certifiedName, needsLogin };
   const error = hasCertificate && !isCertified ? untrusted : validateAccess(path, protection);
-  return { ...path, rejection: isRevoked ? revoked : (error ?? undefined) };
+  return {
+    ...path,
+    isStranger: !isAdmitted && !isCertified,
+    rejection: isRevoked ? revoked : (error ?? undefined),
+    mayOpenConsole: hasSecret && error === otherAccount,
+  };
 }
 
 /** The certificate that a client has shown, if any. This avoids Node's `getPeerX509Certificate`,
@@ -106,11 +117,11 @@ export function certificateOf(socket: TLSSocket): X509Certificate | undefined {
 /** Returns why a client is not served and what to do, or null. */
 export function validateAccess(
   { isOnThisHost, usesTls }: Pick<ClientPath, 'isOnThisHost' | 'usesTls'>,
-  { certificates, hasSecret, hasUsers }: Protection,
+  { certificates, hasSecret, hasUsers, isAdmitted }: Protection,
 ): string | null {
   if (certificates?.ca !== undefined) return usesTls ? null : needsTls;
+  if (!isAdmitted && !hasUsers) return isOnThisHost || !hasSecret ? otherAccount : needsUsers;
   if (isOnThisHost) return null;
-  if (hasSecret && !hasUsers) return needsUsers;
   return certificates === null || usesTls ? null : needsTls;
 }
 

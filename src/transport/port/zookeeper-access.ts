@@ -3,9 +3,10 @@
  * clients do not have the secret of the cluster, and get a session before they can log in.
  *
  * Invariant: unless the operator has opened the protocol, a client needs a certificate if there are
- * trusted authorities. Otherwise a client on another machine is served only by a server without a
- * secret and users, and only with TLS if the server has a certificate. While authentication is on,
- * the acceptor also admits other clients with TLS, which get nothing before their login.
+ * trusted authorities. Otherwise no stranger is served, and a client on another machine only by a
+ * server without a secret and users, and only with TLS if the server has a certificate. While
+ * authentication is on, the acceptor also lets in other clients that use TLS or are on this
+ * machine. They get nothing before their login.
  */
 
 import type { Socket } from 'node:net';
@@ -40,8 +41,9 @@ export function validateZooKeeperAccess(
 ): string | null {
   const error = (lack: string): string => `its ZooKeeper client has no ${lack}: see zookeeper-open`;
   if (certificates?.ca !== undefined) return client.isCertified ? null : error('TLS certificate');
-  if (client.isOnThisHost) return null;
-  if (isClosed) return error('secret');
+  if (client.isOnThisHost && !client.isStranger) return null;
+  if (isClosed && !client.isOnThisHost) return error('secret');
+  if (client.isStranger) return error('account in local-accounts');
   return certificates === null || client.usesTls ? null : error('TLS');
 }
 

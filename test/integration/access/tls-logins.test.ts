@@ -108,7 +108,12 @@ test('a resumed session of TLS is refused, and would be no certificate', () =>
     assert.is(response.socket.isSessionReused(), false);
     assert.is(response.resume().statusCode, 403);
     const resumed = Object.assign(new TLSSocket(new Socket()), { authorized: true });
-    const protection = { certificates: { cert: '', key: '', ca }, hasSecret: true, hasUsers: true };
+    const protection = {
+      certificates: { cert: '', key: '', ca },
+      hasSecret: true,
+      hasUsers: true,
+      isAdmitted: false,
+    };
     assert.is(clientPathOf(resumed, protection).isCertified, false);
     resumed.destroy();
   }));

@@ -42,6 +42,7 @@ function frontFor(log: CollectedLog): HttpFront {
     usages: () => [],
     healthPage: () => undefined,
     hostNames: [],
+    admission: (_, answer) => answer(true),
     authorizer: () => null,
   });
 }

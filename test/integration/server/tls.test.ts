@@ -19,6 +19,7 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.js';
 import { batchProtocol } from '../../../src/proto/client/client-path.js';
 import type { ServerOptions } from '../../../src/server/embed.js';
+import { anyAccount } from '../../../src/transport/port/admission.js';
 import { clientPathOf, validateAccess } from '../../../src/transport/port/http-access.js';
 import { openssl, testWith } from '../../requirements.js';
 import { GrpcClient } from '../../support/api/grpc-client.js';
@@ -151,8 +152,10 @@ test('other machines need TLS if the server has it, and a proof if it has a secr
   ] as const;
   for (const [certificates, hasSecret, hasUsers, wanted] of rows) {
     const isServed = (usesTls: boolean): boolean =>
-      validateAccess({ isOnThisHost: false, usesTls }, { certificates, hasSecret, hasUsers }) ===
-      null;
+      validateAccess(
+        { isOnThisHost: false, usesTls },
+        { certificates, hasSecret, hasUsers, isAdmitted: !hasSecret },
+      ) === null;
     assert.equal([false, true].map(isServed), wanted);
   }
 });
@@ -160,7 +163,12 @@ test('other machines need TLS if the server has it, and a proof if it has a secr
 test('a client that has proved nothing to a server with a secret must log in', () => {
   const needsLogin = (remoteAddress: string, hasSecret: boolean) => {
     const socket = { remoteAddress, localAddress: '192.0.2.1' } as Socket;
-    return clientPathOf(socket, { certificates: null, hasSecret, hasUsers: true }).needsLogin;
+    let isAdmitted = false;
+    anyAccount(hasSecret)(socket, (answer) => {
+      isAdmitted = answer;
+    });
+    return clientPathOf(socket, { certificates: null, hasSecret, hasUsers: true, isAdmitted })
+      .needsLogin;
   };
   const all = [
     needsLogin('192.0.2.2', true),

@@ -151,6 +151,7 @@ class LibP2pTransport implements Transport, UsageSource {
     this.#acceptor = new ClientAcceptor({
       clock: deps.clock,
       secret: options.secret,
+      admission: options.admission,
       socketsMax: options.socketsMax,
       firstBytesMillisMax: options.firstBytesMillisMax,
       handshakeMillisMax: options.handshakeMillisMax,

@@ -28,8 +28,10 @@ import type {
 import type { Uint8ArrayList } from 'uint8arraylist';
 import { assert } from '../../../base/assert.js';
 import { fromMultiaddr } from '../../network/addresses.js';
-import { secretErrors } from '../../network/dial-error.js';
+import { accountErrors, secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
+import { type Admission, admitsDialled } from '../../port/admission.js';
+import { socketBelow } from '../patches/cork.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
 import { holdWindowUpdates } from '../patches/window-updates.js';
 import { NegotiationReader, startsNegotiation } from './negotiation-reader.js';
@@ -59,6 +61,8 @@ interface GuardInit {
   readonly unknownPeer: (remote: string, reason: string) => void;
   /** The secret that peers must have; null: the cluster is open to all. */
   readonly secret: NetworkSecret | null;
+  /** Decides which servers of this machine may be dialled without a secret. @default all */
+  readonly admission?: Admission;
 }
 
 /** Protects one libp2p node from hostile protocol negotiations. Its members are passed as options
@@ -84,7 +88,7 @@ export class NegotiationGuard {
       const early = guard(connection, accepted, violated, mayLackSecret);
       // A server that needs a secret greets with a nonce. On a busy machine the nonce may have
       // arrived already, and the dial must still fail with the advice about the secret.
-      if (early === secretErrors.wanted) throw new Error(early);
+      if (early === secretErrors.wanted || early === accountErrors.refused) throw new Error(early);
       return connection;
     },
   });
@@ -104,6 +108,16 @@ export class NegotiationGuard {
       if (error instanceof UnknownPeerError) this.#init.unknownPeer(remote, error.message);
       throw error;
     }
+  }
+
+  /** Checks the account of a dialled server, which could otherwise join and get all data. This must
+   * wait until the server has answered, because a connection has no owner before it is accepted. */
+  async #checkAccount(connection: MessageStream): Promise<void> {
+    const { secret, admission } = this.#init;
+    if (secret !== null || admission === undefined) return;
+    const socket = socketBelow(connection);
+    if (await admitsDialled(admission, socket)) return;
+    throw new Error(socket.destroyed ? 'the connection closed' : accountErrors.notAdmitted);
   }
 
   /** Wraps libp2p's encrypter (Noise). It binds each handshake to the cluster's secret, and guards
@@ -135,8 +149,10 @@ export class NegotiationGuard {
       const encrypter = make()(components);
       encrypter.secureInbound = async (connection, options) =>
         watch(await encrypterOf(connection).secureInbound(connection, options));
-      encrypter.secureOutbound = async (connection, options) =>
-        watch(await encrypterOf(connection).secureOutbound(connection, options));
+      encrypter.secureOutbound = async (connection, options) => {
+        await this.#checkAccount(connection);
+        return watch(await encrypterOf(connection).secureOutbound(connection, options));
+      };
       return encrypter;
     };
   }
@@ -216,6 +232,13 @@ interface Inside {
   readonly readBuffer: Pick<Uint8ArrayList, 'append' | 'byteLength' | 'subarray'>;
 }
 
+/** What the first bytes of a dialled server say about why it does not let in a server without a
+ * secret; null: nothing. */
+function refusalIn(bytes: Uint8Array): string | null {
+  if (isNonce(bytes)) return secretErrors.wanted;
+  return Buffer.from(accountErrors.refused).equals(bytes) ? accountErrors.refused : null;
+}
+
 /** Whether the bytes look like the random nonce with which a server that has a secret answers a
  * dial. */
 function isNonce(bytes: Uint8Array): boolean {
@@ -231,7 +254,7 @@ function isText(bytes: Uint8Array): boolean {
 /**
  * Checks all bytes that arrive on a stream until a protocol is agreed. At invalid bytes it calls
  * `violated`, and keeps them from libp2p.
- * @param mayLackSecret true: if the first bytes look like a nonce, report a missing secret
+ * @param mayLackSecret true: if the first bytes are a refusal, report its reason
  * @returns the error in the bytes that have already arrived, if any
  */
 function guard(
@@ -249,10 +272,10 @@ function guard(
   const admits = (data: Uint8Array | Uint8ArrayList): boolean => {
     // After an error the stream is being closed, and libp2p must get no more of its data.
     if (error !== null) return false;
-    const lacksSecret = mayLackSecret && isFirst && isNonce(data.subarray());
+    const refusal = mayLackSecret && isFirst ? refusalIn(data.subarray()) : null;
     isFirst = false;
     const agreed = reader.read(data);
-    error = lacksSecret ? secretErrors.wanted : reader.error;
+    error = refusal ?? reader.error;
     if (error !== null) {
       violated(new Error(error));
       return false;

@@ -12,12 +12,17 @@ import { assert } from '../../../base/assert.js';
 
 /** Internals of a connection of libp2p 3.3. */
 interface Inside {
-  readonly maConn?: { readonly socket?: unknown };
+  readonly maConn?: object;
 }
 
 /** The socket below a connection. */
 export function socketOf(connection: Connection): Socket {
-  const socket = (connection as unknown as Inside).maConn?.socket;
+  return socketBelow((connection as unknown as Inside).maConn ?? {});
+}
+
+/** The socket below a raw connection of libp2p, which is not encrypted yet. */
+export function socketBelow(raw: object): Socket {
+  const { socket } = raw as { readonly socket?: unknown };
   assert(socket instanceof Socket, 'this version of libp2p hides the socket of a connection');
   return socket;
 }

@@ -1,0 +1,47 @@
+/**
+ * Decides whom a server serves without credentials. Everybody else is a stranger, who needs the
+ * secret, a certificate or a login. The answer holds for all protocols, also between servers.
+ *
+ * Invariant: unless a server is open, it admits only programs of its own machine.
+ */
+
+import type { Socket } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { isLoopbackHost } from '../../base/encoding/addresses.js';
+import { isOnThisHost, ownHostOf, plainHost } from '../network/socket-path.js';
+
+/** Finds out whether the other end of a connection is served without credentials. It calls `answer`
+ * once, perhaps at once. If it cannot find out, it destroys the socket first. */
+export type Admission = (socket: Socket, answer: (isAdmitted: boolean) => void) => void;
+
+/** The admission of an open server. */
+export const everybody: Admission = (_, answer) => answer(true);
+
+/** Admits no other machine.
+ * @param accounts decides about the programs of this machine */
+export function thisMachine(accounts: Admission): Admission {
+  return (socket, answer) => {
+    if (staysHere(socket)) accounts(socket, answer);
+    else answer(false);
+  };
+}
+
+/** The admission that does not tell accounts apart, as in etcd. */
+export function anyAccount(hasSecret: boolean): Admission {
+  return hasSecret ? thisMachine(everybody) : everybody;
+}
+
+/** Whether a server without a secret may talk to the server that it has dialled. A server on
+ * another machine is the operator's choice, and its account is unknown. */
+export async function admitsDialled(admission: Admission, socket: Socket): Promise<boolean> {
+  const host = plainHost(socket.remoteAddress ?? '');
+  const own = () => Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
+  const isHere = staysHere(socket) || own().some(({ address }) => address === host);
+  return !isHere || new Promise((answer) => admission(socket, answer));
+}
+
+/** A program of this machine can also reach a loopback address from another of its addresses. */
+function staysHere(socket: Socket): boolean {
+  const remoteHost = plainHost(socket.remoteAddress ?? '');
+  return isOnThisHost(socket, remoteHost) || isLoopbackHost(ownHostOf(socket) ?? '');
+}
