@@ -352,13 +352,13 @@ class RunningServer implements ServerRun {
   }
 
   #network(
-    { sockets: socketsMax, security: { certificates, expiry } }: RunDeps,
+    { sockets: socketsMax, security: { admission, certificates, expiry } }: RunDeps,
     randomValues: { readonly seed: number; readonly run: string },
   ) {
     const { host, port, advertise, mdns, secret } = this.#config;
     const clusterName = this.#clusterName;
     const { privateKey } = this.#directory.identity;
-    const http = { certificates, httpListen: this.#httpListen };
+    const http = { admission, certificates, httpListen: this.#httpListen };
     const { peerQueue } = memoryBudget(this.#config.memoryBytesMax);
     const limits = {
       socketsMax,

@@ -35,7 +35,7 @@ warning. For Quorate's other settings, use QUORATE_* variables.`,
     }
     const { runServer } = await import('../../server/process/run.js');
     const { flags, warnings } = translation;
-    return runServer({ ...flags, secretFile }, warnings);
+    return runServer({ ...flags, secretFile, asEtcd: true }, warnings);
   },
 });
 

@@ -7,7 +7,6 @@ import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock, nodeClock } from '../../base/node-clock.js';
 import type { SecurityStatus } from '../../proto/client/client-messages.js';
-import { anyAccount } from '../../transport/port/admission.js';
 import type { Certificates } from '../../transport/port/http-access.js';
 import { exposureWarning, openness, validateExposure } from '../process/exposure.js';
 import type { ServerConfig } from '../settings/config.js';
@@ -15,6 +14,7 @@ import { certificatesOf } from '../settings/http-settings.js';
 import { readSaslUsers } from '../settings/zookeeper-settings.js';
 import { AuditFile } from './audit-file.js';
 import { Expiry } from './expiry.js';
+import { admissionOf } from './local-accounts.js';
 import { RevokedClients } from './revoked-clients.js';
 
 /** A server's certificates, audit log and SASL users, with functions that report how it is
@@ -24,7 +24,7 @@ export type Security = Awaited<ReturnType<typeof securityOf>>;
 /** Opens the files that protect a server: certificates, revocation list, SASL users and audit log.
  * @throws QuorateError if a file cannot be used */
 export async function securityOf(config: ServerConfig, log: Log) {
-  const admission = anyAccount(config.secret !== null);
+  const admission = await admissionOf(config, log);
   const { clientCrlFile } = config;
   const revoked = clientCrlFile && {
     revocations: new RevokedClients(clientCrlFile, backgroundClock, log),

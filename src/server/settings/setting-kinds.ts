@@ -192,6 +192,24 @@ export function listOf(
   };
 }
 
+const accountNames = listOf(
+  text('name', "an account's name or uid", /^\w[\w.@$\\-]{0,255}$/),
+  64,
+  'accounts',
+);
+
+/** Accounts of this machine, or one of the words `all` and `none`. */
+export const accounts: SettingKind<readonly string[]> = {
+  ...accountNames,
+  schema: v.pipe(
+    accountNames.schema,
+    v.check(
+      (names) => names.length === 1 || !names.some((one) => one === 'all' || one === 'none'),
+      'give either accounts, or all, or none',
+    ),
+  ),
+};
+
 const url = v.pipe(
   v.string(),
   v.maxBytes(listingLimits.urlBytes),

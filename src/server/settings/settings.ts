@@ -17,6 +17,7 @@ import {
 import { formatSize, mebibyte } from '../../base/text/units.js';
 import { serverRoles } from '../../transport/messages/member-record.js';
 import {
+  accounts,
   advertised,
   directory,
   duration,
@@ -170,6 +171,11 @@ const security = {
   }),
   open: setting(yesOrNo, 'no', {
     help: '[allow other machines](access.md#open-servers) to connect without a secret',
+  }),
+  localAccounts: setting(accounts, [], {
+    help: 'more [accounts of this machine](access.md#accounts-of-the-machine) that need no credentials',
+    details: 'Names or uids, or `all`. With `none`, root and its own account need credentials too',
+    byDefault: "only root and the server's own",
   }),
   tls: setting(yesOrNo, 'no', {
     help: "use [TLS with the cluster's own certificates](../guides/security.md#tls) (`quorate cert new`)",

@@ -66,7 +66,13 @@ function cpuSeconds(): number {
 test('a server that leads is ready, and tells how full it is', async () => {
   const log = new CollectedLog();
   const data = path.join(directory, 'alone');
-  const server = await createTestServer({ ...place, data, log, metricsListen: ':0' });
+  const server = await createTestServer({
+    ...place,
+    id: 'server1',
+    data,
+    log,
+    metricsListen: ':0',
+  });
   const pages = pagesOf(log);
   {
     await using client = await connect({ server });

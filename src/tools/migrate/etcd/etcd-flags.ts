@@ -112,8 +112,11 @@ export function translateEtcdFlags(start: EtcdStart): Translation {
     if (isHigher) warnings.push(`${name} is lowered to ${most}`);
   }
   // etcd listens only on localhost by default. So flags that name another address show that the
-  // operator wants the server reachable, and `open` is set for them.
-  const decides = !start.hasSecret && !start.environment['QUORATE_OPEN'];
+  // operator wants the server reachable, and `open` is set for them. But an open peer port would be
+  // a way around the certificates of clients.
+  const { QUORATE_OPEN: open, QUORATE_TRUSTED_CA_FILE: authorities } = start.environment;
+  const demandsCertificates = Boolean(flags['trustedCaFile'] ?? authorities);
+  const decides = !start.hasSecret && !open && !demandsCertificates;
   if (decides && reachesOthers(flags)) flags['open'] = true;
   const ignored = given.rest.join(', ');
   if (ignored !== '') warnings.push(`these settings have no effect: ${ignored}`);

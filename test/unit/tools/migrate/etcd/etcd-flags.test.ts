@@ -93,6 +93,16 @@ test('a URL that other machines reach opens the server, unless QUORATE_OPEN deci
   }
 });
 
+test('a server that demands certificates is not opened, because its peer port needs none', () => {
+  const tls = '--listen-client-urls https://[::]:2379 --cert-file a --key-file b';
+  for (const line of [tls, `${tls} --listen-peer-urls http://[::]:2380`]) {
+    assert.is(translated(line).flags.open, true);
+    assert.is(translated(`${line} --trusted-ca-file c`).flags.open, undefined);
+    const environment = { QUORATE_TRUSTED_CA_FILE: 'c' };
+    assert.is(translated(line, { environment }).flags.open, undefined);
+  }
+});
+
 test('a member of an existing cluster joins, and creates none', () => {
   const line = '--name b --initial-cluster a=http://a:1,b=http://b:1';
   const { flags } = translated(`${line} --initial-cluster-state existing`);

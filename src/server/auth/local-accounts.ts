@@ -1,0 +1,173 @@
+/**
+ * Decides which accounts of its machine a server serves without credentials: its own, root, and
+ * those of the setting `local-accounts`. Source: docs/adr/0027; user_namespaces(7).
+ *
+ * Invariant: a uid that may stand for several accounts is never admitted. In a user namespace, as
+ * with systemd's `PrivateUsers`, Linux shows all accounts that it does not map as the overflow uid.
+ */
+
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { promisify } from 'node:util';
+import { portOf } from '../../base/encoding/addresses.js';
+import { invalidInput } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import { backgroundClock } from '../../base/node-clock.js';
+import { type Owner, SocketOwners } from '../../transport/network/socket-owners.js';
+import {
+  type Admission,
+  anyAccount,
+  everybody,
+  thisMachine,
+} from '../../transport/port/admission.js';
+import type { ServerConfig } from '../settings/config.js';
+
+/** The number of uids of Linux. A namespace that maps them all needs no overflow uid. */
+const uidCount = 2 ** 32 - 1;
+
+/** Linux's default of the overflow uid, for a unit that hides /proc/sys. */
+const overflowUidDefault = 65_534;
+
+/** How long the look-up of an account's name may take, milliseconds. It may ask a directory. */
+const nameMillisMax = 10_000;
+
+/** What a server asks its operating system about accounts. */
+export interface AccountSystem {
+  readonly owners: Pick<SocketOwners, 'find'>;
+  /** Whether the system tells who owns a socket. */
+  tellsOwners(): Promise<boolean>;
+  /** Whether a uid stands for exactly one account here. */
+  isDistinct(uid: number): boolean;
+  /** The uid of this process. A program that embeds a server may change it. */
+  ownUid(): number | undefined;
+}
+
+type Settings = Pick<ServerConfig, 'secret' | 'open' | 'localAccounts' | 'etcdListen' | 'port'> & {
+  readonly asEtcd?: boolean;
+};
+
+/** Builds the rule for whom a server serves without credentials.
+ * @throws QuorateError if `local-accounts` names an account that the server cannot recognise */
+export async function admissionOf(
+  config: Settings,
+  log: Log,
+  system = thisSystem(),
+): Promise<Admission> {
+  const usual = thisMachine(await accountsOf(config, log, system));
+  // etcd's client URLs serve every account. Its peer port, which is our main port, does not.
+  const etcdUrls = config.asEtcd && config.localAccounts.length === 0 ? config.etcdListen : [];
+  const etcdPorts = etcdUrls.map(portOf).filter((port) => port !== config.port);
+  return (socket, answer) => {
+    // The secret is read for each connection, because an empty server may get one later.
+    const hasSecret = config.secret !== null;
+    const isForAll = (config.open && !hasSecret) || etcdPorts.includes(socket.localPort ?? 0);
+    (isForAll ? anyAccount(hasSecret) : usual)(socket, answer);
+  };
+}
+
+async function accountsOf(config: Settings, log: Log, system: AccountSystem): Promise<Admission> {
+  const { localAccounts: names, secret, open } = config;
+  const nobody: Admission = (_, answer) => answer(false);
+  const warn = (message: string): void => {
+    if (secret !== null || !open) log.warn({}, message);
+  };
+  if (names.includes('all')) return everybody;
+  if (names.includes('none')) return nobody;
+  if (!(await system.tellsOwners())) {
+    const result =
+      secret === null
+        ? 'all accounts of this machine are served: a secret keeps them out'
+        : 'every client needs the secret, a certificate or a login: see local-accounts';
+    warn(`this system does not tell which account has connected, so ${result}`);
+    return (_, answer) => answer(config.secret === null);
+  }
+  const uids = await Promise.all(names.map(uidOf));
+  const hidden = names.find((_, at) => !system.isDistinct(uids[at] as number));
+  const why = 'in its user namespace, this server cannot tell';
+  if (hidden !== undefined) {
+    const todo = 'with systemd, set PrivateUsers=no';
+    throw invalidInput(`local-accounts: ${why} "${hidden}" from other accounts: ${todo}`);
+  }
+  if (!system.isDistinct(system.ownUid() ?? 0)) {
+    warn(`${why} its own account from others: use a secret, or see local-accounts`);
+  }
+  const admits = (uid: number): boolean =>
+    system.isDistinct(uid) && (uid === 0 || uid === system.ownUid() || uids.includes(uid));
+  return (socket, answer) =>
+    system.owners.find(socket, (owner) => {
+      // After a rejection a client gives up, but after a closed connection it tries again.
+      if (owner instanceof Error) socket.destroy();
+      answer(typeof owner === 'number' && admits(owner));
+    });
+}
+
+/** The uid of an account, by its name or number. `id` also knows accounts outside /etc/passwd. */
+async function uidOf(name: string): Promise<number> {
+  if (/^\d+$/.test(name)) return Number(name);
+  try {
+    const { stdout } = await promisify(execFile)('id', ['-u', name], { timeout: nameMillisMax });
+    return Number.parseInt(stdout, 10);
+  } catch {
+    throw invalidInput(`local-accounts: no account "${name}" was found: give its name or its uid`);
+  }
+}
+
+/** Asks the system on which this process runs. */
+export function thisSystem(): AccountSystem {
+  const owners = new SocketOwners(backgroundClock);
+  const overflowUid = textOf('/proc/sys/kernel/overflowuid');
+  return {
+    owners,
+    tellsOwners: () => findsOwnSocket(owners),
+    isDistinct: distinctUids(textOf('/proc/self/uid_map'), overflowUid),
+    ownUid: () => process.geteuid?.(),
+  };
+}
+
+/** Tells which uids stand for exactly one account.
+ * @param uidMap the text of /proc/self/uid_map; null: the system has no user namespaces */
+export function distinctUids(
+  uidMap: string | null,
+  overflowUid: string | null,
+): (uid: number) => boolean {
+  const ranges = [...(uidMap ?? `0 0 ${uidCount}`).matchAll(/(\d+) +\d+ +(\d+)/g)].map(
+    ([, first, count]) => ({ first: Number(first), count: Number(count) }),
+  );
+  const mapsAll = ranges.reduce((sum, { count }) => sum + count, 0) === uidCount;
+  const shared = mapsAll ? null : Number(overflowUid ?? overflowUidDefault);
+  return (uid) =>
+    uid !== shared && ranges.some(({ first, count }) => uid >= first && uid < first + count);
+}
+
+/** Tries the look-up on a connection within this process. The name of the system is not enough:
+ * WSL 1 and Android count as Linux, but their tables are empty or hidden. */
+async function findsOwnSocket(owners: SocketOwners): Promise<boolean> {
+  if (process.platform !== 'linux') return false;
+  const listener = createServer((socket) => socket.on('error', () => undefined).resume());
+  try {
+    await once(listener.listen({ host: '127.0.0.1', port: 0, exclusive: true }), 'listening');
+    const { port } = listener.address() as AddressInfo;
+    const socket = connect(port, '127.0.0.1');
+    await once(socket, 'connect');
+    const hosts = { localAddress: '127.0.0.1', remoteAddress: socket.localAddress };
+    const ends = { ...hosts, localPort: port, remotePort: socket.localPort };
+    const owner = await new Promise<Owner>((found) => owners.find(ends, found));
+    socket.destroy();
+    return owner !== null;
+  } catch {
+    // A trial that could not be made must not open the server to all accounts.
+    return true;
+  } finally {
+    listener.close();
+  }
+}
+
+function textOf(path: string): string | null {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch {
+    return null;
+  }
+}
