@@ -83,7 +83,8 @@ const table = [
     from: 'transport/',
     except: 'transport/(?:messages|libp2p)/.*',
     files: ['base/', 'proto/'],
-    node: ['crypto', 'dgram', 'dns', 'dns/promises', 'net', 'os', 'tls'],
+    // fs and path: both ends of a connection read the account's secrets.
+    node: ['crypto', 'dgram', 'dns', 'dns/promises', 'fs', 'net', 'os', 'path', 'tls'],
     packages: ['@multiformats/multiaddr'],
   },
   {
@@ -187,7 +188,7 @@ const table = [
     name: 'cli',
     from: 'cli/',
     files: [
-      ...['base/', 'proto/client/', 'state/commands/', 'transport/network/tls-errors\\.ts'],
+      ...['base/', 'proto/client/', 'state/commands/', 'transport/network/'],
       ...['api/etcd/(?:files/|etcd-version)', 'client/', 'server/', 'tools/'],
     ],
     node: anyNode,

@@ -18,7 +18,8 @@
  */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import { compile, withSourceLines } from './compile.js';
@@ -271,13 +272,16 @@ function waitForExit(
   });
 }
 
-/** The environment of a file and of the processes that it starts. */
-function environmentFor(file: TestFile, options: RunOptions): NodeJS.ProcessEnv {
+/** The environment of a file and of the processes that it starts.
+ * @param home takes the secrets and notes of their account, which no other file may see */
+function environmentFor(file: TestFile, options: RunOptions, home: string): NodeJS.ProcessEnv {
   const { FORCE_COLOR: _, NODE_EXTRA_CA_CERTS, ...env } = process.env;
   const isCounted = options.coverage && !file.isAlone && !layersUncounted.includes(file.layer);
   return {
     ...env,
     NO_COLOR: '1',
+    XDG_CONFIG_HOME: join(home, 'config'),
+    XDG_STATE_HOME: join(home, 'state'),
     // Node reads these certificates at each start, which can take longer than the start itself.
     // Only a test that downloads packages needs them.
     REGISTRY_CA_CERTS: NODE_EXTRA_CA_CERTS,
@@ -360,7 +364,9 @@ async function runAll(options: RunOptions): Promise<number> {
   };
   const work = async (pending: TestFile[]): Promise<void> => {
     for (let file = pending.shift(); file !== undefined; file = pending.shift()) {
-      const outcome = await runFile(file, wordsFor(file), environmentFor(file, options));
+      const home = mkdtempSync(join(tmpdir(), 'quorate-account-'));
+      const outcome = await runFile(file, wordsFor(file), environmentFor(file, options, home));
+      rmSync(home, { recursive: true, force: true });
       const result = options.strict ? rejectSkips(outcome) : outcome;
       results.set(file.name, result);
       reportFile(file.name, result);

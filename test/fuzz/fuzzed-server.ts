@@ -12,7 +12,7 @@ import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { batchProtocol } from '../../src/proto/client/client-path.js';
 import { Authority } from '../../src/server/auth/authority.js';
-import { writeNewSecret } from '../../src/server/auth/secret-file.js';
+import { writeNewSecret } from '../../src/transport/network/secret-file.js';
 import { residentMiB } from '../bench/process-cost.js';
 import { freePort } from '../support/process/free-port.js';
 import { type ServerProcess, Servers, within } from '../support/process/servers.js';

@@ -13,7 +13,7 @@ const create = command({
     'secret new next.key && cat next.key >> secret.key    add a second key to rotate keys',
   ],
   async run({ file }, { report }) {
-    const { secretIds, writeNewSecret } = await import('../../server/auth/secret-file.js');
+    const { secretIds, writeNewSecret } = await import('../../transport/network/secret-file.js');
     writeNewSecret(file);
     const [id] = secretIds(file) as [string];
     const advice = 'give the file to all servers and to administrators (--secret-file)';
@@ -26,7 +26,7 @@ const showId = command({
   parameters: { '<file>': kind.name('secret file') },
   examples: ['secret show-id secret.key'],
   async run({ file }, { report }) {
-    const { secretIds } = await import('../../server/auth/secret-file.js');
+    const { secretIds } = await import('../../transport/network/secret-file.js');
     const ids = secretIds(file);
     const lines = ids.map((id, at) => `${id}  ${at === 0 ? 'used' : 'accepted'}`);
     report({ file, ids }, lines.join('\n'));

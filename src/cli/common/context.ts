@@ -163,7 +163,7 @@ export async function namedTargets(options: GlobalOptions): Promise<readonly str
 export async function secretOf(options: GlobalOptions): Promise<{ secret?: string }> {
   const path = options.secretFile ?? process.env['QUORATE_SECRET_FILE'] ?? '';
   if (path === '') return {};
-  const { readSecretFile } = await import('../../server/auth/secret-file.js');
+  const { readSecretFile } = await import('../../transport/network/secret-file.js');
   try {
     return { secret: readSecretFile(path) };
   } catch (error) {

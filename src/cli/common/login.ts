@@ -4,9 +4,9 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { createInterface } from 'node:readline';
 import type { ConnectOptions } from '../../client/options.js';
-import { fileErrorText } from '../../server/settings/file-errors.js';
+import { ask } from '../../server/process/terminal.js';
+import { fileErrorText } from '../../transport/network/file-errors.js';
 import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
 import type { GlobalOptions } from './global-options.js';
@@ -44,14 +44,7 @@ function read(flag: string, file: string | undefined): string | undefined {
 
 async function askPassword(user: string): Promise<string> {
   if (!process.stdin.isTTY) throw new UsageError('--user needs a terminal, or QUORATE_PASSWORD');
-  // Readline gets no output stream, so that the password is not echoed.
-  const terminal = createInterface({ input: process.stdin, terminal: true });
-  process.stderr.write(`password of ${user}: `);
-  const password = await new Promise<string | null>((resolve) => {
-    terminal.once('line', resolve).once('close', () => resolve(null));
-  });
-  terminal.close();
-  process.stderr.write('\n');
+  const password = await ask(`password of ${user}: `, { isHidden: true });
   if (password === null) throw new UsageError('no password was given');
   typed.set(user, password);
   return password;

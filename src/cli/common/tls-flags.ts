@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from 'node:fs';
-import { fileErrorText } from '../../server/settings/file-errors.js';
+import { fileErrorText } from '../../transport/network/file-errors.js';
 import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
 

@@ -11,9 +11,9 @@ import { createSecureContext } from 'node:tls';
 import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
+import { fileErrorText } from '../../transport/network/file-errors.js';
 import type { Certificates } from '../../transport/port/http-access.js';
 import type { ServerConfig } from '../settings/config.js';
-import { fileErrorText } from '../settings/file-errors.js';
 import { readInTime, watchFiles } from './watched-files.js';
 
 /** Reads a server's certificate files, and keeps watching them; null: the settings name none.

@@ -7,7 +7,7 @@
 import { readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { invalidInput } from '../../base/errors.js';
-import { fileErrorText } from '../settings/file-errors.js';
+import { fileErrorText } from '../../transport/network/file-errors.js';
 
 /** Encrypts and decrypts backups with the keys of one key file. */
 export interface BackupKeys {

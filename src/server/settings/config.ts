@@ -10,10 +10,10 @@ import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { unknownOption } from '../../base/arguments.js';
+import { fileErrorText } from '../../transport/network/file-errors.js';
 import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
-import { readSecretFile } from '../auth/secret-file.js';
+import { readSecretFile } from '../../transport/network/secret-file.js';
 import { validateExposure } from '../process/exposure.js';
-import { fileErrorText } from './file-errors.js';
 import { hasPeers } from './seed-sources.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';
 

@@ -10,6 +10,7 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { invalidInput, type QuorateError } from '../../base/errors.js';
+import { toHex } from '../../base/text/hex.js';
 
 /** Bytes of a key. */
 const keyBytes = 32;
@@ -22,6 +23,7 @@ const idDigits = 16;
 
 const formatLine = '/key/swarm/psk/1.0.0/';
 const baseLine = '/base16/';
+const keyPattern = /^[0-9a-f]{64}$/i;
 
 export class NetworkSecret {
   #keys: readonly Uint8Array[];
@@ -58,13 +60,25 @@ export class NetworkSecret {
   }
 }
 
+/** Makes a secret with one new key. */
+export function newSecret(): NetworkSecret {
+  return new NetworkSecret([randomBytes(keyBytes)]);
+}
+
+/** The text of a file with this secret. */
+export function secretText({ understood }: NetworkSecret): string {
+  const textOf = (key: Uint8Array) => `${formatLine}\n${baseLine}\n${toHex(key)}\n`;
+  return understood.map(textOf).join('');
+}
+
 /** Makes the text of a secret with one new key. */
 export function newSecretText(): string {
-  return `${formatLine}\n${baseLine}\n${randomBytes(keyBytes).toString('hex')}\n`;
+  return secretText(newSecret());
 }
 
 /**
- * Parses the text of a secret: three lines for each key. Empty lines are ignored.
+ * Parses the text of a secret. Each key has three lines, or only the last of them: its 64
+ * hexadecimal digits. Empty lines are ignored.
  * @throws QuorateError BAD_REQUEST with the number of the line, but never its content.
  */
 export function parseSecret(text: string): NetworkSecret {
@@ -75,10 +89,14 @@ export function parseSecret(text: string): NetworkSecret {
   lines.forEach((line, index) => {
     const trimmed = line.trim();
     if (trimmed === '') return;
+    if (at % expected.length === 0 && keyPattern.test(trimmed)) at += expected.length - 1;
     const wanted = expected[at % expected.length] as string | null;
     at += 1;
     if (wanted === null) keys.push(readKey(trimmed, index + 1));
-    else if (trimmed !== wanted) throw error(`line ${index + 1} should be ${wanted}`);
+    else if (trimmed !== wanted) {
+      const key = wanted === formatLine ? ', or 64 hexadecimal digits' : '';
+      throw error(`line ${index + 1} should be ${wanted}${key}`);
+    }
   });
   if (at === 0) throw error('it is empty');
   if (at % expected.length !== 0) throw error('it ends within a key: each has three lines');
@@ -87,7 +105,7 @@ export function parseSecret(text: string): NetworkSecret {
 }
 
 function readKey(line: string, number: number): Uint8Array {
-  if (/^[0-9a-f]{64}$/i.test(line)) return new Uint8Array(Buffer.from(line, 'hex'));
+  if (keyPattern.test(line)) return new Uint8Array(Buffer.from(line, 'hex'));
   throw error(`line ${number} should be a key: 64 hexadecimal digits`);
 }
 

@@ -12,8 +12,8 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
-import { writeNewSecret } from '../../../src/server/auth/secret-file.js';
 import { readConfig, type ServerConfig } from '../../../src/server/settings/config.js';
+import { writeNewSecret } from '../../../src/transport/network/secret-file.js';
 import { testWith, tool } from '../../requirements.js';
 import { imageEnvironment } from '../../support/deploy/pod.js';
 

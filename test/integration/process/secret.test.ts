@@ -12,7 +12,7 @@ import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
-import { readSecretFile, writeNewSecret } from '../../../src/server/auth/secret-file.js';
+import { readSecretFile, writeNewSecret } from '../../../src/transport/network/secret-file.js';
 import { soak } from '../../soak.js';
 import { assertLines, quorate } from '../../support/process/commands.js';
 import { type ServerProcess, Servers } from '../../support/process/servers.js';

@@ -11,7 +11,6 @@ import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { checked } from '../../../src/server/auth/certificate-files.js';
-import { readSecretFile, secretIds, writeNewSecret } from '../../../src/server/auth/secret-file.js';
 import { exposureWarning } from '../../../src/server/process/exposure.js';
 import {
   type RawConfig,
@@ -19,6 +18,11 @@ import {
   type ServerConfig,
 } from '../../../src/server/settings/config.js';
 import { settingName } from '../../../src/server/settings/settings.js';
+import {
+  readSecretFile,
+  secretIds,
+  writeNewSecret,
+} from '../../../src/transport/network/secret-file.js';
 import { root, testWith } from '../../requirements.js';
 
 const key = `/key/swarm/psk/1.0.0/\n/base16/\n${'ab'.repeat(32)}\n`;

@@ -7,8 +7,8 @@
 
 import * as fs from 'node:fs';
 import { invalidInput, QuorateError } from '../../base/errors.js';
-import { newSecretText, parseSecret } from '../../transport/network/network-secret.js';
-import { fileErrorText } from '../settings/file-errors.js';
+import { fileErrorText } from './file-errors.js';
+import { newSecretText, parseSecret } from './network-secret.js';
 
 /** A secret file must be shorter than this, bytes. The maximum of four keys takes only 400. */
 const fileBytesMax = 64 * 1024;
