@@ -13,7 +13,9 @@ import type { ServerConfig } from './settings/config.js';
 /** Settings of an embedded server: those of docs/reference/configuration.md, in camel case. Times
  * are milliseconds, and sizes are bytes. */
 export interface ServerOptions
-  extends Partial<Omit<ServerConfig, 'host' | 'port' | 'secret' | 'secretFile' | 'metricsListen'>> {
+  extends Partial<
+    Omit<ServerConfig, 'host' | 'port' | 'secret' | 'secretFile' | 'metricsListen' | 'asEtcd'>
+  > {
   /** The name of this server. @default the name in the data directory, or else a new, unique one */
   readonly id?: string;
   /** The file with the secret of a closed cluster. @default none: the cluster is open */

@@ -44,9 +44,10 @@ export interface AccountSystem {
   ownUid(): number | undefined;
 }
 
-type Settings = Pick<ServerConfig, 'secret' | 'open' | 'localAccounts' | 'etcdListen' | 'port'> & {
-  readonly asEtcd?: boolean;
-};
+type Settings = Pick<
+  ServerConfig,
+  'secret' | 'open' | 'localAccounts' | 'asEtcd' | 'etcdListen' | 'port'
+>;
 
 /** Builds the rule for whom a server serves without credentials.
  * @throws QuorateError if `local-accounts` names an account that the server cannot recognise */

@@ -28,6 +28,8 @@ export interface ServerConfig extends Omit<SettingValues, 'listen'> {
   readonly data: string;
   /** The contents of `secretFile`; null: the cluster is open. */
   readonly secret: NetworkSecret | null;
+  /** True if `quorate etcd` has started the server. Its client URLs then keep etcd's rules. */
+  readonly asEtcd: boolean;
 }
 
 /** Unchecked settings: strings from flags and environment, any YAML value from a file. */
@@ -46,7 +48,8 @@ export type ConfigResult =
 
 /** The sources of settings. */
 export interface ConfigSources {
-  /** Flags by setting name in camelCase; `config` names the YAML file. */
+  /** Flags by setting name in camelCase; `config` names the YAML file, and `quorate etcd` sets
+   * `asEtcd`. */
   readonly flags: RawConfig;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Options of a program that embeds a server, by setting name in camelCase. They override all
@@ -73,7 +76,8 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   const { listen, ...rest } = values as SettingValues;
   const data = rest.data ?? `data/${rest.id}`;
   const secret = secretOf(rest.secretFile, sources.secret, errors);
-  const config = { ...rest, host: listen.host, port: listen.port, data, secret };
+  const asEtcd = sources.flags['asEtcd'] === true;
+  const config = { ...rest, host: listen.host, port: listen.port, data, secret, asEtcd };
   errors.push(...validateCombinations(config));
   if (errors.length > 0) return { ok: false, errors: errors, readable: config };
   return { ok: true, config: Object.freeze(withMissedHeartbeats(config)) };

@@ -47,6 +47,7 @@ test('nothing said gives the defaults', () => {
     secretFile: null,
     secret: null,
     open: false,
+    asEtcd: false,
     localAccounts: [],
     data: 'data/server1',
     cluster: null,
