@@ -25,6 +25,9 @@ if (isOld) {
   );
   process.exitCode = 1;
 } else {
+  // Scripts that rotate logs send these signals, and systemd sends them to all processes of a unit.
+  // At SIGUSR1 Node would open its debugger, which obeys any account, and at SIGUSR2 it would end.
+  for (const signal of ['SIGUSR1', 'SIGUSR2']) process.on(signal, () => {});
   if (process.argv[2] === 'start') listenEarly();
   import(main).then(
     (cli) => cli.main(process.argv.slice(2)),

@@ -44,9 +44,10 @@ process.on('message', (request: SliceRequest) => {
     process.send?.({ error: storeError(error) });
   }
 });
-// A terminal sends these signals to the parent process too. The parent decides when this process
-// ends, so they are ignored here.
-for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => undefined);
+// A terminal or systemd sends these signals to the parent process too. The parent decides when this
+// process ends, so they are ignored here. At SIGUSR1, Node would also open its debugger.
+for (const signal of ['SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'])
+  process.on(signal, () => undefined);
 process.send?.('ready');
 
 function nextPages({ path, bytesMax }: SliceRequest): Slice {

@@ -1,6 +1,7 @@
 /**
  * Signals, notices and the log of a real server: a log that nobody reads holds up nothing, SIGHUP
- * reads the settings again, and SIGTERM ends the process at whatever moment it comes.
+ * reads the settings again, SIGUSR1 and SIGUSR2 do nothing, and SIGTERM ends the process at
+ * whatever moment it comes.
  */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -11,11 +12,15 @@ import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { portOf } from '../../../src/base/encoding/addresses.js';
 import { namespaces, root, terminal, testWith } from '../../requirements.js';
 import { sample } from '../../soak.js';
 import { quorate, quorateOnTerminal } from '../../support/process/commands.js';
+import { eventually } from '../../support/process/eventually.js';
 import { freePort } from '../../support/process/free-port.js';
 import { fatalLevel, type LogLine, Servers, within } from '../../support/process/servers.js';
+import { createTestServer } from '../../support/server/test-server.js';
+import { withDirectory } from '../../support/server/with-directory.js';
 
 const program = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));
 /** Programs of the system. */
@@ -281,6 +286,44 @@ test('warnings of libraries, and errors that nobody caught, are lines of the log
     await servers.stopAll();
   }
 });
+
+for (const command of ['start', 'etcd', 'dev']) {
+  test(`quorate ${command} takes no notice of SIGUSR1 and SIGUSR2`, () =>
+    withDirectory(async (data) => {
+      const address = `127.0.0.1:${await freePort()}`;
+      const urls = ['--listen-peer-urls', `http://${address}`, '--listen-client-urls'];
+      const flags = {
+        start: ['--listen', address, '--data', data, '--no-mdns', '--leader'],
+        etcd: [...urls, `http://127.0.0.1:${await freePort()}`, '--data-dir', data],
+        dev: ['--servers', '1', '--port', `${portOf(address)}`, '--data', data],
+      }[command] as string[];
+      const child = spawn(process.execPath, [program, command, ...flags]);
+      const closed = once(child, 'close');
+      let errors = '';
+      child.stderr.on('data', (text) => {
+        errors += text;
+      });
+      const put = () => quorate(['put', 'a', '1', '-t', address, '--timeout', '15s']);
+      try {
+        await eventually('it serves', async () => (await put()).code === 0);
+        child.kill('SIGUSR1');
+        child.kill('SIGUSR2');
+        assert.is((await put()).code, 0, errors);
+      } finally {
+        child.kill('SIGTERM');
+      }
+      assert.equal(await closed, [0, null], errors);
+      assert.not.match(errors, /debugger|inspector/i);
+    }));
+}
+
+test('an embedded server leaves the signals of its program alone', () =>
+  withDirectory(async (data) => {
+    const signals = () => process.eventNames().filter((name) => String(name).startsWith('SIG'));
+    const before = signals();
+    await using _server = await createTestServer({ data });
+    assert.equal(signals(), before);
+  }));
 
 function readLine(line: string): LogLine {
   return JSON.parse(line) as LogLine;
