@@ -203,6 +203,7 @@ export type IsWanted = () => boolean;
 /** The parts of the applied state that the protocol front ends may read synchronously. */
 export type StateView = Pick<
   Machine,
+  | 'stage'
   | 'revision'
   | 'keyChanges'
   | 'freezeKeys'

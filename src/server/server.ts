@@ -17,6 +17,7 @@ import { backgroundClock, nodeClock, waitAtMost } from '../base/node-clock.js';
 import { Rng } from '../base/rng.js';
 import type { Signer } from '../base/signer.js';
 import { createClientDialer } from '../client/connection/client-dialer.js';
+import type { BootstrapPlan } from '../cluster/bootstrap/bootstrap-runner.js';
 import { Replica, type ReplicaDeps, type ReplicaOptions } from '../cluster/wiring/replica.js';
 import { Timeline } from '../console/backend/timeline.js';
 import type { ClusterStatus } from '../proto/client/client-messages.js';
@@ -33,6 +34,7 @@ import { type Security, securityOf } from './auth/security.js';
 import { continuousBackups } from './backup/backups.js';
 import { connectionTo, saveByCommand } from './backup/commands.js';
 import { restoreAtStart } from './backup/restore-at-start.js';
+import { heedNote, type LostDataDeps, type NotedStart } from './cluster-note/lost-data.js';
 import { bootstrapAlone, randomHex, sha256 } from './data-directory/bootstrap.js';
 import { CopyAlarm } from './data-directory/copy-alarm.js';
 import { markCopied } from './data-directory/copy-mark.js';
@@ -40,6 +42,7 @@ import { type OpenDirectory, openDataDirectory } from './data-directory/data-dir
 import { DiskUse } from './data-directory/disk-use.js';
 import { repairDirectory, seedsOf } from './data-directory/repair.js';
 import { RestoredDirectory } from './data-directory/restored-directory.js';
+import { openLogAtStart } from './data-directory/start-log.js';
 import { createFronts, type Fronts } from './fronts.js';
 import { detectHostId } from './host-id.js';
 import { warnOfOpenPeers } from './process/exposure.js';
@@ -72,7 +75,7 @@ const handOverMillisMax = 600;
 const runIdBytes = 8;
 
 /** What the program around a server provides. */
-export interface ServerSurroundings {
+export interface ServerSurroundings extends Pick<LostDataDeps, 'ask'> {
   readonly log: Log;
   /** Called when a disk failed or an invariant broke. It must end the process at once, since
    * nothing more may be written. */
@@ -122,12 +125,13 @@ export interface StartedServer extends Server {
  * directory unreadable, damaged, in use, or of another cluster or server.
  */
 export async function startServer(
-  config: ServerConfig,
+  given: ServerConfig,
   surroundings: ServerSurroundings,
 ): Promise<StartedServer> {
   const timeline = new Timeline(nodeClock);
   const log = timeline.tee(surroundings.log);
   const { fatal } = surroundings;
+  const { config, ...noted } = await heedNote(given, { ...surroundings, log });
   await restoreAtStart(config, log, surroundings.giveUp);
   const security = await securityOf(config, log);
   const traces = await tracesOf(config, log);
@@ -157,10 +161,11 @@ export async function startServer(
     security.stop();
     await security.auditFile?.close();
     await fronts.http.close();
+    await noted.note.written();
     await directory.close();
     await traces?.stop();
   };
-  const runDeps = { config, directory, log, fatal, sockets, security, fronts, reports };
+  const runDeps = { config, noted, directory, log, fatal, sockets, security, fronts, reports };
   const supervisor: Supervisor = new Supervisor({
     build: (hints) => new RunningServer(hints, runDeps),
     reset: (giveUp) => directory.reset(giveUp),
@@ -217,6 +222,7 @@ function serverOf(supervisor: Supervisor, deps: RunDeps, stop: () => Promise<voi
 interface RunDeps extends Pick<ServerSurroundings, 'log' | 'fatal'> {
   readonly config: ServerConfig;
   readonly directory: OpenDirectory;
+  readonly noted: Omit<NotedStart, 'config'>;
   readonly sockets: number;
   readonly security: Security;
   /** The parts that serve client protocols. They stay when the server restarts within its
@@ -273,7 +279,7 @@ class RunningServer implements ServerRun {
     const disk = new DiskUse(config.data);
     this.#restored = this.#restoredDirectory();
     this.#replica = new Replica(
-      { ...this.#replicaOptions(others, signer), run },
+      { ...this.#replicaOptions(others, signer, deps.noted.hasLostData), run },
       {
         clock: guardedClock(nodeClock, this.#log),
         rng,
@@ -292,6 +298,7 @@ class RunningServer implements ServerRun {
         },
         gaveUp: (addresses) => void this.#stop({ reason: 'gaveUp', message: 'stopped' }, addresses),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
+        otherMembers: (members) => deps.noted.note.update(this.#clusterName, members),
         copyDetected: (peer, notice) => copies.reported(peer, notice),
         ownKeyAt: (address) => copies.ownKeyAt(address),
         distrusted: (reason) => this.#distrusted(reason),
@@ -306,11 +313,11 @@ class RunningServer implements ServerRun {
     this.#upkeep.start();
   }
 
-  #replicaOptions(others: readonly string[], signer: Signer): ReplicaOptions {
+  #replicaOptions(others: readonly string[], signer: Signer, hasLostData: boolean): ReplicaOptions {
     const config = this.#config;
     const directory = this.#directory;
     const bootstrap = {
-      expect: bootstrapsTogether(config) ? config.expect : null,
+      expect: expectOf(config, hasLostData),
       signed: directory.signed,
       signer,
       hash: sha256,
@@ -320,8 +327,7 @@ class RunningServer implements ServerRun {
     // `former` is set if a cluster has evicted this server. Such a server must create no cluster
     // and join no other one, whatever its settings are.
     const { former } = directory.identity;
-    // If the cluster name is not bound, the server may adopt that of its peers. Being a member does
-    // not bind the name, because a server may abandon a cluster that was never used.
+    // If the cluster name is not bound, an empty server may adopt that of its peers.
     const isNameBound =
       config.cluster !== null || former !== undefined || directory.signed !== null;
     return {
@@ -346,6 +352,7 @@ class RunningServer implements ServerRun {
       createsWithoutPeers: config.leader && former === undefined && config.restoreFrom === null,
       mayGiveUp: !config.leader,
       foundBefore: others,
+      hasLostData: hasLostData && former === undefined,
       awaitsRestore: config.restoreFrom !== null,
       usesMdns: config.mdns,
     };
@@ -460,10 +467,20 @@ class RunningServer implements ServerRun {
     });
   }
 
-  async start(): Promise<void> {
+  async start(): Promise<'started' | 'gaveUp'> {
     const { membership } = this.#directory;
-    if (membership !== null) {
-      const opened = await this.#directory.openLog(membership);
+    const opened = membership && (await openLogAtStart(this.#directory, membership, this.#config));
+    if (membership !== null && opened === null) {
+      this.#log.info({}, 'giving up the unused cluster, because this server has peers');
+      return 'gaveUp';
+    }
+    await this.#startReplica(membership && opened && { membership, opened });
+    return 'started';
+  }
+
+  async #startReplica(member: Parameters<Replica['start']>[0]): Promise<void> {
+    if (member !== null) {
+      const { membership, opened } = member;
       if (this.#restored !== null) {
         this.#restored.hold(opened);
         return this.#replica.start(null);
@@ -585,6 +602,16 @@ class RunningServer implements ServerRun {
     this.#log.warn({ index }, message);
     void this.#stop({ reason: 'removed', message });
   }
+}
+
+/** How many servers create the cluster together with this one. */
+function expectOf(config: ServerConfig, hasLostData: boolean): BootstrapPlan['expect'] {
+  const { expect, peers, leader, role, restoreFrom } = config;
+  if (expect !== null) return bootstrapsTogether(config) ? expect : null;
+  // A list from DNS or a command may be incomplete, and then two groups could each agree on one.
+  const isFixed = peers.length > 0 && seedSources(config).length === 0;
+  const mayCreate = role !== 'replica' && restoreFrom === null && !hasLostData;
+  return isFixed && mayCreate && !leader ? 'peers' : null;
 }
 
 function bootstrapsTogether({ expect, leader, restoreFrom }: ServerConfig): boolean {

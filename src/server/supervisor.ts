@@ -45,7 +45,9 @@ export interface ServerRun extends UsageSource {
   isReady(): Promise<boolean>;
   /** Serves a client's stream. */
   accept(stream: ClientStream): void;
-  start(): Promise<void>;
+  /** Resolves with `gaveUp` if the server has abandoned its unused cluster instead of opening its
+   * network. The run must then be abandoned. */
+  start(): Promise<'started' | 'gaveUp'>;
   /** Releases the resources of a failed start. */
   abandon(): Promise<void>;
   /** Stops this run of the server on request, and closes its log and its network. */
@@ -130,8 +132,9 @@ export class Supervisor {
    * a new run. Without a repair, rejects with the first error. */
   async #begin(run: ServerRun, giveUp: AbortSignal): Promise<void> {
     let next = run;
+    let outcome: 'started' | 'gaveUp';
     try {
-      await startOrAbandon(next);
+      outcome = await startOrAbandon(next);
     } catch (error) {
       this.#error = textOf(error);
       const isRepaired = await this.#deps.repaired(error, giveUp).finally(() => {
@@ -139,7 +142,11 @@ export class Supervisor {
       });
       if (!isRepaired) throw error;
       next = this.#deps.build({ others: [] });
-      await startOrAbandon(next);
+      outcome = await startOrAbandon(next);
+    }
+    if (outcome === 'gaveUp') {
+      await this.#deps.reset(giveUp);
+      return this.#begin(this.#deps.build({ others: [] }), giveUp);
     }
     this.#run = next;
     next.ended
@@ -187,14 +194,14 @@ export class Supervisor {
   }
 }
 
-/** Starts one run of the server. If that fails, releases the run's resources and rejects. */
-async function startOrAbandon(run: ServerRun): Promise<void> {
-  try {
-    await run.start();
-  } catch (error) {
+/** Starts one run of the server, and releases its resources unless it has started. */
+async function startOrAbandon(run: ServerRun): Promise<'started' | 'gaveUp'> {
+  const outcome = await run.start().catch(async (error: unknown) => {
     await run.abandon();
     throw error;
-  }
+  });
+  if (outcome === 'gaveUp') await run.abandon();
+  return outcome;
 }
 
 function textOf(error: unknown): string {

@@ -104,6 +104,9 @@ export class EtcdUpkeep {
 
   #historyLimit(state: StateView): Command | null {
     const { historyMib } = this.#settings;
+    // A change of the policy counts as a write, after which the cluster could not be given up. An
+    // unused cluster has no history to limit.
+    if (state.stage !== 'used') return null;
     const { name } = keyHistorySetting;
     const { index, words: settings } = state.policy();
     if (historyMib === null || settings.some((setting) => setting.name === name) || !this.#leads)

@@ -8,6 +8,7 @@
  */
 
 import type { Timer } from '../../base/clock.js';
+import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import type { Signer } from '../../base/signer.js';
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import type { DataDirectory } from '../../replica/data-directory.js';
@@ -45,10 +46,10 @@ export interface BootstrapStore extends Pick<DataDirectory, 'keepIdentity'> {
 export interface BootstrapPlan {
   /**
    * The setting EXPECT: how many servers create the cluster. `srv`: as many as there are seed
-   * addresses. Null: this server starts no new bootstrap, but continues a bootstrap whose record it
-   * has signed.
+   * addresses. `peers`: this server and those at its PEERS, if all make the same set. Null: this
+   * server starts no new bootstrap, but continues a bootstrap whose record it has signed.
    */
-  readonly expect: number | 'srv' | null;
+  readonly expect: number | 'srv' | 'peers' | null;
   /** The signed bootstrap record in the data directory; null: there is none. */
   readonly signed: SignedBootstrap | null;
   readonly signer: Signer;
@@ -92,7 +93,7 @@ export class BootstrapRunner {
       clusterName,
       version,
       self: { peerId: deps.transport.self, incarnation, name },
-      expect: plan.expect === 'srv' ? null : plan.expect,
+      expect: typeof plan.expect === 'number' ? plan.expect : null,
       clusterId,
       signed: plan.signed,
       nonce: plan.randomHex(),
@@ -125,9 +126,15 @@ export class BootstrapRunner {
     return this.#bootstrap.mayJoin;
   }
 
-  /** Whether a bootstrap is in progress. If not, this server can only join. */
+  /** Whether a bootstrap is in progress: this server has EXPECT, or has signed a record. */
   get isActive(): boolean {
-    return !this.#bootstrap.isClosed && (this.#plan.expect !== null || !this.#bootstrap.mayJoin);
+    const hasExpect = this.#plan.expect !== null && this.#plan.expect !== 'peers';
+    return !this.#bootstrap.isClosed && (hasExpect || !this.#bootstrap.mayJoin);
+  }
+
+  /** Whether this server has no EXPECT, and creates a cluster with its peers if they agree. */
+  get countsPeers(): boolean {
+    return this.#plan.expect === 'peers' && !this.#bootstrap.isClosed;
   }
 
   /** Whether the record that this server has signed names the peer. */
@@ -143,14 +150,15 @@ export class BootstrapRunner {
 
   /** Handles a peer's handshake, when its link comes up or the peer repeats the handshake. */
   seen(peerId: PeerId, handshake: Handshake): void {
-    const { incarnation, name, version, addresses } = handshake;
+    const { incarnation, name, version, addresses, mayGiveUp = false } = handshake;
     // A restored server that has not started its cluster yet counts as being in that cluster.
     // Otherwise an empty cluster could be created beside the restored cluster.
     const clusterId = handshake.clusterId ?? handshake.restored?.clusterId ?? null;
     if (this.isActive && clusterId === null) {
       this.#deps.peers.keepForNow([{ peerId, addresses }]);
     }
-    this.#step({ type: 'seen', server: { peerId, incarnation, name, version, clusterId } });
+    const server = { peerId, incarnation, name, version, clusterId, mayGiveUp };
+    this.#step({ type: 'seen', server });
   }
 
   /** With EXPECT=srv, takes the number of known seed addresses as the number of bootstrap members.
@@ -158,6 +166,16 @@ export class BootstrapRunner {
   seedsCounted(count: number): void {
     if (this.#plan.expect !== 'srv') return;
     this.#step({ type: 'counted', expect: count > 1 ? count : null });
+  }
+
+  /** Without EXPECT, takes this server and those at its PEERS as the bootstrap members.
+   * @param named the other servers; none unless each address in PEERS has an empty server */
+  peersCounted(named: readonly PeerAddresses[]): void {
+    if (!this.countsPeers) return;
+    const { peers } = this.#deps;
+    peers.keepForNow(named.map(({ peerId }) => ({ peerId, addresses: peers.addressesOf(peerId) })));
+    if (named.length === 0) this.#step({ type: 'counted', expect: null });
+    else this.#step({ type: 'counted', expect: named.length + 1, named });
   }
 
   linkDown(peerId: PeerId): void {
@@ -176,6 +194,11 @@ export class BootstrapRunner {
     }
   }
 
+  /** Signs nothing from now on, because a cluster has admitted this server. */
+  admitted(): void {
+    this.#step({ type: 'counted', expect: null });
+  }
+
   /** Ends the bootstrap, because this server has become a member of a cluster in another way. The
    * membership must be on disk. */
   joined(clusterId: string): void {
@@ -184,14 +207,14 @@ export class BootstrapRunner {
 
   #learnedOf(peer: PeerId, addresses: readonly string[]): void {
     const { transport, discovered } = this.#deps;
-    if (!this.isActive || peer === transport.self || transport.isLinked(peer)) return;
-    discovered(addresses);
+    if (!this.isActive || this.countsPeers) return;
+    if (peer !== transport.self && !transport.isLinked(peer)) discovered(addresses);
   }
 
   // ---- tasks ----
 
   #tick(): void {
-    if (this.#stopped || !this.isActive) return;
+    if (this.#stopped || !(this.isActive || this.countsPeers)) return;
     this.#step({ type: 'tick' });
     this.#timer = this.#deps.clock.after(tickMillis, () => this.#tick());
   }
@@ -229,7 +252,7 @@ export class BootstrapRunner {
   }
 
   #report(to: readonly PeerId[], sighting: Sighting): void {
-    const { expect, sawCluster, isSigned, sees } = sighting;
+    const { expect, sees } = sighting;
     // Once this server reports that it sees all bootstrap members, a record may name it. Others
     // would sign that record and wait for this server, so its identity must survive a restart.
     if (!this.#isKept && sees.length + 1 >= expect) {
@@ -238,7 +261,7 @@ export class BootstrapRunner {
     const { peers, send, hasPeers } = this.#deps;
     const known = sees.map((seen) => ({ ...seen, addresses: peers.addressesOf(seen.peerId) }));
     for (const peer of to) {
-      send(peer, { type: 'sighting', expect, hasPeers, sawCluster, isSigned, sees: known });
+      send(peer, { ...sighting, type: 'sighting', hasPeers, sees: known });
     }
   }
 

@@ -2,7 +2,8 @@
  * Brings a server with an empty data directory into a cluster. The way depends on its command:
  *
  *   PEERS            it asks these servers to admit it (ClusterJoin). If none of them is in a
- *                    cluster, it looks for one that lists them as members (ClusterDiscovery)
+ *                    cluster, it looks for one that lists them as members (ClusterDiscovery), or
+ *                    creates one with them if all have the same PEERS (BootstrapRunner)
  *   EXPECT           it asks those that mDNS finds; if no cluster exists, it creates one with them
  *                    (BootstrapRunner). With PEERS it does both with these servers only
  *   neither          it joins the cluster on its network, or creates one (ClusterDiscovery)
@@ -23,7 +24,11 @@ import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
 import type { StartupState } from '../../transport/messages/discovery-answers.js';
 import type { BootstrapMessage } from '../../transport/messages/peer-messages.js';
 import type { Handshake, PeerId } from '../../transport/transport.js';
-import { ClusterDiscovery, createInsteadAdvice } from '../discovery/cluster-discovery.js';
+import {
+  ClusterDiscovery,
+  createInsteadAdvice,
+  listenMillis,
+} from '../discovery/cluster-discovery.js';
 import { Seeds } from '../discovery/seeds.js';
 import { ClusterJoin, type Joined } from '../join/cluster-join.js';
 import type { JoinDeps } from '../join/join-deps.js';
@@ -61,6 +66,9 @@ export interface ClusterFormationOptions {
    * @default none
    */
   readonly foundBefore?: readonly string[];
+  /** Whether a server with this data directory was in a cluster with members on other machines.
+   * @default false */
+  readonly hasLostData?: boolean;
   /** Whether another server is to create the cluster from backups. @default false */
   readonly awaitsRestore?: boolean;
   /** Whether the transport searches the local network by mDNS. @default false */
@@ -202,6 +210,7 @@ export class ClusterFormation {
       },
       changed: () => {
         this.#bootstrapRunner?.seedsCounted(seeds.addresses.length);
+        this.#countPeers();
         this.#logWaitReason();
       },
       joined: (joined) => this.#joined(joined),
@@ -215,12 +224,21 @@ export class ClusterFormation {
     this.#clusterJoin.start();
   }
 
+  /** Offers the servers at PEERS as bootstrap members, if all are empty. First the discovery asks
+   * the members that dial this server: their cluster may miss these very servers. */
+  #countPeers(): void {
+    const join = this.#clusterJoin;
+    if (join === null || this.#bootstrapRunner?.countsPeers !== true) return;
+    const areEmpty = join.metOnlyWaitingPeers && this.#clusterDiscovery.hasFoundNone;
+    this.#bootstrapRunner.peersCounted(areEmpty ? join.namedPeers : []);
+  }
+
   /**
    * Decides what to do when no address leads to a cluster with this server's cluster name.
    * @param isComplete whether all sources of seed addresses, such as DNS, work
    */
   #foundNone(isComplete: boolean): void {
-    const { seeds, usesMdns, createsWithoutPeers } = this.#options;
+    const { seeds, createsWithoutPeers } = this.#options;
     const { clock, log, peers, create, takeClusterName } = this.#deps;
     const cluster = this.#clusterJoin?.otherClusterName ?? null;
     const hasAskedLongEnough = clock.monotonicMillis() - this.#startedAtMillis >= askPeersMillis;
@@ -235,7 +253,7 @@ export class ClusterFormation {
       }
       this.stop();
       create();
-    } else if (usesMdns && seeds.addresses.length > 0) {
+    } else if (seeds.addresses.length > 0) {
       // The discovery needs seed addresses: members would answer a query without any as if this
       // server had no PEERS.
       this.#clusterDiscovery.start();
@@ -270,12 +288,18 @@ export class ClusterFormation {
     return this.#clusterDiscovery.question === null ? 'searching' : 'waiting';
   }
 
-  /** Whether this server has met no cluster, and only waits for bootstrap members that are not
-   * started yet. False without EXPECT, because the cluster should then exist already. */
+  /** Whether this server has looked for a cluster in vain, and only waits for bootstrap members to
+   * start. False if its command only names others: their cluster should exist already. */
   get isEarly(): boolean {
     if (this.#restored !== undefined) return this.#restored.isEarly;
-    const isBootstrap = this.#clusterJoin !== null && this.#bootstrapRunner?.isActive === true;
-    return isBootstrap && !this.#hasMetCluster && !this.#clusterJoin?.metUnknownPeers;
+    const [runner, join] = [this.#bootstrapRunner, this.#clusterJoin];
+    if (runner === null || join === null) return false;
+    const isBootstrap = runner.isActive || (runner.countsPeers && join.isOneOfItsPeers);
+    const { seeds } = this.#options;
+    const lookedMillis = this.#deps.clock.monotonicMillis() - this.#startedAtMillis;
+    const knowsWhere = seeds.areGiven ? seeds.wereAsked : lookedMillis >= listenMillis;
+    const hasLooked = knowsWhere && join.areAllDialled;
+    return isBootstrap && hasLooked && !this.#hasMetCluster && !join.metUnknownPeers;
   }
 
   /** Describes in one line what this server waits for; null: there is nothing left to wait for. */
@@ -301,11 +325,18 @@ export class ClusterFormation {
       const after = `${askPeersMillis / 1000} s after its start`;
       return `${waitingFor}; if no peer is in a cluster ${after}, it creates one (--leader)`;
     }
+    if (this.#options.hasLostData) {
+      const why = 'its data directory is empty, but was in a cluster with other machines';
+      return `${waitingFor}; ${why}; ${createInsteadAdvice}`;
+    }
     if (!this.#clusterJoin.metOnlyWaitingPeers) return waitingFor;
-    // Servers that name only each other as peers wait forever, so the operator needs a hint.
+    // Servers that name only each other as peers may wait forever, so the operator needs a hint.
+    const or = this.#bootstrapRunner?.countsPeers
+      ? ', or give each its own --id and all the same --peers (make: SERVER_ID, PEERS)'
+      : '';
     return (
-      `${waitingFor}; if no cluster exists yet, start one server without --peers, or all of ` +
-      'them with --expect COUNT (make: PEERS, EXPECT)'
+      `${waitingFor}; all its peers are empty and wait: if no cluster exists yet, start ` +
+      `one server with --leader (make: LEADER=1)${or}`
     );
   }
 
@@ -392,6 +423,7 @@ export class ClusterFormation {
     const { clusterName } = known.self;
     const membership = { clusterName, clusterId, memberId, joinIndex: memberId };
     known.keepForNow(peers);
+    this.#bootstrapRunner?.admitted();
     this.#enter(membership, base, (opened) => {
       log.info({ clusterId: clusterId.slice(0, 12), memberId, lastIndex }, 'joined the cluster');
       this.#bootstrapRunner?.joined(clusterId);

@@ -1,7 +1,7 @@
 /**
  * Looks for other clusters while this server is alone in an unused cluster, and gives its cluster
- * up when rules/giving-up.ts says so. With PEERS the server looks only at those addresses.
- * Otherwise it looks at the clusters of the same name that mDNS has shown, or that have dialled it.
+ * up when rules/giving-up.ts says so. It looks at the clusters of the same name that mDNS has
+ * shown, or that have dialled it. A server with PEERS has decided at its start (unused-log.ts).
  *
  * Invariant: the server learns that it may delete its log only after the command `giveUp` is
  * applied. The log decides whether the command succeeds, so an outdated view here cannot lose a
@@ -22,15 +22,12 @@ import { givesUpFor } from './rules/giving-up.js';
 export interface UnusedClusterOptions {
   /** Whether the server may give up an unused cluster at all. @default false */
   readonly mayGiveUp?: boolean;
-  /**
-   * Whether mDNS is on. Without mDNS and without PEERS, the server looks for no other cluster.
-   * @default false
-   */
+  /** Whether mDNS is on. Without it, the server looks for no other cluster. @default false */
   readonly usesMdns?: boolean;
 }
 
 export interface UnusedClusterDeps extends Omit<JoinDeps, 'send' | 'requests' | 'fatal'> {
-  readonly seeds: Seeds;
+  readonly seeds: Pick<Seeds, 'areGiven'>;
   readonly others: Pick<OtherClusters, 'addresses'>;
   readonly member: () => Member;
   /**
@@ -50,8 +47,6 @@ interface FoundServer extends ProbedServer {
 export class UnusedCluster implements Search {
   readonly #options: UnusedClusterOptions;
   readonly #deps: UnusedClusterDeps;
-  /** Since when each other cluster has answered, monotonic milliseconds. */
-  #foundAtMillis = new Map<string, number>();
   /** The ids of clusters that this server found before it created its own. Giving up for them is
    * pointless, because the server would decline to join them again. */
   #declined: readonly string[] = [];
@@ -64,20 +59,7 @@ export class UnusedCluster implements Search {
 
   /** Whether this server may still give up its cluster. Its handshakes say so. */
   get mayGiveUp(): boolean {
-    const { mayGiveUp = false, usesMdns = false } = this.#options;
-    return mayGiveUp && (usesMdns || this.#deps.seeds.areGiven) && !this.#isUsed;
-  }
-
-  /**
-   * Whether this server will give up its cluster unless the cluster is used first, or has not
-   * dialled its PEERS yet. While true, the server admits no other server, because the two would
-   * remain as a second cluster.
-   */
-  get isAboutToGiveUp(): boolean {
-    if (!this.mayGiveUp) return false;
-    const { seeds, prober } = this.#deps;
-    if (seeds.addresses.some((address) => prober.resultAt(address) === undefined)) return true;
-    return this.#choose(this.#found(), () => Number.POSITIVE_INFINITY) !== undefined;
+    return this.#options.mayGiveUp === true && !this.#deps.seeds.areGiven && !this.#isUsed;
   }
 
   /** Whether the cluster has been used. A member that joined counts as proof, because its state
@@ -98,10 +80,8 @@ export class UnusedCluster implements Search {
   }
 
   addresses(): readonly string[] {
-    const { seeds, others } = this.#deps;
-    if (!this.mayGiveUp) return [];
-    if (seeds.areGiven) return seeds.addresses;
-    return others.addresses((clusterId, servers) => {
+    if (!this.mayGiveUp || !this.#options.usesMdns) return [];
+    return this.#deps.others.addresses((clusterId, servers) => {
       // A cluster that has a server with this server's name is probably a neighbour's. After giving
       // up, this server would not join it, and would only create a cluster again.
       const isNameTaken = servers.some(({ name }) => name === this.#deps.peers.self.name);
@@ -110,17 +90,19 @@ export class UnusedCluster implements Search {
   }
 
   poll(): void {
-    const { prober, peers, seeds, member, gaveUp } = this.#deps;
+    const { prober, peers, transport, member, gaveUp } = this.#deps;
     if (this.#isUsed) {
       prober.remove(this);
       peers.clusterUsed();
     } else if (member().machine.stage === 'givenUp') {
       prober.remove(this);
       gaveUp(this.#found().map(({ address }) => address));
-    } else if (this.mayGiveUp) {
-      seeds.refresh();
-      const other = this.#clusterToJoin();
-      if (other !== undefined && !this.#isProposing) this.#giveUp(other);
+    } else if (!this.#isProposing) {
+      const self = { name: peers.self.name, peerId: transport.self };
+      const other = this.#found().find(({ peer, handshake: { name, mayGiveUp = false } }) => {
+        return givesUpFor({ name, peerId: peer, mayGiveUp }, self);
+      });
+      if (other !== undefined) this.#giveUp(other);
     }
   }
 
@@ -129,39 +111,9 @@ export class UnusedCluster implements Search {
     const { prober, peers } = this.#deps;
     return prober.serversAt(this.addresses(), 'rejected').flatMap((server) => {
       const { clusterId, clusterName, protocol } = server.handshake;
-      const isNameRight = peers.self.takesClusterName || clusterName === peers.self.clusterName;
+      const isNameRight = clusterName === peers.self.clusterName;
       const isOther = clusterId !== null && clusterId !== peers.self.clusterId;
       return isOther && isNameRight && protocol === peerProtocol ? { ...server, clusterId } : [];
-    });
-  }
-
-  /** A server of the cluster for which this server gives up its own now; undefined: there is
-   * none. */
-  #clusterToJoin(): FoundServer | undefined {
-    const now = this.#deps.clock.monotonicMillis();
-    const found = this.#found();
-    const before = this.#foundAtMillis;
-    this.#foundAtMillis = new Map(found.map(({ clusterId: id }) => [id, before.get(id) ?? now]));
-    return this.#choose(found, (clusterId) => now - (before.get(clusterId) ?? now));
-  }
-
-  /**
-   * The first found server whose cluster is a reason to give up.
-   * @param millisOf for how long a cluster has answered, milliseconds
-   */
-  #choose(
-    found: readonly FoundServer[],
-    millisOf: (clusterId: string) => number,
-  ): FoundServer | undefined {
-    const { peers, transport, seeds } = this.#deps;
-    const self = { name: peers.self.name, peerId: transport.self };
-    return found.find(({ clusterId, handshake }) => {
-      const servers = found
-        .filter((server) => server.clusterId === clusterId)
-        .map((server) => ({ name: server.handshake.name, peerId: server.peer }));
-      const foundForMillis = millisOf(clusterId);
-      const other = { servers, foundForMillis, mayGiveUp: handshake.mayGiveUp === true };
-      return givesUpFor(other, self, seeds.areGiven);
     });
   }
 

@@ -32,6 +32,9 @@ import type { Seeds } from './seeds.js';
 const steps = 12;
 const stepMillis = 100;
 
+/** How long mDNS needs to find the servers on the network, milliseconds. */
+export const listenMillis = steps * stepMillis;
+
 /** How long a server may take to answer a discovery query, milliseconds. A member may dial
  * addresses before it answers. */
 const answerMillisMax = 3000;
@@ -103,6 +106,8 @@ export class ClusterDiscovery {
   #choices: readonly FoundCluster[] = [];
   /** The names of the servers that were about to start a cluster in the last round of queries. */
   #creators: readonly string[] = [];
+  /** Whether a complete round of queries has found no cluster to join. */
+  hasFoundNone = false;
   #unprovenRounds = 0;
   #phase: 'new' | 'running' | 'stopped' = 'new';
 
@@ -248,6 +253,7 @@ export class ClusterDiscovery {
   }
 
   #take(step: FirstStep): void {
+    this.hasFoundNone ||= step.kind === 'create';
     if (step.kind === 'join') {
       const members = [...this.#servers.values()].flatMap(({ cluster }) => {
         return cluster?.clusterId === step.cluster.clusterId ? [cluster.address] : [];

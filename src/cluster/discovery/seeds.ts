@@ -62,6 +62,11 @@ export class Seeds {
     return [...new Set([...this.#fixed, ...this.#sources.flatMap(({ addresses }) => addresses)])];
   }
 
+  /** Whether every source has answered or failed at least once. */
+  get wereAsked(): boolean {
+    return this.#sources.every(({ wasAsked }) => wasAsked);
+  }
+
   /** Why addresses may be missing, one line for each source. */
   get problems(): readonly string[] {
     return this.#sources.flatMap(({ problem }) => problem ?? []);
@@ -86,6 +91,7 @@ export class Seeds {
 class AskedSource {
   addresses: readonly string[] = [];
   problem: string | null;
+  wasAsked = false;
   readonly #source: SeedSource;
   readonly #deps: SeedsDeps;
   /** Aborts the query in progress; null: no query is in progress. */
@@ -110,6 +116,7 @@ class AskedSource {
     const timer = clock.after(sourceMillisMax, () => giveUp.abort());
     const answer = await this.#source.ask(giveUp.signal).catch((error: Error) => error);
     timer.cancel();
+    this.wasAsked = true;
     this.#giveUp = null;
     this.#notBeforeMillis = clock.monotonicMillis() + this.#pauseMillis;
     this.#pauseMillis = Math.min(pauseMillisMax, 2 * this.#pauseMillis);

@@ -5,6 +5,7 @@
  * server is no reason to.
  */
 
+import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import { type ClusterContact, chooseCluster } from '../../proto/client/cluster-advice.js';
 import { peerProtocol } from '../../replica/links/peers.js';
 import type { ControlMessage } from '../../transport/messages/peer-messages.js';
@@ -37,7 +38,7 @@ interface Finding {
   readonly address: string;
   /** `foreign`: another program, or a server that rejects the handshake. `waiting`: a server that
    * has no cluster either. */
-  readonly kind: 'unreachable' | 'foreign' | 'waiting' | 'restored' | 'member';
+  readonly kind: 'unreachable' | 'itself' | 'foreign' | 'waiting' | 'restored' | 'member';
   /** The result of the dial for operators, one line. */
   readonly text: string;
 }
@@ -117,12 +118,17 @@ export class ClusterJoin implements Search {
       if (!addresses.includes(old)) this.#rejections.delete(old);
     }
     for (const { peer } of prober.serversAt(addresses, 'accepted')) met(peer);
-    const areAllDialled = addresses.every((address) => prober.resultAt(address) !== undefined);
+    const { areAllDialled } = this;
     this.#askIfDue(areAllDialled);
     if (areAllDialled && !this.#hasFound('member', 'restored')) {
       foundNone(this.#seeds.problems.length === 0);
     }
     if (!this.#isStopped) changed();
+  }
+
+  /** Whether a dial of each known address has ended. */
+  get areAllDialled(): boolean {
+    return this.addresses().every((address) => this.#deps.prober.resultAt(address) !== undefined);
   }
 
   /** Describes in one line what the join waits for. */
@@ -154,9 +160,25 @@ export class ClusterJoin implements Search {
       .map(({ address, text }) => `${address}: ${text}`);
   }
 
-  /** Whether servers without a cluster answer, and nothing shows that a cluster exists. */
+  /** Whether a server without a cluster answers at every address. Any other address may lead to a
+   * cluster. */
   get metOnlyWaitingPeers(): boolean {
-    return this.#hasFound('waiting') && !this.#hasFound('member', 'restored', 'foreign');
+    const waiting = this.#findings().filter(({ kind }) => kind === 'waiting' || kind === 'itself');
+    return waiting.length > 0 && waiting.length === this.addresses().length;
+  }
+
+  /** Whether PEERS names this server among others, as a list of all members does. */
+  get isOneOfItsPeers(): boolean {
+    return this.#hasFound('itself') && this.#hasFound('waiting', 'unreachable');
+  }
+
+  /** The other servers that have answered, each with the addresses that lead to it. */
+  get namedPeers(): readonly PeerAddresses[] {
+    const named = new Map<PeerId, readonly string[]>();
+    for (const { peer, address } of this.#deps.prober.serversAt(this.addresses(), 'accepted')) {
+      named.set(peer, [...(named.get(peer) ?? []), address]);
+    }
+    return [...named].map(([peerId, at]) => ({ peerId, addresses: at }));
   }
 
   /** Whether a server of another cluster, or another program, answers at an address. */
@@ -190,6 +212,7 @@ export class ClusterJoin implements Search {
     if (result.kind !== 'accepted') {
       const isForeign = result.kind === 'foreign' || result.kind === 'rejected';
       const text = result.reason.replace(`${address}: `, '');
+      if (result.kind === 'ownKey') return { kind: 'itself', text };
       return { kind: isForeign ? 'foreign' : 'unreachable', text };
     }
     const { name, clusterId, restored } = result.handshake;

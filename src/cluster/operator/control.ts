@@ -42,9 +42,6 @@ const leaderMillisMax = 3000;
 const leaderPollMillis = 50;
 
 export interface ControlDeps {
-  /** Whether this server is about to give up its unused cluster for another. It then admits no new
-   * server (`UnusedCluster.isAboutToGiveUp`). */
-  readonly isAboutToGiveUp: () => boolean;
   readonly clock: Clock;
   readonly transport: Transport;
   readonly peers: Peers;
@@ -62,11 +59,6 @@ export interface ControlDeps {
   /** Called when another member reports that log entry `index` has removed this server. */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
 }
-
-const lookingForOthers: ErrorInfo = {
-  code: 'OVERLOADED',
-  message: 'this server is about to give up its unused cluster for another one: ask again shortly',
-};
 
 type JoinRequest = Extract<ControlMessage, { type: 'join' }>;
 type MemberRequest = Extract<ControlMessage, { type: 'memberRequest' }>;
@@ -287,7 +279,6 @@ export class Control {
       peer === joiningServer.peerId || peerHandshake?.clusterId === member.identity.clusterId;
     if (!trusted) return;
     const reject = this.#rejecter(peer, ref);
-    if (this.#deps.isAboutToGiveUp()) return reject(lookingForOthers);
     const problem = member.versions.validateJoiningServer(machineVersion);
     if (problem !== null) return reject(problem);
     member.membership.join(joiningServer, (outcome) => {

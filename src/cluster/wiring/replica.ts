@@ -126,6 +126,9 @@ export interface ReplicaDeps
    * again as a new member.
    */
   readonly removed: (index: Index, mayRejoin: boolean) => void;
+  /** Called with the other members, whenever they or their addresses may have changed.
+   * @default ignored */
+  readonly otherMembers?: (others: readonly PeerAddresses[]) => void;
   /** Called when a peer reports a second process on a copy of this server's data directory. */
   readonly copyDetected: TransportHandlers['copyDetected'];
   /**
@@ -182,8 +185,10 @@ export class Replica {
     this.#deps = { ...deps, directory: this.#space.directory };
     this.#refs = new Refs(deps.rng);
     const { transport, clock, log, directory } = deps;
-    const save = (addressBook: readonly PeerAddresses[]): void =>
+    const save = (addressBook: readonly PeerAddresses[]): void => {
       directory.saveAddresses(addressBook);
+      this.#reportMembers();
+    };
     const machineVersion = options.member.versions.newest;
     const self = { ...options.self, machineVersion, clusterId: null, memberId: null };
     this.#peers = new Peers(self, options.addressBook, { transport, clock, log, save });
@@ -340,7 +345,6 @@ export class Replica {
       member: () => this.#member,
       bootstrap: (peer, message) =>
         (this.#formation ?? this.#bootstrapRunner)?.message(peer, message),
-      isAboutToGiveUp: () => this.#unused.isAboutToGiveUp,
       answerDiscovery: async (peer, seeds) => {
         if (this.#member === null) return this.#formation?.state ?? 'waiting';
         return this.#search.lost.relationTo(peer, seeds);
@@ -376,6 +380,7 @@ export class Replica {
       const { incarnation } = this.#peers.self;
       this.#peers.becameMember(membership.clusterId, membership.memberId, this.#unused.mayGiveUp);
       this.#gossip.becameMember({ ...membership, incarnation });
+      this.#reportMembers();
     }
     return member;
   }
@@ -490,8 +495,21 @@ export class Replica {
     // Configurations before this server's admission do not show whether it is a member.
     if (index < own.joinIndex) return;
     this.#peers.reconcile(configuration);
+    this.#reportMembers();
     if (configuration.members.some(({ id }) => id === own.memberId)) return;
     this.#removed(index, mayRejoin(configuration.reason));
+  }
+
+  #reportMembers(): void {
+    const { members = [] } = this.#member?.core.status().configuration ?? {};
+    const others = members.filter(({ peerId }) => peerId !== this.#deps.transport.self);
+    // A configuration without this server is older than its admission, or has removed it.
+    if (others.length === members.length) return;
+    const located = others.map(({ peerId }) => ({
+      peerId,
+      addresses: this.#peers.addressesOf(peerId),
+    }));
+    this.#deps.otherMembers?.(located);
   }
 
   #removed(index: Index, canRejoin: boolean): void {

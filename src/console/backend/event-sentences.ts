@@ -84,6 +84,8 @@ export const rewordings: Readonly<Record<string, string>> = {
     'This server has found no other cluster, and creates one. To join one instead, {toJoin}.',
   'found another cluster; giving up the unused one':
     'This server gives up its unused cluster. It has found {cluster}.',
+  'giving up the unused cluster, because this server has peers':
+    'This server gives up its unused cluster, because it has peers.',
   'taking the name of the cluster of the peers':
     'This server takes the name of the cluster of its peers. It is {cluster}.',
   'asking the peers for a cluster; if they are in none, one is created':

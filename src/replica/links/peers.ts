@@ -130,17 +130,15 @@ export class Peers {
    * @param mayGiveUp true if the cluster is unused, and the server would leave it for another
    * cluster that it finds */
   becameMember(clusterId: string, memberId: MemberId, mayGiveUp = false): void {
-    const { restored: _, ...self } = this.#self;
+    const { restored: _, takesClusterName: __, ...self } = this.#self;
     this.#self = { ...self, clusterId, memberId, ...(mayGiveUp && { mayGiveUp }) };
     this.#deps.transport.repeatHandshake();
   }
 
-  /**
-   * Records that this server's cluster is in use, so that handshakes no longer offer to give up the
-   * cluster or its name.
-   */
+  /** Records that this server's cluster is in use, so that handshakes no longer offer to give it
+   * up. */
   clusterUsed(): void {
-    const { mayGiveUp, takesClusterName: _, ...self } = this.#self;
+    const { mayGiveUp, ...self } = this.#self;
     this.#self = self;
     if (mayGiveUp) this.#deps.transport.repeatHandshake();
   }

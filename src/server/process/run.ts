@@ -25,6 +25,7 @@ import { limitHeapGrowth } from './heap-growth.js';
 import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';
 import { type Reloadable, Reloader } from './reload.js';
 import { notifySystemd } from './systemd.js';
+import { ask, canAsk } from './terminal.js';
 
 /** The time limit for a clean stop after the first signal, milliseconds. A server with continuous
  * backups gets `finishMillisMax` more. */
@@ -63,7 +64,8 @@ export async function runServer(
   // that arrives while listeners are exchanged would be lost.
   let stop = (): void => abandonStart(log);
   for (const signal of signals) process.on(signal, () => stop());
-  const starting = startServer(config, { log, fatal: (reason) => die(log, reason) });
+  const fatal = (reason: string): void => die(log, reason);
+  const starting = startServer(config, { log, fatal, ...(canAsk() && { ask }) });
   const reloader = new Reloader(config, (active) => readAgain(sources, active), log);
   const target = reloadable(config, log, starting);
   process.on('SIGHUP', () => {

@@ -65,23 +65,6 @@ test('PEERS that are none are told one by one; when a right one is there it join
   }
 });
 
-test('servers that wait for each other say how to create a cluster', async () => {
-  const servers = new Servers(quick);
-  try {
-    const first = await servers.place('server1');
-    const second = await servers.place('server2');
-    const peers = [first.address, second.address];
-    first.launch({ peers, flags: quick });
-    await first.says(asking, { millis: 30_000 });
-    assert.not.match(String((await statusAt(first.address)).self.waitingFor), /--expect/);
-    second.launch({ peers, flags: quick });
-    const line = await second.says(asking, { millis: 30_000 });
-    assert.match(String(line['waitingFor']), /one server without --peers, or all .* --expect/);
-  } finally {
-    await servers.stopAll();
-  }
-});
-
 test('a peer of another cluster is told so on both sides, and neither is changed', async () => {
   const servers = new Servers(quick);
   try {
@@ -99,23 +82,26 @@ test('a peer of another cluster is told so on both sides, and neither is changed
   }
 });
 
-test('two that only name each other wait, until --leader says who creates a cluster', async () => {
+test('servers that name each other in a ring wait, until --leader says who creates', async () => {
   const servers = new Servers(quick);
   try {
     const one = await servers.place('server1');
     const two = await servers.place('server2');
-    await servers.start(one);
-    await servers.start(two);
-    const inNone = /server\d has not joined a cluster yet/;
-    const isReported = (line: LogLine): boolean => inNone.test(String(line['waitingFor']));
-    await one.says(asking, { where: isReported });
-    await two.says(asking, { where: isReported });
+    const three = await servers.place('server3');
+    await one.start({ peers: [three.address], flags: quick });
+    const alone = await one.says(asking, { millis: 30_000 });
+    assert.not.match(String(alone['waitingFor']), /--leader/, 'its peer may have a cluster');
+    await two.start({ peers: [one.address], flags: quick });
+    await three.start({ peers: [two.address], flags: quick });
+    const advice = /server\d has not joined a cluster yet.*are empty and wait.*LEADER=1/;
+    const isReported = (line: LogLine): boolean => advice.test(String(line['waitingFor']));
+    for (const server of [one, two, three]) await server.says(asking, { where: isReported });
     await one.kill();
     await servers.start(one, { flags: ['--leader'] });
     await one.says('no peer has answered from a cluster; creating one, as --leader asks');
     await one.says('created a new, empty cluster');
     await two.says('joined the cluster');
-    const status = await servers.until('both', ({ members }) => members.length === 2);
+    const status = await servers.until('all', ({ members }) => members.length === 3);
     assert.is(status.leader?.name, 'server1');
   } finally {
     await servers.stopAll();

@@ -3,6 +3,7 @@
  * sent.
  */
 
+import type { PeerAddresses } from '../../../src/base/encoding/address-list.js';
 import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { Index, Membership } from '../../../src/raft/types.js';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
@@ -39,6 +40,8 @@ export interface ServerEvents extends StoreWatcher {
   signed(run: ServerRun, bootstrap: SignedBootstrap): void;
   /** The server's membership is on disk. */
   placed(membership: Membership): void;
+  /** The other members, or their addresses, may have changed. */
+  otherMembers?(others: readonly PeerAddresses[]): void;
   /** The server has given up its cluster. It ends once its directory has the returned identity, and
    * must then be started again. @param addresses where it has found other clusters */
   gaveUp(addresses: readonly string[]): ServerRun;

@@ -20,8 +20,8 @@ export const clusterName = 'sim';
 
 /** Parameters of a server in a world with joint creation. */
 export interface BootstrapHabits {
-  /** EXPECT of this server; null: it only joins. */
-  readonly expect: number | null;
+  /** EXPECT of this server; `peers`: it counts its PEERS; null: it only joins. */
+  readonly expect: number | 'peers' | null;
   readonly randomHex: () => string;
 }
 

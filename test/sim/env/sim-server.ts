@@ -14,6 +14,8 @@ import type {
   BootstrapPlan,
   BootstrapStore,
 } from '../../../src/cluster/bootstrap/bootstrap-runner.js';
+import { givesUpAtStart } from '../../../src/cluster/bootstrap/rules/giving-up.js';
+import { checkUnused, mayBeUnused } from '../../../src/cluster/bootstrap/unused-log.js';
 import { Replica } from '../../../src/cluster/wiring/replica.js';
 import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
@@ -82,6 +84,8 @@ export interface ServerPlan {
   readonly looksFirst: boolean;
   /** Whether the server uses mDNS. @default false */
   readonly hasMdns?: boolean;
+  /** LEADER. @default false */
+  readonly leader?: boolean;
   /** Where its last run has found other clusters. @default nowhere */
   readonly foundBefore?: readonly string[];
   /** Key and incarnation for a new data directory. */
@@ -258,7 +262,8 @@ export class SimServer {
         ...this.#bootstrapPlan(signed),
         createsAlone: this.#plan.looksFirst && signed === null,
         usesMdns: this.#plan.hasMdns === true,
-        mayGiveUp: true,
+        createsWithoutPeers: this.#plan.leader === true,
+        mayGiveUp: this.#plan.leader !== true,
         foundBefore: this.#plan.foundBefore ?? [],
       },
       {
@@ -274,6 +279,7 @@ export class SimServer {
         },
         takeClusterName: () => this.#fail('all simulated clusters have one name'),
         gaveUp: (addresses) => this.#gaveUp(replica, addresses),
+        otherMembers: (members) => this.#deps.events.otherMembers?.(members),
         create: () => {
           if (!this.#deps.events.wouldCreate()) return;
           this.#found(transport.self, ({ membership, opened }) =>
@@ -308,12 +314,29 @@ export class SimServer {
     };
     const { membership } = identity;
     if (membership !== null) {
-      this.#open(membership, (error, opened) => {
-        if (opened === null) this.#fail(`${error?.code}: ${error?.message}`);
+      this.#openAtStart(membership, (opened) => {
+        if (opened === null) this.#gaveUp(replica, []);
         else go({ membership, opened });
       });
     } else if (seeds.length > 0 || signed !== null || this.#plan.looksFirst) go(null);
     else this.#found(transport.self, go);
+  }
+
+  /** As in start-log.ts. @param done gets null if the cluster is given up */
+  #openAtStart(membership: Membership, done: (opened: OpenedLog | null) => void): void {
+    const { seeds, address, leader = false } = this.#plan;
+    const namesOthers = seeds.some((seed) => seed !== address);
+    const open = (then: (opened: OpenedLog) => void): void => {
+      this.#open(membership, (error, opened) => {
+        if (opened === null) this.#fail(`${error?.code}: ${error?.message}`);
+        else then(opened);
+      });
+    };
+    open((opened) => {
+      const isChecked = mayBeUnused(membership, opened) && givesUpAtStart({ namesOthers, leader });
+      if (!isChecked) return done(opened);
+      checkUnused(opened, (isUnused) => (isUnused ? done(null) : open(done)));
+    });
   }
 
   /** Opens the log like a start does. */

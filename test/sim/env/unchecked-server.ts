@@ -6,6 +6,7 @@
 import { silentLog } from '../../../src/base/log.js';
 import { Rng } from '../../../src/base/rng.js';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
+import type { BootstrapRecord } from '../../../src/proto/peer/bootstrap-record.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
 import { machineVersions } from '../../../src/state/versions.js';
 import type { ServerRun } from '../checkers/bootstrap-checker.js';
@@ -29,6 +30,8 @@ export interface ServerCommand {
   /** PEERS. */
   readonly seeds: readonly string[];
   readonly hasMdns: boolean;
+  /** LEADER. @default false */
+  readonly leader?: boolean;
   /** Called before the server creates a cluster. @default nothing is checked */
   readonly creates?: (server: UncheckedServer) => void;
 }
@@ -75,6 +78,10 @@ export class UncheckedServer {
   command: ServerCommand;
   /** How many clusters it has given up. */
   givenUp = 0;
+  /** The bootstrap records that it has signed, alone or with others, oldest first. */
+  readonly records: BootstrapRecord[] = [];
+  /** The note in its home, which outlasts its disk: the addresses of the other members. */
+  note: readonly string[] = [];
   #foundBefore: readonly string[] = [];
   readonly #local: LocalNetwork;
   readonly #host: number;
@@ -83,6 +90,8 @@ export class UncheckedServer {
   #disk: SimDisk | null = null;
   #server: SimServer | null = null;
   #starts = 0;
+  /** True from the loss of its disk until it is in a cluster again. */
+  #hasLostDisk = false;
 
   constructor(local: LocalNetwork, host: number, command: ServerCommand) {
     this.#local = local;
@@ -109,7 +118,12 @@ export class UncheckedServer {
   start(): void {
     if (this.isUp) return;
     const { scheduler, network, rng, trace } = this.#local;
-    const { name, address, seeds, hasMdns } = this.command;
+    const { name, address, hasMdns, leader = false } = this.command;
+    // As in lost-data.ts and server.ts.
+    const hasLostData = this.#hasLostDisk && this.note.length > 0 && !leader;
+    const seeds = hasLostData && this.command.seeds.length === 0 ? this.note : this.command.seeds;
+    const expect = seeds.length > 0 && !leader && !hasLostData ? 'peers' : null;
+    const randomHex = () => [1, 2].map(() => rng.uint32().toString(16).padStart(8, '0')).join('');
     // As in data-directory.ts: each start without a saved identity creates a new one.
     const identity = this.#newIdentity();
     const foundBefore = this.#foundBefore;
@@ -119,10 +133,10 @@ export class UncheckedServer {
     trace.event(`${address} (${name}) starts`);
     const server = new SimServer(
       {
-        ...{ name, address, seeds, hasMdns, identity, foundBefore, swarm },
+        ...{ name, address, seeds, hasMdns, leader, identity, foundBefore, swarm },
         host: this.#host,
-        looksFirst: seeds.length === 0,
-        bootstrap: null,
+        looksFirst: seeds.length === 0 && !leader,
+        bootstrap: { expect, randomHex },
         versions: machineVersions,
         isOld: false,
       },
@@ -169,6 +183,7 @@ export class UncheckedServer {
     this.kill();
     this.#local.trace.event(`${this.address} loses its disk`);
     this.#contents = new DiskContents();
+    this.#hasLostDisk = true;
   }
 
   #events(process: SimProcess): ServerEvents {
@@ -192,8 +207,14 @@ export class UncheckedServer {
         this.command.creates?.(this);
         return true;
       },
-      signed: nothing,
-      placed: nothing,
+      signed: (_run, { record }) => void this.records.push(record),
+      placed: () => {
+        this.#hasLostDisk = false;
+      },
+      otherMembers: (others) => {
+        const addresses = others.flatMap((other) => other.addresses);
+        if (addresses.length > 0 || others.length === 0) this.note = addresses;
+      },
       secondRun: nothing,
       removed: () => demand(false, () => `${this.address} was removed`),
       gaveUp: (addresses) => {

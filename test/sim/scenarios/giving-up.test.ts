@@ -11,48 +11,13 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { encodeCommand } from '../../../src/state/commands/command-codec.js';
 import { Machine } from '../../../src/state/machine.js';
 import { sample } from '../../soak.js';
 import type { LocalNetwork, UncheckedServer } from '../env/unchecked-server.js';
+import { apart, clusterCount, restart, write } from './apart.js';
 import { simulate } from './simulate.js';
 
 const seeds = Number(process.env['SEEDS'] ?? sample(6, 100));
-
-/** Starts servers without PEERS that cannot reach one another, so each creates a cluster. */
-function apart(local: LocalNetwork, names: readonly string[], hasMdns = false): UncheckedServer[] {
-  const servers = names.map((name, at) => {
-    return local.add({ name, address: `192.168.1.${at + 1}:5555`, seeds: [], hasMdns });
-  });
-  for (const from of names.keys()) for (const to of names.keys()) local.network.block(from, to);
-  for (const server of servers) server.start();
-  local.pass(3000);
-  assert.is(clusterCount(servers), names.length);
-  local.network.unblockAll();
-  return servers;
-}
-
-function restart(server: UncheckedServer, peers: readonly UncheckedServer[]): void {
-  server.kill();
-  server.command = { ...server.command, seeds: peers.map(({ address }) => address) };
-  server.start();
-}
-
-/** The number of clusters. It fails if a server is in none. */
-function clusterCount(servers: readonly UncheckedServer[]): number {
-  for (const { address, status } of servers) {
-    assert.ok(status?.clusterId, `${address} waits for ${status?.self.waitingFor}`);
-  }
-  return new Set(servers.map(({ status }) => status?.clusterId)).size;
-}
-
-/** Grants a lease at a server. @param acknowledged called if that succeeds */
-function write(server: UncheckedServer, lease: number, acknowledged = (): void => {}): void {
-  const command = encodeCommand({ op: 'grantLease', tag: null, lease, ttlMillis: 3_600_000 });
-  server.replica?.execute(command, (outcome) => {
-    if (outcome.ok && outcome.value.kind === 'leaseGranted') acknowledged();
-  });
-}
 
 const names = ['s3', 's5', 's1', 's4', 's2'];
 
@@ -76,16 +41,6 @@ for (const [what, peersOf] of peerRows) {
     assert.is(clusterCount(servers), 1);
   });
 }
-
-simulate('a server that is about to give up admits no new one', seeds, (local) => {
-  const [first, second] = apart(local, ['s1', 's2']) as [UncheckedServer, UncheckedServer];
-  const command = { name: 's3', address: '192.168.1.3:5555', hasMdns: false };
-  const third = local.add({ ...command, seeds: [second.address] });
-  restart(second, [first]);
-  local.soon(3000, () => third.start());
-  local.pass(30_000);
-  assert.is(clusterCount([first, second, third]), 1);
-});
 
 simulate('servers that begin to hear one another by mDNS form one cluster', seeds, (local) => {
   const servers = apart(local, names, true);
@@ -145,7 +100,7 @@ let raced = 0;
 
 simulate('no acknowledged write is lost, whenever it comes', 4 * seeds, (local) => {
   const { rng } = local;
-  const servers = apart(local, names.slice(0, 3));
+  const servers = apart(local, names.slice(0, 3), true);
   const acknowledged: (readonly [UncheckedServer, number])[] = [];
   let leases = 0;
   const writeAt = (server: UncheckedServer): void => {
@@ -156,10 +111,9 @@ simulate('no acknowledged write is lost, whenever it comes', 4 * seeds, (local) 
     server.cutPower();
     local.soon(300, () => server.start());
   };
-  for (const server of servers.slice(1)) {
-    restart(server, servers.slice(0, 1));
-    local.soon(4000, () => writeAt(server));
-    if (rng.below(2) === 0) local.soon(4000, () => cutPower(server));
+  for (const server of servers) {
+    local.soon(20_000, () => writeAt(server));
+    if (rng.below(2) === 0) local.soon(20_000, () => cutPower(server));
     local.soon(50, () => {
       atGivingUp(local, server, () => {
         raced += 1;
@@ -168,7 +122,7 @@ simulate('no acknowledged write is lost, whenever it comes', 4 * seeds, (local) 
       });
     });
   }
-  local.pass(15_000);
+  local.pass(35_000);
   clusterCount(servers);
   for (const [{ address, replica }, lease] of acknowledged) {
     assert.ok(replica?.state?.leases.state(lease), `${address} has lost lease ${lease}`);

@@ -189,9 +189,10 @@ class PuppetRun implements ServerRun {
     this.#story.push('accept');
   }
 
-  start(): Promise<void> {
+  async start(): Promise<'started' | 'gaveUp'> {
     this.#story.push('start');
-    return this.#error === null ? Promise.resolve() : Promise.reject(new Error(this.#error));
+    if (this.#error === null || this.#error === 'gaveUp') return this.#error ?? 'started';
+    throw new Error(this.#error);
   }
 
   abandon(): Promise<void> {
@@ -278,6 +279,13 @@ test('a first life that cannot begin is followed by another if that is mended', 
     assert.is(reported, faults.at(-1));
     assert.equal(story, ['build ', 'start', 'abandon', ...more, 'close']);
   }
+});
+
+test('a start that gives up an unused cluster ends only when an empty server runs', async () => {
+  const { supervisor, story, built } = stage(['gaveUp']);
+  await supervisor.start();
+  assert.equal(story, ['build ', 'start', 'abandon', 'reset', 'build ', 'start']);
+  assert.is(supervisor.run, built[1]);
 });
 
 test('a life that was evicted is followed by another, once its log is set aside', async () => {

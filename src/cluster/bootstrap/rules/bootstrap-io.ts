@@ -6,6 +6,7 @@
  * `written`, `renewed` and `joined`.
  */
 
+import type { PeerAddresses } from '../../../base/encoding/address-list.js';
 import type { BootstrapMember, SignedBootstrap } from '../../../proto/peer/bootstrap-record.js';
 import type { LogBase } from '../../../raft/types.js';
 
@@ -37,6 +38,8 @@ export interface SeenServer extends BootstrapMember {
   readonly version: string;
   /** The id of the cluster that the other server is in; null: it is in none. */
   readonly clusterId: string | null;
+  /** Whether that cluster is unused, so that its server may give it up. @default false */
+  readonly mayGiveUp?: boolean;
 }
 
 /** What a server that wants to create a cluster reports about itself. */
@@ -49,6 +52,8 @@ export interface Sighting {
   readonly isSigned: boolean;
   /** The servers without a cluster that the sender sees. */
   readonly sees: readonly Omit<BootstrapMember, 'name'>[];
+  /** Set if the sender has no EXPECT: the other servers at its PEERS (named-peers.ts). */
+  readonly named?: { readonly peers: readonly PeerAddresses[] };
 }
 
 /** The record that this server has signed, and what it has collected for that record. */
@@ -83,8 +88,12 @@ export type BootstrapInput =
   /** This server has joined a cluster, and its membership is on disk. */
   | { readonly type: 'joined'; readonly clusterId: string }
   /** The expected number of bootstrap members has changed. It follows the number of DNS SRV records
-   * if EXPECT is `srv`. */
-  | { readonly type: 'counted'; readonly expect: number | null }
+   * if EXPECT is `srv`. Without EXPECT, the members are this server and those in `named`. */
+  | {
+      readonly type: 'counted';
+      readonly expect: number | null;
+      readonly named?: readonly PeerAddresses[];
+    }
   | { readonly type: 'tick' };
 
 /** The effects that a bootstrap requests. `to` contains peer ids. */

@@ -72,6 +72,8 @@ function missingBootstrapMembers(waiting: Waiting): string {
     isSigning ||= sighting?.isSigned === true;
     if (sighting === undefined) {
       if (silent.has(peerId)) errors.push(`${name} is slow, or was started without EXPECT`);
+    } else if (sighting.named !== undefined) {
+      errors.push(`${name} was started without EXPECT`);
     } else if (sighting.expect !== expect) {
       errors.push(`${name} was started with EXPECT=${sighting.expect}, this server with ${expect}`);
     } else if (theirs !== version) {
@@ -84,7 +86,10 @@ function missingBootstrapMembers(waiting: Waiting): string {
   }
   const twice = [...namesTwice(bootstrapMembers)].sort();
   for (const name of twice) {
-    errors.push(`two servers are named ${name}: give them different names (SERVER_ID)`);
+    errors.push(
+      `two servers are named ${name}: give them different names (SERVER_ID), also if one ` +
+        'machine is a copy of the other',
+    );
   }
   const counted = bootstrapMembers.filter(({ name }) => !twice.includes(name));
   const names = counted.map(({ name }) => name).sort();

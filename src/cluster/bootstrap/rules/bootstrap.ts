@@ -1,7 +1,7 @@
 /**
- * Creates a cluster from n servers without data (EXPECT). The servers sign one bootstrap record
- * together, and with all n signatures the record founds the cluster. A state machine: events in,
- * effects out; each event comes with the time.
+ * Creates a cluster from n servers without data (EXPECT, or the same PEERS). The servers sign one
+ * bootstrap record together, and with all n signatures the record founds the cluster. A state
+ * machine: events in, effects out; each event comes with the time.
  *
  *   looking ─► signing ─► signed ─► certifying ─► over (founded a cluster, or joined one)
  *      ▲                    │
@@ -47,6 +47,7 @@ import {
   validateRecord,
 } from './bootstrap-record.js';
 import { bootstrapWait } from './bootstrap-wait.js';
+import { isSetOf, makeSameSet, type Naming } from './named-peers.js';
 
 /** The cryptographic functions of a bootstrap. Both are synchronous and have no side effects. */
 export interface BootstrapDeps {
@@ -72,8 +73,10 @@ export class Bootstrap {
   readonly #seen = new Map<string, SeenServer>();
   readonly #seenSince = new Map<string, number>();
   readonly #sightings = new Map<string, Sighting>();
-  /** The first server seen in a cluster other than that of the held record. */
-  #foreign: SeenServer | null = null;
+  /** The first server seen in a used cluster other than that of the held record. */
+  #inUsedCluster: SeenServer | null = null;
+  /** The only servers with which this one creates a cluster; null: any with the same EXPECT. */
+  #naming: Naming | null = null;
   #chosen = '';
   #chosenSince = 0;
   #reported = '';
@@ -132,6 +135,16 @@ export class Bootstrap {
     return bootstrapWait({ ...known, self: this.#self, held: this.#held, expect, version, silent });
   }
 
+  /** A server that keeps this one from creating a cluster, because it is in one; null: none. An
+   * unused cluster counts only while it is seen, because its server may give it up. */
+  get #foreign(): SeenServer | null {
+    return this.#inUsedCluster ?? [...this.#seen.values()].find(this.#isForeign, this) ?? null;
+  }
+
+  #isForeign({ clusterId }: SeenServer): boolean {
+    return clusterId !== null && clusterId !== this.#held?.id;
+  }
+
   // ---- events ----
 
   #take(input: BootstrapInput): void {
@@ -161,6 +174,7 @@ export class Bootstrap {
         return;
       case 'counted':
         this.#options = { ...this.#options, expect: input.expect };
+        this.#naming = input.named ? { peerId: this.#self.peerId, named: input.named } : null;
         return;
       case 'tick':
         return this.#repeat();
@@ -173,7 +187,7 @@ export class Bootstrap {
     const { peerId, clusterId } = server;
     this.#seen.set(peerId, server);
     if (!this.#seenSince.has(peerId)) this.#seenSince.set(peerId, this.#now);
-    if (clusterId !== null && clusterId !== this.#held?.id) this.#foreign ??= server;
+    if (this.#isForeign(server) && !server.mayGiveUp) this.#inUsedCluster ??= server;
     if (this.#phase === 'over') return;
     const sighting = this.#sighting();
     if (sighting !== null && clusterId === null) {
@@ -226,6 +240,8 @@ export class Bootstrap {
     const { name } = this.#self;
     if (record.clusterName !== clusterName) return `${name} is for cluster "${clusterName}"`;
     if (expect === null) return `${name} was started without EXPECT`;
+    const peerIds = bootstrapMembers.map(({ peerId }) => peerId);
+    if (this.#naming !== null && !isSetOf(this.#naming, peerIds)) return `${name} has other PEERS`;
     if (expect !== bootstrapMembers.length) return `${name} was started with EXPECT=${expect}`;
     if (signatures[0]?.peerId !== bootstrapMembers[0]?.peerId)
       return 'the server that proposed it has not signed it';
@@ -308,9 +324,16 @@ export class Bootstrap {
     const others = this.#empty().flatMap(({ peerId, incarnation, name, version }) => {
       const sighting = this.#sightings.get(peerId);
       if (sighting?.expect !== expect || version !== this.#options.version) return [];
+      if (!this.#agreesWith(peerId, sighting)) return [];
       return [{ peerId, incarnation, name, sees: new Set(sighting.sees.map(keyOf)) }];
     });
     return [{ ...this.#self, sees: new Set(this.#empty().map(keyOf)) }, ...others];
+  }
+
+  /** Whether both servers have EXPECT, or both make the same set with their PEERS. */
+  #agreesWith(peerId: string, { named }: Sighting): boolean {
+    if (this.#naming === null) return named === undefined;
+    return named !== undefined && makeSameSet(this.#naming, { peerId, named: named.peers });
   }
 
   #empty(): readonly SeenServer[] {
@@ -345,7 +368,8 @@ export class Bootstrap {
       .map(({ peerId, incarnation }) => ({ peerId, incarnation }))
       .sort(byPeerId);
     const isSigned = this.#held !== null;
-    return { expect, sawCluster: this.#foreign !== null, isSigned, sees };
+    const named = this.#naming && { named: { peers: this.#naming.named } };
+    return { expect, sawCluster: this.#foreign !== null, isSigned, sees, ...named };
   }
 
   #reportChange(): void {

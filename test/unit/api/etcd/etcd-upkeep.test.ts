@@ -81,6 +81,8 @@ test('a compaction by revision leaves so many revisions', () => {
 
 test('the leader sets the limit of the history, unless the policy has one', () => {
   const { bench, machine, pass } = world({ historyMib: 2 });
+  assert.is(machine.stage, 'unused', 'a setting is no write');
+  pass(1);
   assert.is(machine.keyChanges.historyBytesMax, 2 * 2 ** 20);
   bench.apply({
     op: 'setPolicy',

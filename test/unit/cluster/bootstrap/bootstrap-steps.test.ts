@@ -305,7 +305,7 @@ test('what it waits for, in words', () => {
   assert.is(
     bench.word,
     '1 of 3 bootstrap members found: b; waiting for 2 more; two servers are named a: give ' +
-      'them different names (SERVER_ID)',
+      'them different names (SERVER_ID), also if one machine is a copy of the other',
   );
   bench.sees(c, { version: '2' });
   assert.match(bench.word, /; c is of version 2, this server of 1$/);

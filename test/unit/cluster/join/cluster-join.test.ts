@@ -98,7 +98,7 @@ test('a member that is gone is not waited for: the next round asks again', async
 const adviceRows: readonly (readonly [what: string, other: Answers[string], isAdvised: boolean])[] =
   [
     ['waits too', null, true],
-    ['does not answer', undefined, true],
+    ['does not answer', undefined, false],
     ['rejects this server', 'rejects', false],
     ['is in a cluster', 'c1', false],
   ];

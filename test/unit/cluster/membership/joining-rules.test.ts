@@ -28,24 +28,17 @@ for (const [what, name, view, status] of nameRows) {
   });
 }
 
-// [the other cluster, its server, whether it may give up, found for ms, with PEERS, gives up]
+// [the other cluster, its server, whether it may give up, gives up]
 const givingUpRows = [
-  ['was just found at its peers', 'a', false, 1900, true, false],
-  ['is in use, at its peers', 'z', false, 2000, true, true],
-  ['comes first, at its peers', 'a', true, 2000, true, true],
-  ['comes later, at its peers', 'z', true, 4900, true, false],
-  ['comes later and stays, at its peers', 'z', true, 5000, true, true],
-  ['has its name, at its peers', 'm', false, 2000, true, true],
-  ['was just found by mDNS', 'a', false, 1900, false, false],
-  ['is in use, by mDNS', 'z', false, 2000, false, true],
-  ['comes first, by mDNS', 'a', true, 2000, false, true],
-  ['comes later, by mDNS', 'z', true, 60_000, false, false],
+  ['is in use', 'z', false, true],
+  ['is unused, and comes first', 'a', true, true],
+  ['is unused, and comes later', 'z', true, false],
 ] as const;
 
-for (const [what, name, mayGiveUp, foundForMillis, hasPeers, givesUp] of givingUpRows) {
+for (const [what, name, mayGiveUp, givesUp] of givingUpRows) {
   test(`a server ${givesUp ? 'gives up' : 'stays'} if the other cluster ${what}`, () => {
-    const other = { servers: [{ name, peerId: 'other' }], mayGiveUp, foundForMillis };
-    assert.is(givesUpFor(other, { name: 'm', peerId: 'self' }, hasPeers), givesUp);
+    const other = { name, peerId: 'other', mayGiveUp };
+    assert.is(givesUpFor(other, { name: 'm', peerId: 'self' }), givesUp);
   });
 }
 

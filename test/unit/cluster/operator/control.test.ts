@@ -47,7 +47,6 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true, parts
       learn: (peers: readonly PeerAddresses[]) => learned.push(...peers),
     },
     refs: new Refs(new Rng(1)),
-    isAboutToGiveUp: () => false,
     member: () =>
       ({ machine: { members: { tombstones: [tombstone] } }, ...parts }) as unknown as Member,
   };

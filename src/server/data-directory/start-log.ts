@@ -1,0 +1,30 @@
+/**
+ * Opens the log of a member at its start, unless the server gives up its unused cluster
+ * (cluster/bootstrap/rules/giving-up.ts). The network is not open yet, so no client and no other
+ * server can use that cluster meanwhile.
+ */
+
+import { givesUpAtStart } from '../../cluster/bootstrap/rules/giving-up.js';
+import { checkUnused, mayBeUnused } from '../../cluster/bootstrap/unused-log.js';
+import type { Membership } from '../../raft/types.js';
+import type { OpenedLog } from '../../replica/data-directory.js';
+import { namesOtherServer } from '../own-machine.js';
+import type { ServerConfig } from '../settings/config.js';
+import type { OpenDirectory } from './data-directory.js';
+
+/**
+ * @returns null if the server gives up its cluster. The log is closed then.
+ * @throws QuorateError as `OpenDirectory.openLog` does.
+ */
+export async function openLogAtStart(
+  directory: OpenDirectory,
+  membership: Membership,
+  config: ServerConfig,
+): Promise<OpenedLog | null> {
+  const opened = await directory.openLog(membership);
+  if (!mayBeUnused(membership, opened)) return opened;
+  const namesOthers = await namesOtherServer(config);
+  if (!givesUpAtStart({ namesOthers, leader: config.leader })) return opened;
+  const isUnused = await new Promise<boolean>((done) => checkUnused(opened, done));
+  return isUnused ? null : directory.openLog(membership);
+}
