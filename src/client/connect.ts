@@ -7,8 +7,8 @@ import { backgroundClock } from '../base/node-clock.js';
 import { Rng } from '../base/rng.js';
 import type { Login } from '../proto/client/client-messages.js';
 import { parseSecret } from '../transport/network/network-secret.js';
+import { readSecretFile } from '../transport/network/secret-file.js';
 import { readableMessage } from '../transport/network/tls-errors.js';
-import type { ClientDialer } from '../transport/transport.js';
 import { type Client, createClient } from './client.js';
 import { createClientDialer } from './connection/client-dialer.js';
 import { ClientCore, type ClientDeps } from './core.js';
@@ -34,10 +34,14 @@ export type { Client };
  */
 export async function connect(options?: ConnectOptions | string): Promise<Client> {
   const given = typeof options === 'string' ? { targets: options.split(/\s*,\s*/) } : options;
-  const { server, secret, user, password, token, tls, signal, ...settings } = resolveOptions(given);
+  const { server, secret, open, user, password, token, tls, signal, ...settings } =
+    resolveOptions(given);
+  const login = loginOf(user, password, token);
+  // A client that logs in needs no secret, and has its own rule for where a password may go.
+  const allowsOpen = (open ?? isOpenByEnvironment()) || login !== undefined;
   const deps = {
-    login: loginOf(user, password, token),
-    dialer: server?.dialer() ?? dialerWith(secret, tls),
+    login,
+    dialer: server?.dialer() ?? dialerWith(secret, tls, allowsOpen),
     clock: backgroundClock,
     rng: new Rng(Math.floor(Math.random() * 2 ** 52)),
     processName: processName(),
@@ -79,10 +83,28 @@ function loginOf(user?: string, password?: string, token?: string): Login | unde
   throw invalidInput('give user and password together, or only a token');
 }
 
-function dialerWith(secret: string | undefined, tls: TlsOptions | undefined): ClientDialer {
-  const parsed = secret === undefined ? null : parseSecret(secret);
+function isOpenByEnvironment(): boolean {
+  return /^(1|true|yes|on)$/i.test(process.env['QUORATE_OPEN'] ?? '');
+}
+
+function secretOfEnvironment(): string | undefined {
+  const path = process.env['QUORATE_SECRET_FILE'];
   try {
-    return createClientDialer({ secret: parsed, tls: tls ?? null }, { clock: backgroundClock });
+    return path ? readSecretFile(path) : undefined;
+  } catch (error) {
+    throw invalidInput(`QUORATE_SECRET_FILE: ${(error as Error).message}`);
+  }
+}
+
+function dialerWith(given: string | undefined, tls: TlsOptions | undefined, allowsOpen: boolean) {
+  const text = given ?? (tls === undefined ? secretOfEnvironment() : undefined);
+  const secret = text === undefined ? null : parseSecret(text);
+  const keptSecrets = allowsOpen ? 'orOpen' : 'only';
+  try {
+    return createClientDialer(
+      { secret, keptSecrets, tls: tls ?? null },
+      { clock: backgroundClock },
+    );
   } catch (error) {
     throw invalidInput(`tls: ${readableMessage(error as Error)}`);
   }

@@ -96,8 +96,12 @@ export interface ConnectOptions {
   /** Move to a server whose round trip is at least 25 ms shorter, such as a read replica in the
    * client's region. @default the value of `preferLeader` */
   readonly preferNear?: boolean | undefined;
-  /** The secret of a closed cluster: the text of its secret file. @default none */
+  /** The secret of the cluster: the text of its file, or 64 hexadecimal digits. @default the file
+   * that QUORATE_SECRET_FILE names; else the secret that this account keeps for the server */
   readonly secret?: string | undefined;
+  /** Use a server without a secret on another machine, although this account keeps secrets. It has
+   * no effect if a secret is given. @default QUORATE_OPEN, else false */
+  readonly open?: boolean | undefined;
   /** Logs in as this user, with `password`. The client then has only the permissions of that user,
    * and needs no secret. @default none */
   readonly user?: string | undefined;
@@ -157,6 +161,7 @@ const readOptions = optionsOf<ConnectOptions>()({
   preferLeader: v.optional(flag),
   preferNear: v.optional(flag),
   secret: v.optional(text),
+  open: v.optional(flag),
   user: v.optional(ofLogin),
   password: v.optional(ofLogin),
   token: v.optional(ofLogin),
@@ -173,7 +178,7 @@ export type ResolvedOptions = ReturnType<typeof resolveOptions>;
 /** The options that a connected client uses. */
 export type ClientSettings = Omit<
   ResolvedOptions,
-  'server' | 'secret' | 'user' | 'password' | 'token' | 'tls' | 'signal'
+  'server' | 'secret' | 'open' | 'user' | 'password' | 'token' | 'tls' | 'signal'
 >;
 
 /**

@@ -1,23 +1,35 @@
 /**
- * `quorate secret …`: creates secret files and shows the ids of their keys, never the keys.
+ * `quorate secret …`: creates secret files, and carries a cluster's secret to another account or
+ * machine. Only `secret show` prints a key.
  */
 
+import { isatty } from 'node:tty';
+import { toHex } from '../../base/text/hex.js';
 import { kind } from '../common/arguments.js';
+import { secretOfCluster } from '../common/cluster-secret.js';
 import { command } from '../common/command.js';
+import { UsageError } from '../common/error-text.js';
 
 const create = command({
   description: 'create a secret file that only you can read',
-  parameters: { '[file]': kind.name('file to create', { default: 'secret.key' }) },
+  parameters: {
+    '[file]': kind.name('file to create', { default: 'secret.key' }),
+    '--if-missing': kind.flag('keep a file that exists, without an error'),
+  },
   examples: [
     'secret new',
     'secret new next.key && cat next.key >> secret.key    add a second key to rotate keys',
   ],
-  async run({ file }, { report }) {
-    const { secretIds, writeNewSecret } = await import('../../transport/network/secret-file.js');
-    writeNewSecret(file);
+  async run({ file, ifMissing }, { report }) {
+    const { secretIds, createSecretFile, writeNewSecret } = await import(
+      '../../transport/network/secret-file.js'
+    );
+    const { newSecret } = await import('../../transport/network/network-secret.js');
+    if (ifMissing) createSecretFile(file, newSecret());
+    else writeNewSecret(file);
     const [id] = secretIds(file) as [string];
     const advice = 'give the file to all servers and to administrators (--secret-file)';
-    report({ file, id }, `${file}: new secret with id ${id}; ${advice}`);
+    report({ file, id }, `${file}: ${ifMissing ? '' : 'new '}secret with id ${id}; ${advice}`);
   },
 });
 
@@ -33,7 +45,50 @@ const showId = command({
   },
 });
 
+const show = command({
+  description: 'print the secret of a cluster, to let another machine in',
+  parameters: {
+    '[id]': kind.name('id of the secret (default: that of the server at -t, or the only one)'),
+  },
+  examples: ['secret show', 'secret show | ssh host2 quorate secret add'],
+  async run({ id }, { options, report }) {
+    const { parseSecret } = await import('../../transport/network/network-secret.js');
+    const secret = parseSecret(await secretOfCluster(options, id));
+    const key = toHex(secret.spoken);
+    report({ id: secret.ids[0], secret: key }, key);
+  },
+});
+
+const add = command({
+  description: "keep a secret for this account's servers, commands and programs",
+  parameters: { '[file]': kind.name('secret file (default: ask, or read standard input)') },
+  examples: [
+    'secret add',
+    'secret add secret.key',
+    'ssh host1 quorate secret show | quorate secret add',
+  ],
+  async run({ file }, { report }) {
+    const { parseSecret } = await import('../../transport/network/network-secret.js');
+    const { keepSecret } = await import('../../transport/network/kept-secrets.js');
+    const kept = keepSecret(parseSecret(await givenText(file)), 'added');
+    const [id] = kept.secret.ids;
+    report({ file: kept.file, id }, `${kept.file}: keeps the secret with id ${id}`);
+  },
+});
+
+/** The text of a secret: from a file, a pipe, or the terminal, where it is not shown. */
+async function givenText(file: string | undefined): Promise<string> {
+  const { readSecretFile, readBounded } = await import('../../transport/network/secret-file.js');
+  if (file !== undefined) return readSecretFile(file);
+  // `process.stdin` would make a pipe non-blocking, and the read would fail while it is empty.
+  if (!isatty(0)) return readBounded('standard input', 0);
+  const { ask } = await import('../../server/process/terminal.js');
+  const answer = await ask('result of "quorate secret show" on a member: ', { isHidden: true });
+  if (answer === null) throw new UsageError('no secret was given');
+  return answer;
+}
+
 export const secret = command({
-  description: 'create and identify the secret of a cluster',
-  subcommands: { new: create, 'show-id': showId },
+  description: 'show, add and create the secret of a cluster',
+  subcommands: { show, add, new: create, 'show-id': showId },
 });

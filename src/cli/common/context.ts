@@ -174,7 +174,7 @@ export async function secretOf(options: GlobalOptions): Promise<{ secret?: strin
 /** The secret, the login and the certificates, for `connect`. May ask for a password. */
 export async function credentialsOf(options: GlobalOptions) {
   const { loginOf } = await import('./login.js');
-  return { ...(await secretOf(options)), ...(await loginOf(options)) };
+  return { open: options.open, ...(await secretOf(options)), ...(await loginOf(options)) };
 }
 
 /** Writes a line to standard output. */

@@ -21,8 +21,9 @@ export const globalParameters = {
     'use only this cluster (default: QUORATE_CLUSTER_ID, or any cluster)',
   ),
   '--secret-file <file>': kind.name(
-    'file with the secret of the cluster (default: QUORATE_SECRET_FILE)',
+    "file with the secret of the cluster (default: QUORATE_SECRET_FILE, or this account's)",
   ),
+  '--open': kind.flag('do without a secret, also between machines'),
   '--user <name>': kind.name('log in; asks for the password unless QUORATE_PASSWORD is set'),
   '--tls-ca <file>': kind.name("connect by TLS, and trust this authority's certificate"),
   '--tls-cert <file>': kind.name('log in with this client certificate'),

@@ -23,9 +23,12 @@ You can also set each option as an environment variable (--listen as QUORATE_LIS
 --config file. Options override the environment, and the environment overrides the file.
 
 Times and sizes take units, such as 500ms, 1s, 6h, 100MB or 2GiB. Without one, they are
-milliseconds and bytes.`,
+milliseconds and bytes.
+
+A server that other machines can reach uses a secret: that of --secret-file, or one that it makes
+or finds for this account. With --open it has none, and lets anyone in.`,
   examples: [
-    'start --id server1 --listen 0.0.0.0:5555 --secret-file secret.key',
+    'start --id server1 --listen 0.0.0.0:5555',
     'start -i server2 -a :5556 -p localhost:5555',
     'start --config server.yaml --log-level debug',
   ],
@@ -33,8 +36,8 @@ milliseconds and bytes.`,
     for (const [heading, group] of Object.entries(settingGroups)) {
       parser.optionsGroup(`${heading}:`);
       for (const [name, setting] of Object.entries(group)) {
-        // `--secret-file` is already a global option of all commands.
-        if (name !== 'secretFile') parser.addOption(optionOf(name, setting));
+        // `--secret-file` and `--open` are already global options of all commands.
+        if (name !== 'secretFile' && name !== 'open') parser.addOption(optionOf(name, setting));
       }
     }
   },
@@ -72,8 +75,9 @@ export function givenFlags(parser: Command): Record<string, unknown> {
       throw new UsageError(`the value of ${name} is not UTF-8`);
     given[name] = value;
   }
-  // `--secret-file` is a global option, so `parser.opts()` does not contain it.
-  const { secretFile } = parser.optsWithGlobals<GlobalOptions>();
+  // These are global options, so `parser.opts()` does not contain them.
+  const { secretFile, open } = parser.optsWithGlobals<GlobalOptions>();
   if (secretFile !== undefined) given['secretFile'] = secretFile;
+  if (open === true) given['open'] = true;
   return given;
 }

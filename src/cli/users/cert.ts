@@ -6,10 +6,10 @@
 import { InvalidArgumentError } from 'commander';
 import { printable } from '../../base/text/one-line.js';
 import { kind } from '../common/arguments.js';
+import { secretOfCluster } from '../common/cluster-secret.js';
 import { command } from '../common/command.js';
-import { print, printJson, secretOf } from '../common/context.js';
+import { print, printJson } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
-import type { GlobalOptions } from '../common/global-options.js';
 import { kindOf } from '../common/parameters.js';
 
 const daysMax = 36_500;
@@ -30,9 +30,9 @@ const create = command({
     '--days <n>': kind.count('how long it is valid', { default: 365 }),
     '--dir <dir>': kind.name('directory for the files', { default: '.' }),
   },
-  examples: ['cert new ann --secret-file secret.key'],
+  examples: ['cert new ann'],
   async run({ name, days, dir }, { options, json }) {
-    const secret = await requiredSecret(options);
+    const secret = await secretOfCluster(options);
     if (days > daysMax) throw new UsageError(`--days is at most ${daysMax}`);
     const { writeClientFiles } = await import('../../server/auth/own-certificates.js');
     const files = writeClientFiles(secret, { name, directory: dir, days });
@@ -46,9 +46,9 @@ const create = command({
 
 const ca = command({
   description: 'print the CA file, with which users with a password verify the servers',
-  examples: ['cert ca --secret-file secret.key > ca.crt'],
+  examples: ['cert ca > ca.crt'],
   async run(_given, { options, report }) {
-    const secret = await requiredSecret(options);
+    const secret = await secretOfCluster(options);
     const { authorityFile } = await import('../../server/auth/own-certificates.js');
     const ca = authorityFile(secret);
     report({ ca }, ca.trimEnd());
@@ -57,9 +57,9 @@ const ca = command({
 
 const crl = command({
   description: 'print an empty list of revoked certificates, for --client-crl-file',
-  examples: ['cert crl --secret-file secret.key > revoked.crl'],
+  examples: ['cert crl > revoked.crl'],
   async run(_given, { options, report }) {
-    const secret = await requiredSecret(options);
+    const secret = await secretOfCluster(options);
     const { revocationLists } = await import('../../server/auth/own-certificates.js');
     const crl = revocationLists(secret, []);
     report({ crl }, crl.trimEnd());
@@ -72,9 +72,9 @@ const revoke = command({
     '<file>': kind.name('the certificate, or its serial number'),
     '--crl <file>': kind.name('the list, from quorate cert crl', { required: true }),
   },
-  examples: ['cert revoke ann.crt --crl revoked.crl --secret-file secret.key'],
+  examples: ['cert revoke ann.crt --crl revoked.crl'],
   async run({ file, crl }, { options, report }) {
-    const secret = await requiredSecret(options);
+    const secret = await secretOfCluster(options);
     const { revokeClient } = await import('../../server/auth/own-certificates.js');
     const serial = revokeClient(secret, file, crl);
     const todo = 'copy it to the client-crl-file of every server';
@@ -86,9 +86,3 @@ export const cert = command({
   description: 'create and revoke certificates for servers with --tls',
   subcommands: { new: create, ca, crl, revoke },
 });
-
-async function requiredSecret(options: GlobalOptions): Promise<string> {
-  const { secret } = await secretOf(options);
-  if (secret === undefined) throw new UsageError('give the secret of the cluster: --secret-file');
-  return secret;
-}

@@ -24,11 +24,15 @@ import { socketLookup } from '../../transport/network/names.js';
 import type { NetworkSecret } from '../../transport/network/network-secret.js';
 import type { ClientDialer, ClientStream } from '../../transport/transport.js';
 import { BatchStream } from './batch-stream.js';
+import { chooseSecret } from './secret-choice.js';
 
 /** Options of `createClientDialer`. */
 export interface ClientDialerOptions {
   /** The secret of a closed cluster. @default null: the cluster is open */
   readonly secret?: NetworkSecret | null;
+  /** Without `secret` and `tls`, whether the account's secrets are used. `orOpen`: a server on
+   * another machine is used even if none fits. @default 'never' */
+  readonly keptSecrets?: 'never' | 'only' | 'orOpen';
   /** Certificates as PEM, to use instead of the secret. @default null: none */
   readonly tls?: Pick<SecureContextOptions, 'ca' | 'cert' | 'key'> | null;
 }
@@ -68,7 +72,10 @@ export function createClientDialer(
   options: ClientDialerOptions,
   deps: { readonly clock: Clock },
 ): ClientDialer {
-  return new TlsClientDialer({ secret: null, tls: null, ...options }, deps.clock);
+  return new TlsClientDialer(
+    { secret: null, tls: null, keptSecrets: 'never', ...options },
+    deps.clock,
+  );
 }
 
 class TlsClientDialer implements ClientDialer {
@@ -95,7 +102,9 @@ class TlsClientDialer implements ClientDialer {
     const parsed = parseAddress(address);
     if (!parsed.ok) throw invalidInput(parsed.error);
     try {
-      const stream = await this.#open(parsed.address, signal, accepted);
+      const secret =
+        this.#options.secret ?? (await this.#keptFor(parsed.address, signal, accepted));
+      const stream = await this.#open({ ...parsed.address, secret }, signal, accepted);
       if (!this.#isStopped) return stream;
       stream.cut('the client is closed');
       throw new QuorateError('STOPPING', 'the client is closed');
@@ -116,9 +125,21 @@ class TlsClientDialer implements ClientDialer {
     late.cancel();
   }
 
-  #open({ host, port }: Address, signal: AbortSignal, accepted: () => void): Promise<BatchStream> {
+  #keptFor(address: Address, signal: AbortSignal, accepted: () => void) {
+    const { keptSecrets } = this.#options;
+    if (keptSecrets === 'never' || this.#certificates !== null) return null;
+    const limits = { acceptMillisMax, answerMillisMax: handshakeMillisMax };
+    const allowsOpen = keptSecrets === 'orOpen';
+    return chooseSecret({ address, allowsOpen, signal, accepted, ...limits }, this.#clock);
+  }
+
+  #open(
+    { host, port, secret }: Address & { readonly secret: NetworkSecret | null },
+    signal: AbortSignal,
+    accepted: () => void,
+  ): Promise<BatchStream> {
     return new Promise((resolve, reject) => {
-      const key = this.#options.secret === null ? 'nothing' : 'secret';
+      const key = secret === null ? 'nothing' : 'secret';
       const proof = this.#certificates === null ? key : 'certificates';
       // TLS begins only after the server has accepted: a refused dial then costs a third less.
       let socket: Socket = createConnection({ host, port, ...socketOptions });
@@ -152,7 +173,7 @@ class TlsClientDialer implements ClientDialer {
           socket,
           host,
           rejectUnauthorized: true,
-          ...this.#encryption(host),
+          ...this.#encryption(host, secret),
         });
         socket = secure.on('error', fail);
         secure.once('secureConnect', () => {
@@ -182,13 +203,13 @@ class TlsClientDialer implements ClientDialer {
     return stream;
   }
 
-  #encryption(host: string): ConnectionOptions {
+  #encryption(host: string, secret: NetworkSecret | null): ConnectionOptions {
     if (this.#certificates !== null) {
       const name = isIP(host) === 0 && { servername: host };
       return { secureContext: this.#certificates, ALPNProtocols: [batchProtocol, 'h2'], ...name };
     }
     secureContext ??= createSecureContext({ ...clientTls, ca: [] });
-    const pskCallback = () => offerOf(this.#options.secret);
+    const pskCallback = () => offerOf(secret);
     return { secureContext, ALPNProtocols: [batchProtocol, clientProtocol], pskCallback };
   }
 }

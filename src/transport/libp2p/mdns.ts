@@ -3,6 +3,9 @@
  * try: keys and the log decide who is a member. The service tag contains a hash of the cluster
  * name, so clusters on one network do not find each other.
  *
+ * Each announcement has the server's greeting. A server that it shows to have another secret is
+ * not dialled.
+ *
  * A server is dialled first at the address from which its announcement came, whatever it announces.
  * A peer is reported when it is new or its addresses changed, and otherwise at most every
  * `repeatMillis`. At most `peersMax` peers are remembered. So a flood of false announcements costs
@@ -23,8 +26,10 @@ import { formatAddress, parseAddress, portOf } from '../../base/encoding/address
 import type { Log } from '../../base/log.js';
 import { addressesForRemote } from '../../proto/client/remote-view.js';
 import { fromMultiaddr, toMultiaddr } from '../network/addresses.js';
+import { canConnect, type Greeting, type Greetings, parseGreeting } from '../network/greeting.js';
 import type { PeerId } from '../transport.js';
 import { boundDnsDecoder } from './patches/dns-bounds.js';
+import { withOwnSockets } from './patches/own-sockets.js';
 import type { CompleteOptions } from './transport-options.js';
 
 /** Times of additional queries, milliseconds after the start. The package queries at the start and
@@ -39,6 +44,12 @@ const repeatMillis = 5000;
  * memory. */
 const peersMax = 1024;
 
+/** How often a server without a cluster checks whether its greeting has changed, milliseconds. */
+const changeMillis = 100;
+
+/** The start of the string of a TXT record that has a greeting. */
+const greetingKey = 'quorate=';
+
 /** The multicast group of mDNS (RFC 6762). */
 const group = '224.0.0.251';
 
@@ -51,6 +62,8 @@ export interface LocalDiscoveryInit {
   /** Returns this server's addresses. It is called anew for every mDNS answer. */
   addresses(): readonly string[];
   discovered(peer: PeerId, addresses: readonly string[]): void;
+  /** @default announcements have no greeting, and every announced server is dialled */
+  readonly greetings?: Greetings | undefined;
 }
 
 /** What discovery adds to the options of `createLibp2p`. */
@@ -90,28 +103,51 @@ function discoveryService(
   const service = mdns({ serviceTag: tag, interval, port })(components);
   const inside = service as unknown as Inside;
   const seen = new Sightings(init);
+  const { start } = service as unknown as Startable;
   let sender: string | null = null;
-  let again: Timer | null = null;
+  let greeting: Greeting | null = null;
+  const timers: Timer[] = [];
   service.addEventListener('peer', (event) => {
     // The libp2p node listens to this event too, and would store every announced peer, without a
     // limit.
     event.stopImmediatePropagation();
-    seen.saw(event.detail, sender);
+    seen.saw(event.detail, sender, greeting);
   });
   return Object.assign(service, {
     beforeStart: () => warnWithoutMulticast(init.log),
-    afterStart: () => {
-      // @libp2p/mdns reports a peer without the address of the sender. This listener runs just
-      // before, for the same packet, and notes that address.
-      inside.mdns.prependListener('response', (_packet, from) => {
+    start: () => {
+      const started = withOwnSockets(() => start.call(service));
+      // @libp2p/mdns tells only its own logger that it has no port.
+      inside.mdns.once('error', ({ code }) => {
+        const event = `mDNS finds nobody: UDP port ${port} is not available; free it, or use PEERS`;
+        init.log.warn({ code }, event);
+      });
+      // @libp2p/mdns reports a peer without the address of the sender, and without our record.
+      // This listener runs just before, for the same packet, and notes both.
+      inside.mdns.prependListener('response', ({ answers }, from) => {
         sender = from.address;
+        greeting = greetingIn(answers);
       });
-      again = askAgain(init.clock, () => {
-        inside.mdns.query({ questions: [{ name: tag, type: 'PTR' }] });
-      });
+      if (init.greetings !== undefined) addGreeting(inside.mdns, init.greetings);
+      return started;
     },
-    beforeStop: () => again?.cancel(),
+    afterStart: () => {
+      const ask = (): void => inside.mdns.query({ questions: [{ name: tag, type: 'PTR' }] });
+      timers.push(askAgain(init.clock, ask));
+      // A server answers its own query too, so a query announces its new state.
+      if (init.greetings !== undefined) timers.push(onChange(init.clock, init.greetings, ask));
+    },
+    beforeStop: () => {
+      for (const timer of timers) timer.cancel();
+    },
   } satisfies Partial<Startable>);
+}
+
+/** A record of DNS, as far as discovery reads it. The data of a TXT record is a list of strings. */
+interface DnsRecord {
+  readonly name: string;
+  readonly type: string;
+  readonly data: unknown;
 }
 
 /** Internals of the package's service (docs/dev/internals.md). */
@@ -119,11 +155,41 @@ interface Inside {
   /** The package's multicast socket, which exists while the service runs. */
   readonly mdns: {
     query(packet: { questions: readonly { readonly name: string; readonly type: 'PTR' }[] }): void;
+    respond(answers: readonly DnsRecord[]): void;
+    once(event: 'error', receive: (error: NodeJS.ErrnoException) => void): void;
     prependListener(
       event: 'response',
-      receive: (packet: unknown, from: { readonly address: string }) => void,
+      receive: (packet: { answers: readonly DnsRecord[] }, from: { address: string }) => void,
     ): void;
   };
+}
+
+/** Adds this server's greeting to each of its answers, as one more TXT record. */
+function addGreeting(socket: Inside['mdns'], greetings: Greetings): void {
+  const { respond } = socket;
+  socket.respond = (answers) => {
+    const data = greetingKey + JSON.stringify(greetings.own());
+    respond([...answers, { ...(answers.at(-1) as DnsRecord), type: 'TXT', data }]);
+  };
+}
+
+/** The greeting in an announcement; null: it has none, as those of version 0.1.0. */
+export function greetingIn(answers: readonly DnsRecord[]): Greeting | null {
+  const strings = answers.flatMap(({ type, data }) => (type === 'TXT' ? (data as Buffer[]) : []));
+  const found = strings.map(String).find((text) => text.startsWith(greetingKey));
+  return found === undefined ? null : parseGreeting(found.slice(greetingKey.length));
+}
+
+/** Calls `changed` after each change of this server's state, until the server is a member. */
+function onChange(clock: Clock, greetings: Greetings, changed: () => void): Timer {
+  let timer: Timer | null = null;
+  const check = (before: Greeting['state']): void => {
+    const { state } = greetings.own();
+    if (state !== before) changed();
+    if (state !== 'member') timer = clock.after(changeMillis, () => check(state));
+  };
+  check(greetings.own().state);
+  return { cancel: () => timer?.cancel() };
 }
 
 /** Calls `ask` a few times in the next three seconds, to repeat mDNS queries that may be lost. The
@@ -140,14 +206,14 @@ export function askAgain(clock: Clock, ask: () => void): Timer {
 /** Filters mDNS announcements: it reports a peer that is new or has changed, and limits how often
  * it reports the same peer again. */
 export class Sightings {
-  readonly #init: Pick<LocalDiscoveryInit, 'self' | 'addresses' | 'discovered'>;
+  readonly #init: Pick<LocalDiscoveryInit, 'self' | 'addresses' | 'discovered' | 'greetings'>;
   readonly #reported = new Map<PeerId, { addresses: string; atMillis: number }>();
 
-  constructor(init: Pick<LocalDiscoveryInit, 'self' | 'addresses' | 'discovered'>) {
+  constructor(init: Pick<LocalDiscoveryInit, 'self' | 'addresses' | 'discovered' | 'greetings'>) {
     this.#init = init;
   }
 
-  saw(info: PeerInfo, sender: string | null): void {
+  saw(info: PeerInfo, sender: string | null, greeting: Greeting | null = null): void {
     const peer = info.id.toString();
     if (peer === this.#init.self) return;
     const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
@@ -157,7 +223,11 @@ export class Sightings {
     if (!isHere && addressesForRemote(this.#init.addresses()).length === 0) return;
     const reported = info.multiaddrs.flatMap((address) => fromMultiaddr(address) ?? []);
     const addresses = sightedAddresses(reported, sender, isHere);
-    if (addresses.length === 0) return;
+    const [address] = addresses;
+    if (address === undefined) return;
+    const { greetings } = this.#init;
+    greetings?.heard({ address, greeting, isOnThisHost: isHere });
+    if (greetings && greeting && !canConnect(greetings.own(), greeting)) return;
     const joined = addresses.join(' ');
     const atMillis = performance.now();
     const before = this.#reported.get(peer);

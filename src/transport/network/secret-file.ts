@@ -5,10 +5,12 @@
  * containers, are not checked for that.
  */
 
+import { randomUUID } from 'node:crypto';
 import * as fs from 'node:fs';
+import { dirname } from 'node:path';
 import { invalidInput, QuorateError } from '../../base/errors.js';
 import { fileErrorText } from './file-errors.js';
-import { newSecretText, parseSecret } from './network-secret.js';
+import { type NetworkSecret, newSecret, parseSecret, secretText } from './network-secret.js';
 
 /** A secret file must be shorter than this, bytes. The maximum of four keys takes only 400. */
 const fileBytesMax = 64 * 1024;
@@ -47,12 +49,41 @@ export function readSecretFile(path: string): string {
  * @throws QuorateError when the file exists: an overwritten secret would be lost for the cluster.
  */
 export function writeNewSecret(path: string): void {
+  if (createSecretFile(path, newSecret())) return;
+  throw invalidInput(`${path} is there already and is left as it is`);
+}
+
+/**
+ * Writes a secret durably into a new file that only its owner can read. The file appears whole, so
+ * processes that start together never read a part of it.
+ * @returns false if the file exists; it is then left as it is
+ * @throws QuorateError if it cannot be written
+ */
+export function createSecretFile(path: string, secret: NetworkSecret): boolean {
+  const temporary = `${path}.${randomUUID()}.new`;
   try {
-    fs.writeFileSync(path, newSecretText(), { mode: 0o600, flag: 'wx', flush: true });
+    if (fs.existsSync(path)) return false;
+    fs.writeFileSync(temporary, secretText(secret), { mode: 0o600, flag: 'wx', flush: true });
+    // A rename would replace a file that another process has made meanwhile.
+    fs.linkSync(temporary, path);
+    // Windows cannot open a directory, and needs no sync of it.
+    if (process.platform !== 'win32') syncParent(path);
+    return true;
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    if (code === 'EEXIST') throw invalidInput(`${path} is there already and is left as it is`);
+    if (code === 'EEXIST') return false;
     throw invalidInput(`${path} cannot be written: ${code ?? message}`);
+  } finally {
+    if (fs.existsSync(temporary)) fs.rmSync(temporary);
+  }
+}
+
+function syncParent(path: string): void {
+  const directory = fs.openSync(dirname(path), 'r');
+  try {
+    fs.fsyncSync(directory);
+  } finally {
+    fs.closeSync(directory);
   }
 }
 
@@ -69,7 +100,7 @@ function rejectOpenToOthers(path: string, { mode, uid }: fs.Stats): void {
 }
 
 /** Reads a file or a pipe, whose size is not known beforehand. */
-function readBounded(path: string, file: number): string {
+export function readBounded(path: string, file: number): string {
   const bytes = Buffer.alloc(fileBytesMax);
   let length = 0;
   while (length < bytes.length) {

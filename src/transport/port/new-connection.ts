@@ -6,6 +6,7 @@
  */
 
 import type { Socket } from 'node:net';
+import { greetingRequest } from '../network/greeting.js';
 
 /** Most bytes that are buffered for a connection that waits for its TLS handshake. The first
  * message of our clients has about 300. */
@@ -15,7 +16,7 @@ const firstBytesMax = 16 * 1024;
 const recordHeadBytes = 5;
 
 /** The protocol of a connection. */
-export type Protocol = 'tls' | 'http' | 'zookeeper' | 'libp2p';
+export type Protocol = 'tls' | 'http' | 'zookeeper' | 'greeting' | 'libp2p';
 
 export class NewConnection {
   readonly socket: Socket;
@@ -78,6 +79,7 @@ const adminWords =
 const connectStarts = [28, 29, 44, 45].map((bytes) => String.fromCharCode(0, 0, 0, bytes, 0, 0));
 
 const starts = [
+  [greetingRequest, 'greeting'] as const,
   ...httpStarts.map((start) => [start, 'http'] as const),
   ...[...connectStarts, ...adminWords.split(' ')].map((start) => [start, 'zookeeper'] as const),
 ];

@@ -25,6 +25,7 @@ import { Rng } from '../../../base/rng.js';
 import { addressesForRemote } from '../../../proto/client/remote-view.js';
 import { fromMultiaddr, resolveAddresses, resolveHost } from '../../network/addresses.js';
 import { asDialError, dialError, probeCode } from '../../network/dial-error.js';
+import type { Greetings } from '../../network/greeting.js';
 import { hiddenListener, listenError } from '../../network/listen-error.js';
 import { OwnAddresses, routedHosts } from '../../network/own-addresses.js';
 import { isOnThisHost, ownHostOf } from '../../network/socket-path.js';
@@ -80,6 +81,8 @@ export interface TransportDeps {
   readonly meters?: Meters;
   /** Whether authentication is on. @default it is off */
   readonly hasUsers?: () => boolean;
+  /** What this server tells anybody about itself. @default nothing */
+  readonly greetings?: Greetings;
 }
 
 /**
@@ -111,6 +114,7 @@ class LibP2pTransport implements Transport, UsageSource {
   readonly #byBulk = new Map<Connection, PeerConnection>();
   readonly #acceptor: ClientAcceptor;
   readonly #runId: string | undefined;
+  readonly #greetings: Greetings | undefined;
   #wasLinked = false;
   #handlers: TransportHandlers | null = null;
   #node: Libp2p | null = null;
@@ -148,6 +152,7 @@ class LibP2pTransport implements Transport, UsageSource {
     });
     this.#gate = new InboundGate(options, deps.log, this.#dialler);
     this.#runId = deps.run;
+    this.#greetings = deps.greetings;
     this.#acceptor = new ClientAcceptor({
       clock: deps.clock,
       secret: options.secret,
@@ -589,6 +594,7 @@ class LibP2pTransport implements Transport, UsageSource {
       self: this.self,
       addresses: () => this.#addresses?.found() ?? [],
       discovered: (peer, addresses) => this.#handlers?.discovered(peer, addresses),
+      greetings: this.#greetings,
     });
   }
 

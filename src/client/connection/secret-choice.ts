@@ -1,0 +1,70 @@
+/**
+ * Chooses the secret for a connection of a client that was given none: the one of its account that
+ * the server's greeting names.
+ *
+ * Invariant: a client whose account keeps a secret connects without one only on its own machine, or
+ * if it was told to. Otherwise anybody on the network could answer in the place of its cluster.
+ */
+
+import { afterEvents, type Clock } from '../../base/clock.js';
+import type { Address } from '../../base/encoding/addresses.js';
+import { QuorateError } from '../../base/errors.js';
+import { greet } from '../../transport/network/greeting.js';
+import { keptSecrets, withKey } from '../../transport/network/kept-secrets.js';
+import type { NetworkSecret } from '../../transport/network/network-secret.js';
+
+/** One dial, with its time limits. */
+export interface Dial {
+  readonly address: Address;
+  /** Whether a server on another machine may be used without a secret. */
+  readonly allowsOpen: boolean;
+  readonly signal: AbortSignal;
+  /** Called when the server has accepted the connection. */
+  readonly accepted: () => void;
+  readonly acceptMillisMax: number;
+  readonly answerMillisMax: number;
+}
+
+/**
+ * The account's secret for a server; null: the client connects without a secret.
+ * @throws QuorateError UNAUTHENTICATED if it must not; the error of the socket
+ */
+export async function chooseSecret(dial: Dial, clock: Clock): Promise<NetworkSecret | null> {
+  const { kept, problems } = keptSecrets();
+  if (kept.length + problems.length === 0) return null;
+  const { address, greeting, isOnThisHost } = await greetInTime(dial, clock);
+  const keys = greeting?.keys ?? [];
+  const found = withKey(kept, keys);
+  if (found !== undefined) return found.secret;
+  const isUnreadable = keys.length > 0 && problems.length > 0;
+  if (dial.allowsOpen || (isOnThisHost && !isUnreadable)) return null;
+  const why =
+    keys.length > 0
+      ? `this account lacks the server's secret: run "quorate secret show ${keys[0]}" there, and ` +
+        '"quorate secret add" here, or give --secret-file'
+      : 'the server names no secret, so anyone could answer in its place: give --secret-file, or ' +
+        'accept that with --open (library: open, or QUORATE_OPEN=1)';
+  const message = `${address}: ${[why, ...problems].join('; ')}`;
+  // A server that is only starting has no secret yet, and is worth another dial.
+  const isStarting = greeting !== null && !greeting.isOpen && keys.length === 0;
+  if (isStarting) throw new Error('it is in no cluster yet');
+  throw new QuorateError('UNAUTHENTICATED', message);
+}
+
+async function greetInTime(dial: Dial, clock: Clock) {
+  const giveUp = new AbortController();
+  const abort = (): void => giveUp.abort(new Error('no answer in time'));
+  let late = afterEvents(clock, dial.acceptMillisMax, abort);
+  dial.signal.addEventListener('abort', abort);
+  if (dial.signal.aborted) abort();
+  try {
+    return await greet(dial.address, giveUp.signal, () => {
+      late.cancel();
+      late = afterEvents(clock, dial.answerMillisMax, abort);
+      dial.accepted();
+    });
+  } finally {
+    late.cancel();
+    dial.signal.removeEventListener('abort', abort);
+  }
+}
