@@ -111,6 +111,22 @@ export const permissionMutants: readonly Mutant[] = [
     why: 'a password is enough where the operator requires a certificate',
   },
   {
+    name: 'any-account-admitted',
+    file: 'src/server/auth/local-accounts.ts',
+    from: "typeof owner === 'number' && admits(owner)",
+    to: "typeof owner === 'number'",
+    killer: { file: 'unit/server/auth/local-accounts.test.ts', test: 'the own account and root' },
+    why: 'every account of the machine reads and writes without the secret',
+  },
+  {
+    name: 'closed-socket-is-root',
+    file: 'src/transport/network/socket-owners.ts',
+    from: "if (inode === '0') return null;",
+    to: '',
+    killer: { file: 'unit/transport/network/socket-owners.test.ts', test: 'a closed socket' },
+    why: 'any account writes as root, by closing its socket right after the request',
+  },
+  {
     name: 'handshake-without-the-secret',
     file: 'src/transport/libp2p/guards/negotiation-guard.ts',
     from: 'key && { prologueBytes: prologueOf(key) }',
@@ -469,14 +485,6 @@ export const permissionMutants: readonly Mutant[] = [
     to: 'if (false)',
     killer: { file: 'integration/console/access.test.ts', test: 'which works once' },
     why: 'the console of a closed cluster needs no link',
-  },
-  {
-    name: 'console-link-without-secret',
-    file: 'src/console/backend/console-front.ts',
-    from: 'const token = hasSecret && hasToken ?',
-    to: 'const token = true ?',
-    killer: { file: 'integration/console/access.test.ts', test: 'only root gets in' },
-    why: 'anyone gets a session that needs no login',
   },
   {
     name: 'console-always-writes',

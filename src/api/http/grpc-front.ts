@@ -32,7 +32,7 @@ import { ServerSession } from '../common/server-session.js';
 import { GrpcCalls } from '../grpc/grpc-calls.js';
 import type { ClientPath, Method } from '../grpc/methods.js';
 import { holdHandshake } from './held-handshake.js';
-import { admit, type Exchange } from './http-exchange.js';
+import { admit, type Exchange, isForConsole } from './http-exchange.js';
 import { Http2Session } from './http2-session.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
 import { SocketCall } from './socket-call.js';
@@ -303,7 +303,11 @@ export class GrpcFront implements Front {
   }
 
   /** Answers an HTTP request that is not gRPC, as soon as `admit` has found memory for it. */
-  #answer(exchange: Exchange, readAheadBytes: number): void {
+  #answer(received: Exchange, readAheadBytes: number): void {
+    const isExempt = received.client.mayOpenConsole && isForConsole(received.request);
+    const exchange = isExempt
+      ? { ...received, client: { ...received.client, rejection: undefined } }
+      : received;
     const { request, response, client, account } = exchange;
     const { log, pages } = this.#deps;
     const { authorizer } = this;

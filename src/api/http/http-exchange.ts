@@ -35,8 +35,7 @@ export function admit(exchange: Exchange, readAheadBytes: number, serve: () => v
   const announced = Number(request.headers['content-length'] ?? readAheadBytes);
   const cost = requestCost + Math.min(announced, readAheadBytes);
   const kept = new Reservation(account, 'kept');
-  const isExempt = client.mayOpenConsole && isForConsole(request);
-  if (client.rejection !== undefined && !isExempt) return reject(exchange, 403, client.rejection);
+  if (client.rejection !== undefined) return reject(exchange, 403, client.rejection);
   if (!kept.resize(cost)) return reject(exchange, 429, noMemory.message);
   request.once('end', () => kept.resize(Math.min(kept.bytes, requestCost)));
   const releaseWrites = countWrites(response, account);

@@ -13,7 +13,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { promisify } from 'node:util';
 import { portOf } from '../../base/encoding/addresses.js';
 import { invalidInput } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
+import { type Log, silentLog } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
 import { type Owner, SocketOwners } from '../../transport/network/socket-owners.js';
 import {
@@ -56,43 +56,40 @@ export async function admissionOf(
   log: Log,
   system = thisSystem(),
 ): Promise<Admission> {
-  const usual = thisMachine(await accountsOf(config, log, system));
+  const isOpen = () => config.open && config.secret === null;
+  // The warnings about accounts would be wrong for a server that serves everybody.
+  const usual = thisMachine(await accountsOf(config, isOpen() ? silentLog : log, system));
   // etcd's client URLs serve every account. Its peer port, which is our main port, does not.
   const etcdUrls = config.asEtcd && config.localAccounts.length === 0 ? config.etcdListen : [];
   const etcdPorts = etcdUrls.map(portOf).filter((port) => port !== config.port);
   return (socket, answer) => {
     // The secret is read for each connection, because an empty server may get one later.
-    const hasSecret = config.secret !== null;
-    const isForAll = (config.open && !hasSecret) || etcdPorts.includes(socket.localPort ?? 0);
-    (isForAll ? anyAccount(hasSecret) : usual)(socket, answer);
+    const isForAll = isOpen() || etcdPorts.includes(socket.localPort ?? 0);
+    (isForAll ? anyAccount(config.secret !== null) : usual)(socket, answer);
   };
 }
 
 async function accountsOf(config: Settings, log: Log, system: AccountSystem): Promise<Admission> {
-  const { localAccounts: names, secret, open } = config;
-  const nobody: Admission = (_, answer) => answer(false);
-  const warn = (message: string): void => {
-    if (secret !== null || !open) log.warn({}, message);
-  };
+  const { localAccounts: names } = config;
   if (names.includes('all')) return everybody;
-  if (names.includes('none')) return nobody;
+  if (names.includes('none')) return (_, answer) => answer(false);
   if (!(await system.tellsOwners())) {
     const result =
-      secret === null
+      config.secret === null
         ? 'all accounts of this machine are served: a secret keeps them out'
         : 'every client needs the secret, a certificate or a login: see local-accounts';
-    warn(`this system does not tell which account has connected, so ${result}`);
+    log.warn({}, `this system does not tell which account has connected, so ${result}`);
     return (_, answer) => answer(config.secret === null);
   }
   const uids = await Promise.all(names.map(uidOf));
   const hidden = names.find((_, at) => !system.isDistinct(uids[at] as number));
-  const why = 'in its user namespace, this server cannot tell';
   if (hidden !== undefined) {
-    const todo = 'with systemd, set PrivateUsers=no';
-    throw invalidInput(`local-accounts: ${why} "${hidden}" from other accounts: ${todo}`);
+    const why = `this server cannot tell "${hidden}" from other accounts in its user namespace`;
+    throw invalidInput(`local-accounts: ${why}: with systemd, set PrivateUsers=no`);
   }
   if (!system.isDistinct(system.ownUid() ?? 0)) {
-    warn(`${why} its own account from others: use a secret, or see local-accounts`);
+    const todo = 'use a secret, or see local-accounts';
+    log.warn({}, `this server cannot tell its own account from others in its namespace: ${todo}`);
   }
   const admits = (uid: number): boolean =>
     system.isDistinct(uid) && (uid === 0 || uid === system.ownUid() || uids.includes(uid));

@@ -86,7 +86,7 @@ test('another machine is not admitted, whatever the accounts are', async () => {
   assert.equal(answers, [false]);
 });
 
-test('the client URLs of quorate etcd admit all accounts, unless the setting is given', async () => {
+test('the client URLs of quorate etcd admit all accounts, unless told otherwise', async () => {
   const [flags, atUrl] = [{ etcdListen: ':2379', asEtcd: true }, { localPort: 2379 }];
   assert.is(await admitted(flags, atUrl), everyone);
   assert.is(await admitted(flags), 'root own');
