@@ -49,6 +49,35 @@ test(
   }),
 );
 
+test(
+  'a first server without its data waits for members that are down, until it gets LEADER',
+  inLab(3, async (lab) => {
+    const flags = ['--stabilisation', '300'];
+    const first = await lab.server(1).start({ flags });
+    const others = lab.without(first);
+    for (const server of others) await server.start({ peers: [first.address], flags });
+    const { clusterId } = await lab.untilVoters(3);
+    await lab.append('kept');
+    const startEmpty = async (more: readonly string[], event: string) => {
+      for (const server of lab.servers) await server.kill();
+      first.wipe();
+      const from = first.lines.length;
+      await first.start({ flags: [...flags, ...more] });
+      return first.says(event, { from });
+    };
+    const line = await startEmpty([], 'not in a cluster yet; still looking');
+    assert.match(String(line['waitingFor']), /was in a cluster with other machines.*LEADER=1/);
+    for (const server of others) await server.start({ peers: [first.address], flags });
+    await first.says('joined the cluster', { millis: 60_000 });
+    assert.is((await lab.untilVoters(3)).clusterId, clusterId);
+    await assertRecords(lab, ['kept']);
+    await startEmpty(['--leader'], 'created a new, empty cluster');
+    await first.stop();
+    // The new cluster is on one machine, so it has no note.
+    await startEmpty([], 'created a new, empty cluster');
+  }),
+);
+
 soakWith(...labRequirements)(
   'a first server that lost its disk joins its cluster again, with mDNS and without PEERS',
   inLab(3, async (lab) => {

@@ -322,4 +322,57 @@ test('what it waits for, in words', () => {
   assert.match(bench.word, /missing: c \(not reached; another server has its name\)\. If/);
 });
 
+const at = ({ peerId }: BootstrapMember, address = `${peerId}:1`) => ({
+  peerId,
+  addresses: [address],
+});
+
+// [the other server, what it reports of its PEERS, whether `a` proposes a record]
+const namingRows = [
+  ['names this one', { named: { peers: [at(a)] } }, true],
+  ['names a third one instead', { named: { peers: [at(c)] } }, false],
+  [
+    'reaches this one at the same address, as by a load balancer',
+    { named: { peers: [at(a, 'pb:1')] } },
+    false,
+  ],
+  ['has EXPECT', {}, false],
+] as const;
+
+for (const [what, naming, proposes] of namingRows) {
+  test(`without EXPECT it proposes ${proposes ? 'a' : 'no'} record if its peer ${what}`, () => {
+    const bench = new Bench({ expect: null }, a);
+    bench.step({ type: 'counted', expect: 2, named: [at(b)] });
+    bench.sees(b);
+    bench.hears(b, [a], { expect: 2, ...naming });
+    assert.is(
+      bench.pass(400).some(({ type }) => type === 'write'),
+      proposes,
+    );
+  });
+}
+
+test('without EXPECT it signs no record that names another server than its peers', () => {
+  const bench = new Bench({ expect: null });
+  bench.step({ type: 'counted', expect: 2, named: [at(c)] });
+  const [answer] = bench.offer(a, signedBy(record(a, b), a));
+  assert.equal(answer?.type === 'reject' && [answer.never, answer.reason], [
+    false,
+    'b has other PEERS',
+  ]);
+});
+
+for (const mayGiveUp of [true, false]) {
+  test(`a peer's ${mayGiveUp ? 'unused cluster is' : 'used cluster is not'} forgotten when it is empty again`, () => {
+    const bench = new Bench({ expect: 2 }, a);
+    bench.sees(b, { clusterId: 'c1', mayGiveUp });
+    bench.sees(b);
+    bench.hears(b, [a], { expect: 2 });
+    assert.is(
+      bench.pass(400).some(({ type }) => type === 'write'),
+      mayGiveUp,
+    );
+  });
+}
+
 test.run();
