@@ -93,8 +93,9 @@ for (const [what, flagsOf] of obstacles) {
       const peers = [one.address, two.address];
       await two.start({ peers, flags: flagsOf(peers.join()) });
       await one.start({ peers });
-      const waitingFor = String((await one.says(waiting))['waitingFor']);
-      assert.match(waitingFor, /are empty and wait.*LEADER=1/, waitingFor);
+      const advice = /are empty and wait.*LEADER=1/;
+      await one.says(waiting, { where: (line) => advice.test(String(line['waitingFor'])) });
+      assert.is((await statusAt(one.address)).clusterId, null);
     }));
 }
 
