@@ -39,6 +39,7 @@ import {
   appendOpOptions,
   claim,
   delay,
+  deletedKeys,
   deleteOpOptions,
   keys,
   lease,
@@ -355,7 +356,7 @@ export const takes = {
     }),
   }),
   delete: call({
-    keys,
+    keys: deletedKeys,
     options: optionsOf<DeleteOptions>()({ ...limits, ...deleteOpOptions, ...conditions }),
   }),
   txn: call({

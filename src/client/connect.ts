@@ -9,9 +9,11 @@ import type { Login } from '../proto/client/client-messages.js';
 import { parseSecret } from '../transport/network/network-secret.js';
 import { readSecretFile } from '../transport/network/secret-file.js';
 import { readableMessage } from '../transport/network/tls-errors.js';
+import { allowsCleartext, onlyPrivate } from './cleartext.js';
 import { type Client, createClient } from './client.js';
 import { createClientDialer } from './connection/client-dialer.js';
 import { ClientCore, type ClientDeps } from './core.js';
+import { isVariableOn } from './environment.js';
 import {
   type ClientSettings,
   type ConnectOptions,
@@ -34,14 +36,16 @@ export type { Client };
  */
 export async function connect(options?: ConnectOptions | string): Promise<Client> {
   const given = typeof options === 'string' ? { targets: options.split(/\s*,\s*/) } : options;
-  const { server, secret, open, user, password, token, tls, signal, ...settings } =
+  const { server, secret, open, user, password, token, tls, signal, ...rest } =
     resolveOptions(given);
+  const { cleartextPasswords = allowsCleartext(), ...settings } = rest;
   const login = loginOf(user, password, token);
   // A client that logs in needs no secret, and has its own rule for where a password may go.
-  const allowsOpen = (open ?? isOpenByEnvironment()) || login !== undefined;
+  const allowsOpen = (open ?? isVariableOn('QUORATE_OPEN')) || login !== undefined;
+  const dialer = server?.dialer() ?? dialerWith(secret, tls, allowsOpen);
   const deps = {
     login,
-    dialer: server?.dialer() ?? dialerWith(secret, tls, allowsOpen),
+    dialer: login === undefined || cleartextPasswords ? dialer : onlyPrivate(dialer),
     clock: backgroundClock,
     rng: new Rng(Math.floor(Math.random() * 2 ** 52)),
     processName: processName(),
@@ -81,10 +85,6 @@ function loginOf(user?: string, password?: string, token?: string): Login | unde
   if (user !== undefined && password !== undefined && token === undefined)
     return { user, password };
   throw invalidInput('give user and password together, or only a token');
-}
-
-function isOpenByEnvironment(): boolean {
-  return /^(1|true|yes|on)$/i.test(process.env['QUORATE_OPEN'] ?? '');
 }
 
 function secretOfEnvironment(): string | undefined {

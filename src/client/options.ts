@@ -109,6 +109,9 @@ export interface ConnectOptions {
   /** Logs in with a token from `/v1/authenticate`. Each new connection needs a token that is still
    * valid, so a program that runs for long should use a password or a certificate. @default none */
   readonly token?: string | undefined;
+  /** Sends the password or token also to a server on another machine that has not proved who it
+   * is, by `tls` or the secret. @default false, unless QUORATE_CLEARTEXT_PASSWORDS is 1 */
+  readonly cleartextPasswords?: boolean | undefined;
   /** Connects with certificates instead of the secret. @default none */
   readonly tls?: TlsOptions | undefined;
   /** Called for each new and each lost connection, for logs and health checks. Calls, watches and
@@ -165,6 +168,7 @@ const readOptions = optionsOf<ConnectOptions>()({
   user: v.optional(ofLogin),
   password: v.optional(ofLogin),
   token: v.optional(ofLogin),
+  cleartextPasswords: v.optional(flag),
   tls: v.optional(
     objectOf<TlsOptions>()({ ca: v.optional(text), cert: v.optional(text), key: v.optional(text) }),
   ),
@@ -178,7 +182,15 @@ export type ResolvedOptions = ReturnType<typeof resolveOptions>;
 /** The options that a connected client uses. */
 export type ClientSettings = Omit<
   ResolvedOptions,
-  'server' | 'secret' | 'open' | 'user' | 'password' | 'token' | 'tls' | 'signal'
+  | 'server'
+  | 'secret'
+  | 'open'
+  | 'user'
+  | 'password'
+  | 'token'
+  | 'cleartextPasswords'
+  | 'tls'
+  | 'signal'
 >;
 
 /**

@@ -358,6 +358,8 @@ export interface ReplicaApi {
   readonly isEarly: boolean;
   /** How long this server has seen no leader, and who led last; null while there is a leader. */
   leaderless(): ClusterStatus['self']['leaderless'];
+  /** How often this server has had no leader for ten seconds, including the present outage. */
+  readonly longOutages: number;
   /** The error for requests that need a leader while there is none. */
   noLeader(): ErrorInfo;
   /** Executes or answers an operator's request, here or through the leader. Answers when it is

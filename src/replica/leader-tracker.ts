@@ -21,6 +21,10 @@ const checkMillis = 500;
 const outageMillis = 10_000;
 const minorityMillis = 1000;
 
+/** After this time without a leader, a server no longer trusts the permissions that it has,
+ * milliseconds. No election takes so long, and an operator waits no longer for a revocation. */
+const longOutageMillis = 10_000;
+
 /** Time from the first warning about a missing leader until the first reminder, milliseconds. */
 const summaryMillisFirst = 60_000;
 
@@ -44,6 +48,7 @@ export class LeaderTracker {
   #lastTerm = 0;
   /** Since when there is no leader, monotonic milliseconds; null while there is one. */
   #leaderlessSince: number | null;
+  #endedLongOutages = 0;
   #checkAt = 0;
   /**
    * The latest reason for having no leader, and since when it has applied (monotonic milliseconds).
@@ -71,6 +76,7 @@ export class LeaderTracker {
     if (meters && term > this.#lastTerm) meters.leaderChanges += 1;
     this.#lastTerm = term;
     this.#lastLeader = leader;
+    this.#endedLongOutages = this.longOutages;
     this.#leaderlessSince = null;
     this.#reported = null;
   }
@@ -81,6 +87,12 @@ export class LeaderTracker {
     if (since === null) return null;
     const millis = Math.round(this.#deps.clock.monotonicMillis() - since);
     return { millis, lastLeader: this.#lastLeader };
+  }
+
+  /** How many periods without a leader have reached `longOutageMillis`, including the present
+   * one. */
+  get longOutages(): number {
+    return this.#endedLongOutages + Number((this.leaderless()?.millis ?? 0) >= longOutageMillis);
   }
 
   /** Counts an election that this server begins, for the log messages about an outage. */

@@ -85,6 +85,9 @@ export interface TransportHandlers {
 export interface ClientStream {
   /** A random id of the client: the same on all its streams. */
   readonly clientId: string;
+  /** True if the stream stays on this machine, or its server has proved who it is. Only then may it
+   * carry a password. @default false */
+  readonly isPrivate?: boolean;
   /** The time since anything last arrived on the stream, milliseconds. */
   readonly silentMillis: number;
   /** The number of bytes that have arrived on the stream, including those of an incomplete

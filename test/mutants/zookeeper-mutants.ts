@@ -8,8 +8,8 @@ export const zooKeeperMutants: readonly Mutant[] = [
   {
     name: 'sync-does-not-wait',
     file: 'src/api/zookeeper/connection.ts',
-    from: '!isDenied && !mustSync',
-    to: '!isDenied',
+    from: '!mustSync && ',
+    to: '',
     killer: {
       file: 'unit/api/zookeeper/front.test.ts',
       test: 'answers sync and connect only when',

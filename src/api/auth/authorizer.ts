@@ -1,7 +1,8 @@
 /**
  * Decides who makes a request, and whether they may. Every protocol with logins asks here. Reads
  * are checked against what this server has applied. Writes go through a session of their caller, so
- * the state machine checks them again when it applies them.
+ * the state machine checks them again when it applies them. While authentication is off, it does
+ * not. A cluster with a secret still checks logins then, but only here.
  *
  * Invariants: no data is read before this server has been up to date once, because authentication
  * may have been turned on while the server was down. Nothing is allowed by permissions that the
@@ -9,17 +10,20 @@
  * Source: docs/adr/0028.
  */
 
+import { joinBytes } from '../../base/encoding/join-bytes.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { StoreClosedError } from '../../base/store.js';
+import { utf8Bytes } from '../../base/text/utf8.js';
 import type { ClientPath } from '../../proto/client/client-path.js';
 import type { OperatorMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
 import type { OperatorAnswer, ReplicaApi } from '../../replica/api.js';
 import { anonymous, type Caller, type Need, root } from '../../state/commands/auth-commands.js';
+import { needOf, type UntaggedCommand } from '../../state/commands/built-commands.js';
 import type { LocalState } from '../common/local-state.js';
 import type { ServerSession } from '../common/server-session.js';
 import type { Audit } from './audit.js';
-import { isSameKey, type LoginOptions, Logins, type LoginsDeps } from './logins.js';
+import { type LoginOptions, Logins, type LoginsDeps } from './logins.js';
 import { UserLimits } from './user-limits.js';
 
 /** When the server holds this many sessions for the writes of users, the idle sessions are
@@ -33,7 +37,7 @@ const invalidToken: ErrorInfo = {
 
 const noUsers: ErrorInfo = {
   code: 'PERMISSION_DENIED',
-  message: 'authentication is off: use the secret of this cluster or a client certificate',
+  message: 'this client must log in, or use the secret of this cluster or a client certificate',
 };
 
 /** The error for requests to a restarted server that does not know the current permissions yet. */
@@ -42,6 +46,14 @@ export const permissionsUnknown: ErrorInfo = {
   message:
     'this server has not caught up since its start, so it cannot check permissions: ' +
     'use another server, or the secret (--secret-file) if the cluster has one',
+};
+
+/** The error for a user's request for data while `Principal.isCutOff`. */
+export const permissionsOutdated: ErrorInfo = {
+  code: 'NO_LEADER',
+  message:
+    'this server has had no leader for too long, so it cannot check permissions: ' +
+    'try again, or use another server',
 };
 
 /** The codes of the denials that are written to the audit log, also for reads. */
@@ -114,10 +126,16 @@ export class Authorizer {
     return this.local.hasCaughtUp || !this.replica.isAuthPending();
   }
 
-  /** Whether authentication is on, or may be on for all that this server knows. If so, clients that
-   * need a login may connect. Each of their requests is still checked. */
+  /** Whether a login is checked: authentication is on, or the cluster has a secret. */
+  get checksLogins(): boolean {
+    return this.logins.keys.length > 0;
+  }
+
+  /** Whether there is a user who can log in, or may be for all that this server knows. If so,
+   * clients that need a login may connect. Each of their requests is still checked. */
   get mayHaveUsers(): boolean {
-    return this.hasUsers || !this.knowsPermissions;
+    const isAnyoneKnown = this.checksLogins && this.replica.auth?.state.users.size !== 0;
+    return isAnyoneKnown || !this.knowsPermissions;
   }
 
   /** The session in which this server makes the writes of a user. Do not keep the result: idle
@@ -139,10 +157,15 @@ export class Authorizer {
    * @param session @default the session of the request's user */
   writerOf(principal: Principal, session = this.sessionOf(principal.caller)): Writer {
     const { audit } = this;
-    if (audit === undefined) return session;
     return {
-      execute: (command, answer) =>
-        session.execute(command, audit.command(principal, command, answer)),
+      execute: (command, answer) => {
+        const audited = audit?.command(principal, command, answer) ?? answer;
+        // The rule of a method may ask for less than its command needs, and leave the rest to the
+        // state machine.
+        const error = principal.isCheckedOnlyHere ? principal.denial(() => needOf(command)) : null;
+        if (error === null) session.execute(principal.ownCommand(command), audited);
+        else audited({ ok: false, error });
+      },
     };
   }
 
@@ -201,8 +224,11 @@ export class Principal {
   readonly #token: string | undefined;
   /** The user that a token or a password has proved; null: none. */
   #authenticated: Caller | null = null;
-  /** The signing key with which the token was last verified; null: it was not verified yet. */
+  /** The signing key with which the token was last verified; null: it is not valid, or was not
+   * verified yet. */
   #tokenKey: Uint8Array | null = null;
+  /** True if the client has sent a token or a password, right or wrong. */
+  #hasCredentials: boolean;
 
   constructor(authorizer: Authorizer, protocol: Protocol, { client, token }: Credentials) {
     this.protocol = client.isConsole ? 'console' : protocol;
@@ -210,11 +236,17 @@ export class Principal {
     this.#authorizer = authorizer;
     this.#client = client;
     this.#token = token?.startsWith('Bearer ') ? token.slice('Bearer '.length) : token;
+    this.#hasCredentials = Boolean(token);
   }
 
   /** The IP address of the client. */
   get host(): string | undefined {
     return this.#client.host;
+  }
+
+  /** Why the client may not send a password or a token on its connection; null: it may. */
+  get exposure(): ErrorInfo | null {
+    return this.#authorizer.logins.validatePath(this.#client);
   }
 
   /** The user who makes the request, as of the last check. A token or a password takes precedence
@@ -230,11 +262,54 @@ export class Principal {
     return this.denial(() => []) === null;
   }
 
-  /** Checks a password, for protocols without tokens. No effect while authentication is off.
+  /**
+   * Whether the client has logged in although authentication is off, in a cluster with a secret.
+   * The state machine does not check its writes, so the server must catch up before its own check.
+   *
+   * A name from a certificate or from SASL is such a login only if it is a user's. `root` is left
+   * out, or adding that user would lock the operator out before it has its role.
+   */
+  get isCheckedOnlyHere(): boolean {
+    const authorizer = this.#authorizer;
+    if (this.isRoot || authorizer.hasUsers) return false;
+    const { name } = this.caller;
+    const isUser = name !== root && authorizer.replica.auth?.state.users.get(name) !== undefined;
+    return (this.#hasCredentials || isUser) && authorizer.checksLogins;
+  }
+
+  /** Whether the client is limited to the permissions of a user. */
+  get isChecked(): boolean {
+    return (this.#authorizer.hasUsers && !this.isRoot) || this.isCheckedOnlyHere;
+  }
+
+  /** Whether the client may get no data now, because its user may have lost permissions while this
+   * server had no leader. The user root cannot lose any, but others can lose the role root. */
+  get isCutOff(): boolean {
+    if (!this.#authorizer.local.isCutOff || !this.isChecked) return false;
+    return this.#validateToken() !== null || this.caller.name !== root;
+  }
+
+  /** Gives a command an idempotency key of the user's own, where the state machine does not keep
+   * the keys of users apart. Otherwise a user could get the stored reply of another. */
+  ownCommand(command: UntaggedCommand): UntaggedCommand {
+    if (command.op !== 'writeOnce' || !this.isCheckedOnlyHere) return command;
+    const owner = utf8Bytes(JSON.stringify(this.caller.name));
+    return { ...command, key: joinBytes([owner, command.key]) };
+  }
+
+  /** Records a login that cannot succeed, without counting it as a wrong password. */
+  failLogin(): void {
+    this.#hasCredentials = true;
+  }
+
+  /** Checks a password, for protocols without tokens. No effect unless `Authorizer.checksLogins`.
    * @param answer gets null, UNAUTHENTICATED, or OVERLOADED if the password was not checked */
   logIn(name: string, password: string, answer: (error: ErrorInfo | null) => void): void {
-    const { replica, logins, hasUsers } = this.#authorizer;
-    if (!hasUsers) return answer(null);
+    const { replica, logins, checksLogins } = this.#authorizer;
+    // ZooKeeper's clients get this far without TLS only if the operator has set `zookeeper-open`.
+    const exposure = this.protocol === 'zookeeper' ? null : this.exposure;
+    this.#hasCredentials = true;
+    if (exposure !== null || !checksLogins) return answer(exposure);
     // The index is read before the slow check. If the password changes meanwhile, the login has the
     // old index, and so is not valid.
     const { hash, passwordIndex = 0 } = replica.auth?.state.users.get(name) ?? {};
@@ -249,37 +324,45 @@ export class Principal {
    * @param isRight the result of that check
    * @returns false: the password was wrong, or too many passwords were wrong before */
   claim(name: string, isRight: boolean): boolean {
-    const { logins, hasUsers } = this.#authorizer;
-    const counts = hasUsers ? logins.options.count({ name, host: this.host }, isRight) : isRight;
+    const { logins, checksLogins } = this.#authorizer;
+    const attempt = { name, host: this.host };
+    const counts = checksLogins ? logins.options.count(attempt, isRight) : isRight;
     if (counts) this.#authenticated = { name, passwordIndex: 0 };
     return counts;
   }
 
   /** Why the request is not allowed now; null: it is allowed.
-   * @param need returns the permissions that the request needs. Only called if authentication is
-   *   on */
+   * @param need returns the permissions that the request needs. Only called if `isChecked` */
   denial(need: (caller: Caller) => Need): ErrorInfo | null {
     if (this.isRoot) return null;
     if (!this.#authorizer.knowsPermissions) return permissionsUnknown;
     const { auth } = this.#authorizer.replica;
-    const key = auth?.state.tokenKey ?? null;
-    if (auth === null || key === null) return this.#client.needsLogin ? noUsers : null;
-    if (this.#token !== undefined) {
-      if (!isSameKey(this.#tokenKey, key)) this.#authenticated = null;
-      this.#tokenKey = key;
-      this.#authenticated ??= this.#authorizer.logins.callerOf(this.#token, key);
-      if (this.#authenticated === null) return invalidToken;
-    }
+    if (auth === null || !this.isChecked) return this.#client.needsLogin ? noUsers : null;
+    const invalid = this.#validateToken();
+    if (invalid !== null) return invalid;
     const { caller } = this;
     this.need = need(caller);
     try {
-      return auth.denial(caller, this.need);
+      return auth.denialOfLogin(caller, this.need);
     } catch (error) {
       // The check of a lease reads its keys from the store, which is closed while a snapshot is
       // installed.
       if (!(error instanceof StoreClosedError)) throw error;
       return { code: error.code, message: error.message };
     }
+  }
+
+  /** Finds the user of the client's token, if it has one.
+   * @returns why the token is not accepted; null: it is, or there is none */
+  #validateToken(): ErrorInfo | null {
+    const { logins } = this.#authorizer;
+    if (this.#token === undefined) return null;
+    if (this.#tokenKey !== null && logins.hasKey(this.#tokenKey)) return null;
+    const { exposure } = this;
+    const verified = exposure === null ? logins.verify(this.#token) : null;
+    this.#authenticated = verified?.caller ?? null;
+    this.#tokenKey = verified?.key ?? null;
+    return verified === null ? (exposure ?? invalidToken) : null;
   }
 
   /** Checks the permissions of a request, and passes the result to `Authorizer.decide`.

@@ -5,7 +5,8 @@
  * Invariants: a handler gets no request that its caller may not make. A call that only reads is
  * checked again before it is answered, and a long read ends when its caller loses the permission. A
  * call that writes is not checked again: the state machine checks each write, and the reply must
- * tell what happened.
+ * tell what happened. While its caller is cut off (`Principal.isCutOff`), a call gets no data: a
+ * new call fails, and a stream of responses pauses.
  */
 
 import { assert } from '../../base/assert.js';
@@ -36,6 +37,7 @@ import {
   type Authorizer,
   Principal,
   type Protocol,
+  permissionsOutdated,
   permissionsUnknown,
   type Writer,
 } from './authorizer.js';
@@ -226,6 +228,12 @@ function isInBatch(call: Call<never>): call is Call<never> & CallInBatch {
   return 'principal' in call;
 }
 
+/** Whether a request of any API asks to be answered from the local state, without the leader. */
+function isLocalRead(request: Readonly<Record<string, unknown>>): boolean {
+  const { stale, serializable, maxStalenessMillis } = request;
+  return stale === true || serializable === true || maxStalenessMillis != null;
+}
+
 const nothing = (): void => undefined;
 
 /** The name of a method, and how the permissions of its calls are checked. */
@@ -261,6 +269,10 @@ class GuardedCall implements Call<never> {
   /** The callback that tells the handler that the call has ended early. */
   #cancelHandler: () => void = nothing;
   #stopChecks: () => void = nothing;
+  /** The callback that tells the handler that it may send again. */
+  #drainHandler: () => void = nothing;
+  /** Whether the responses are paused until this server has caught up after an outage. */
+  #awaitsLeader = false;
   /** When a call with one request began, monotonic milliseconds, for the statistics of its client.
    * Null: the call has been counted, or is a stream, whose requests are counted as they begin. */
   #begunAt: number | null = null;
@@ -441,23 +453,37 @@ class GuardedCall implements Call<never> {
       // A stale read must not wait for an election. If the server cannot know the permissions, the
       // read fails at once with an error that says so.
       const isStale = (request as { readonly stale?: boolean }).stale === true;
-      const isCutOff =
-        isStale && !authorizer.local.hasCaughtUp && authorizer.replica.leaderless() !== null;
-      if (isCutOff) decide(permissionsUnknown);
-      else authorizer.local.catchUp((error) => this.#orFail(() => decide(error)));
+      const { local, replica } = authorizer;
+      const isLeaderless = (isStale || local.isCutOff) && replica.leaderless() !== null;
+      const isUnknown = isLeaderless && isStale && !local.hasCaughtUp;
+      if (isUnknown) decide(permissionsUnknown);
+      else if (isLeaderless && this.#isCutOff) decide(permissionsOutdated);
+      else local.catchUp((error) => this.#orFail(() => decide(error)));
     });
   }
 
   /** Whether the local state is enough to allow the request, so that the server need not catch up
    * first. */
   #mayBegin(): boolean {
-    if (this.#rule === 'user' || this.#rule === 'status') return this.#denial() === null;
-    return !this.#catchesUp && this.principal.mayBegin(this.#need);
+    if (!this.#showsData) return this.#denial() === null;
+    const { principal } = this;
+    const mayWriteUnchecked = principal.isCheckedOnlyHere && !isLocalRead(this.#request as never);
+    if (this.#catchesUp || mayWriteUnchecked || this.#isCutOff) return false;
+    return principal.mayBegin(this.#need);
+  }
+
+  get #showsData(): boolean {
+    return this.#rule !== 'user' && this.#rule !== 'status';
+  }
+
+  get #isCutOff(): boolean {
+    return this.#showsData && this.principal.isCutOff;
   }
 
   #denial(): ErrorInfo | null {
     const isPublic = this.#rule === 'status' && this.#call.client.seesStatus === true;
-    return isPublic ? null : this.principal.denial(this.#need);
+    if (isPublic) return null;
+    return this.#isCutOff ? permissionsOutdated : this.principal.denial(this.#need);
   }
 
   #begin(denial: ErrorInfo | null, serve: () => void): void {
@@ -529,10 +555,18 @@ class GuardedCall implements Call<never> {
   }
 
   mustWait(): boolean {
-    return this.#call.mustWait?.() === true;
+    if (!this.#isCutOff) return this.#call.mustWait?.() === true;
+    if (this.#awaitsLeader) return true;
+    this.#awaitsLeader = true;
+    this.#guard.authorizer.local.whenCaughtUp(() => {
+      this.#awaitsLeader = false;
+      if (!this.isClosed) this.#drainHandler();
+    });
+    return true;
   }
 
   onDrained(then: () => void): void {
+    this.#drainHandler = then;
     this.#call.onDrained(then);
   }
 

@@ -1,12 +1,18 @@
 /**
  * Exchanges passwords for tokens, and finds the callers of tokens. A token is signed with a key in
- * the replicated state. So every server accepts it, and logins stay out of the log.
+ * the replicated state, or while authentication is off with a key derived from the cluster's
+ * secret. So every server accepts it, and logins stay out of the log.
  *
  * A server goes on accepting a token as long as it is used there, as etcd does by default. Many
  * clients log in only once.
+ *
+ * Invariant: a password or a token that the network can read is not accepted, unless the operator
+ * allows that.
  */
 
 import type { Clock } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { ClientPath } from '../../proto/client/client-path.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
 import type { Caller } from '../../state/commands/auth-commands.js';
 import type { LocalState } from '../common/local-state.js';
@@ -14,6 +20,16 @@ import type { LocalState } from '../common/local-state.js';
 /** The most tokens whose last use a server remembers. A forgotten token is only accepted until the
  * expiry time that it contains. */
 const knownMax = 10_000;
+
+/** The error for a password or a token that has crossed the network unprotected. */
+export const inCleartext: ErrorInfo = {
+  code: 'UNAUTHENTICATED',
+  message:
+    'this server takes passwords and tokens from other machines only over TLS: start it with ' +
+    '--tls, or on a network that you trust with --cleartext-passwords',
+};
+
+const noKeys: readonly Uint8Array[] = [];
 
 /** The signed contents of a login token. */
 export interface Claims {
@@ -39,6 +55,11 @@ export interface Attempt {
 export interface LoginOptions {
   /** Time after which a token that is not used expires, milliseconds. */
   readonly tokenTtlMillis: number;
+  /** True if passwords and tokens are accepted from other machines without TLS. */
+  readonly cleartextPasswords: boolean;
+  /** The keys for tokens that are derived from the keys of the cluster's secret, in their order.
+   * Empty if the cluster has no secret. */
+  secretKeys(): readonly Uint8Array[];
   /** Makes a random key for signing tokens. */
   newKey(): Uint8Array;
   sign(claims: Claims, key: Uint8Array): string;
@@ -55,7 +76,7 @@ export interface LoginOptions {
   count(attempt: Omit<Attempt, 'password'>, isRight: boolean): boolean;
 }
 
-/** The result of a login: a token, or why there is none. Authentication is off, the name or the
+/** The result of a login: a token, or why there is none. Logins are not checked, the name or the
  * password is wrong, or the user has no password. */
 export type LoginResult =
   | { readonly token: string }
@@ -67,9 +88,12 @@ export interface LoginsDeps {
   readonly clock: Clock;
 }
 
-interface KnownToken {
+interface VerifiedToken {
   readonly caller: Caller;
   readonly key: Uint8Array;
+}
+
+interface KnownToken extends VerifiedToken {
   /** When the token was last used at this server, monotonic milliseconds. */
   readonly usedAt: number;
 }
@@ -90,15 +114,51 @@ export class Logins {
     this.options = options;
   }
 
+  /** The keys that a valid token may have; the first signs new tokens. Empty if logins are not
+   * checked: authentication is off, and the cluster has no secret. */
+  get keys(): readonly Uint8Array[] {
+    const { auth } = this.#replica;
+    if (auth === null) return noKeys;
+    return auth.state.tokenKey === null ? this.options.secretKeys() : [auth.state.tokenKey];
+  }
+
+  /** Whether a key is among `keys`. The bytes are compared: after a snapshot is installed, the same
+   * key is another object. */
+  hasKey(key: Uint8Array): boolean {
+    const isSame = (other: Uint8Array): boolean =>
+      other === key || (other.length === key.length && other.every((byte, at) => byte === key[at]));
+    return this.keys.some(isSame);
+  }
+
+  /** Why a client may not send a password or a token on its connection; null: it may. */
+  validatePath({ isOnThisHost, usesTls, usesOpenKey }: Partial<ClientPath>): ErrorInfo | null {
+    const isPrivate = isOnThisHost || (usesTls && !usesOpenKey);
+    return isPrivate || this.options.cleartextPasswords ? null : inCleartext;
+  }
+
+  /** Hashes a new password that a client has sent. */
+  hash(password: string, client: ClientPath, answer: (outcome: Outcome<string>) => void): void {
+    const error = this.validatePath(client);
+    if (error === null) this.options.hash(password, answer);
+    else answer({ ok: false, error });
+  }
+
   /** Catches up with the cluster, checks a password, and issues a token. */
-  logIn(attempt: Attempt, answer: (outcome: Outcome<LoginResult>) => void): void {
+  logIn(
+    login: Omit<Attempt, 'host'>,
+    client: Partial<ClientPath>,
+    answer: (outcome: Outcome<LoginResult>) => void,
+  ): void {
+    const exposure = this.validatePath(client);
+    if (exposure !== null) return answer({ ok: false, error: exposure });
+    const attempt = { ...login, host: client.host };
     const replica = this.#replica;
     const done = (value: LoginResult): void => answer({ ok: true, value });
     const userNow = () => replica.auth?.state.users.get(attempt.name);
     this.#local.catchUp((error) => {
       if (error !== null) return answer({ ok: false, error });
-      const key = replica.auth?.state.tokenKey ?? null;
-      if (key === null) return done({ error: 'off' });
+      const [key] = this.keys;
+      if (key === undefined) return done({ error: 'off' });
       const user = userNow();
       if (user?.hash === null) return done({ error: 'noPassword' });
       this.options.verify(attempt, user?.hash ?? '', (outcome) => {
@@ -107,8 +167,7 @@ export class Logins {
         // Checking a password takes long. If the password or the signing key has changed meanwhile,
         // the login begins again, or an old password would get a token.
         const isUnchanged = userNow()?.passwordIndex === user?.passwordIndex;
-        if (!isUnchanged || replica.auth?.state.tokenKey !== key)
-          return this.logIn(attempt, answer);
+        if (!isUnchanged || !this.hasKey(key)) return this.logIn(login, client, answer);
         const exp = Math.ceil((this.#clock.wallMillis() + this.options.tokenTtlMillis) / 1000);
         const origin = { iss: replica.clusterId ?? '', index: replica.appliedIndex };
         done({ token: this.options.sign({ username: attempt.name, exp, ...origin }, key) });
@@ -123,18 +182,27 @@ export class Logins {
     return claims?.iss === this.#replica.clusterId && claims.index > this.#replica.appliedIndex;
   }
 
-  /** The user of a token; null: the token is not valid. `AuthView.denial` checks later whether the
-   * password has changed since. */
-  callerOf(token: string, key: Uint8Array): Caller | null {
+  /** The user of a token and the key that signed it; null: the token is not valid.
+   * `AuthView.denial` checks later whether the password has changed since. */
+  verify(token: string): VerifiedToken | null {
     const now = this.#clock.monotonicMillis();
     const known = this.#known.get(token);
     this.#known.delete(token);
     const isInUse = known !== undefined && now - known.usedAt < this.options.tokenTtlMillis;
-    const caller = isInUse && isSameKey(known.key, key) ? known.caller : this.#read(token, key);
-    if (caller === null) return null;
-    this.#known.set(token, { caller, key, usedAt: now });
+    const verified = isInUse && this.hasKey(known.key) ? known : this.#readByAnyKey(token);
+    if (verified === null) return null;
+    this.#known.set(token, { caller: verified.caller, key: verified.key, usedAt: now });
     if (this.#known.size > knownMax) this.#known.delete(this.#known.keys().next().value ?? '');
-    return caller;
+    return verified;
+  }
+
+  /** While the secret is being changed, servers sign with different keys. */
+  #readByAnyKey(token: string): VerifiedToken | null {
+    for (const key of this.keys) {
+      const caller = this.#read(token, key);
+      if (caller !== null) return { caller, key };
+    }
+    return null;
   }
 
   #read(token: string, key: Uint8Array): Caller | null {
@@ -145,11 +213,4 @@ export class Logins {
     const passwordIndex = auth?.state.users.get(name)?.passwordIndex ?? Number.POSITIVE_INFINITY;
     return passwordIndex <= index && index <= appliedIndex ? { name, passwordIndex } : null;
   }
-}
-
-/** Compares two signing keys by their bytes. After a snapshot is installed, the same key is another
- * object. */
-export function isSameKey(a: Uint8Array | null, b: Uint8Array | null): boolean {
-  if (a === b || a === null || b === null) return a === b;
-  return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }

@@ -25,6 +25,10 @@ export class LocalState {
   /** False until the first linearizable read has succeeded. A restarted server begins with an older
    * state, and applies the rest of its log only when it has a leader. */
   #hasCaughtUp = false;
+  /** The value of `ReplicaApi.longOutages` when the last successful catching up began. */
+  #outagesSeen = 0;
+  /** The callbacks of `whenCaughtUp` that wait. */
+  readonly #waiting: (() => void)[] = [];
   #isStopped = false;
   #timer: Timer | null = null;
 
@@ -37,6 +41,12 @@ export class LocalState {
   /** Whether this server has been up to date with the cluster at least once since its start. */
   get hasCaughtUp(): boolean {
     return this.#hasCaughtUp;
+  }
+
+  /** Whether this server has had no leader for long, and has not caught up since. A leader alone
+   * does not end that: the server must first apply what it has missed. */
+  get isCutOff(): boolean {
+    return this.#replica.longOutages > this.#outagesSeen;
   }
 
   /** Whether linearizable reads would wait for long: until this server has first caught up, and
@@ -57,13 +67,22 @@ export class LocalState {
     return this.#hasCaughtUp && this.#replica.appliedIndex >= this.#session.answeredIndex;
   }
 
-  /** Tries to catch up with the cluster until that succeeds, and then calls `caughtUp`. Waiting for
-   * the first read would be too late: by then the cluster may have lost its quorum. */
-  start(caughtUp?: () => void): void {
+  /** Begins to catch up with the cluster. Waiting for the first read would be too late: by then the
+   * cluster may have lost its quorum. */
+  start(caughtUp = (): void => undefined): void {
+    this.whenCaughtUp(caughtUp);
+  }
+
+  /** Tries to catch up with the cluster until that succeeds, and then calls `caughtUp`. */
+  whenCaughtUp(caughtUp: () => void): void {
+    if (this.#waiting.push(caughtUp) === 1) this.#keepTrying();
+  }
+
+  #keepTrying(): void {
     this.catchUp((error) => {
       if (this.#isStopped) return;
-      if (error === null) caughtUp?.();
-      else this.#timer = this.#clock.after(pauseMillis, () => this.start(caughtUp));
+      if (error === null) for (const caughtUp of this.#waiting.splice(0)) caughtUp();
+      else this.#timer = this.#clock.after(pauseMillis, () => this.#keepTrying());
     });
   }
 
@@ -82,7 +101,9 @@ export class LocalState {
   /** Makes an empty linearizable read. `answer` gets null once this server has applied everything
    * that is committed now, or else the error of the read. */
   catchUp(answer: (error: ErrorInfo | null) => void): void {
+    const { longOutages } = this.#replica;
     this.#replica.readKeys(noKeys, 'linearizable', (outcome) => {
+      if (outcome.ok) this.#outagesSeen = Math.max(this.#outagesSeen, longOutages);
       this.#hasCaughtUp ||= outcome.ok;
       answer(outcome.ok ? null : outcome.error);
     });

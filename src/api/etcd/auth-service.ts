@@ -92,7 +92,7 @@ function loginMethods(context: EtcdContext): Named<'auth'> {
           if ('token' in result) call.reply({ header: context.header(), ...result });
           else call.fail(errors[result.error]);
         });
-        logins.logIn({ ...login, host: call.client.host }, answer);
+        logins.logIn(login, call.client, answer);
       },
     },
   };
@@ -216,7 +216,7 @@ function withHash(
   then: (hash: string) => void,
 ): void {
   if (utf8Length(password) > passwordBytesMax) throw new GrpcFailure(errors.longPassword);
-  authorizer.logins.options.hash(password, orFail(call, then));
+  authorizer.logins.hash(password, call.client, orFail(call, then));
 }
 
 /** Decodes a password hash that the client has sent in base64. Returns an empty string, which

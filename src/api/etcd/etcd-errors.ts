@@ -5,6 +5,7 @@
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
+import { inCleartext } from '../auth/logins.js';
 
 const { invalidArgument, failedPrecondition, notFound, outOfRange, resourceExhausted } = statusCode;
 const { unavailable, unimplemented, unknown } = statusCode;
@@ -96,6 +97,9 @@ const byCode: Partial<Record<ErrorCode, GrpcError>> = {
 };
 
 /** Translates an error of Quorate into the gRPC error that etcd's clients know. */
-export function etcdError({ code, message }: ErrorInfo): GrpcError {
-  return byCode[code] ?? { code: unknown, message: `quorate: ${message}` };
+export function etcdError(error: ErrorInfo): GrpcError {
+  const message = `quorate: ${error.message}`;
+  // etcd has no such error, and its text for a missing login would not say what to do.
+  if (error === inCleartext) return { code: failedPrecondition, message };
+  return byCode[error.code] ?? { code: unknown, message };
 }

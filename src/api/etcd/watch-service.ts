@@ -272,7 +272,8 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   #createWhenCurrent(request: WatchCreateRequest): void {
     const { local } = this.#context;
     const isAllowed = () => denialOf(this.#call, [toRead(watchedRange(request))]) === null;
-    if (local.isCurrent && isAllowed()) return this.#create(request);
+    const isCurrent = local.isCurrent && !principalOf(this.#call).isCutOff;
+    if (isCurrent && isAllowed()) return this.#create(request);
     this.#call.setPaused(true);
     local.catchUp((error) => {
       if (error !== null) return this.#failCall();

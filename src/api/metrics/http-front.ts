@@ -22,6 +22,7 @@ import type { Usage } from '../../base/metrics/usage.js';
 import type { ClientPath } from '../../proto/client/client-path.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { action, toRead } from '../../state/commands/auth-commands.js';
+import { staysOnThisHost } from '../../transport/network/socket-path.js';
 import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.js';
 import { type HostRules, validateHost } from '../auth/foreign-page.js';
 import { type Page as ApiPage, statusFor } from '../common/api.js';
@@ -163,6 +164,7 @@ export class HttpFront implements Front {
       response.once('finish', () => open.delete(response));
       void this.#answer(request, response, {
         host: request.socket.remoteAddress?.replace(/^::ffff:/, ''),
+        isOnThisHost: staysOnThisHost(request.socket),
         ...tlsClients.get(request.socket),
         isOnOwnPort: true,
       });

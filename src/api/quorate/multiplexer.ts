@@ -28,7 +28,6 @@ import {
 import type { ClientLimit } from '../admission/client-limit.js';
 import { type Account, smallMessageBytes } from '../admission/client-memory.js';
 import { Principal } from '../auth/authorizer.js';
-import { isSameKey } from '../auth/logins.js';
 import type { Backend } from '../common/api.js';
 import type { RedirectedClient } from '../common/redirects.js';
 import { type Call, type ClientPath, isFull, type MessageReceiver } from '../grpc/methods.js';
@@ -133,8 +132,8 @@ export class Multiplexer
    * calls, or is beginning them now. */
   #turn: 'none' | 'awaited' | 'given' = 'none';
   /** The outcome of the stream's login: the key for signing tokens at that time, and the error if
-   * the password was wrong. Null: there was no login. */
-  #login: { readonly tokenKey: Uint8Array | null; readonly error: ErrorInfo | null } | null = null;
+   * the password was not accepted. Null: there was no login. */
+  #login: { readonly key: Uint8Array | undefined; readonly error: ErrorInfo | null } | null = null;
   /** The index of the last log entry whose effect the client may have seen, and the last such index
    * that was reported to the client. */
   #seenIndex = 0;
@@ -231,8 +230,10 @@ export class Multiplexer
    * so that the client logs in again. */
   authChanged(): void {
     if (this.#login === null) return;
-    const isSame = isSameKey(this.#login.tokenKey, this.#tokenKey) && this.#login.error === null;
-    if (!isSame || this.principal.denial(() => []) !== null) this.#close();
+    const { key, error } = this.#login;
+    const { logins, checksLogins } = this.#deps.authorizer;
+    const isSame = key === undefined ? !checksLogins : logins.hasKey(key);
+    if (!isSame || error !== null || this.principal.denial(() => []) !== null) this.#close();
   }
 
   /** Whether `keepAlive` would send a message. Call this regularly. */
@@ -318,10 +319,6 @@ export class Multiplexer
     return this.#phase === 'closed';
   }
 
-  get #tokenKey(): Uint8Array | null {
-    return this.#deps.replica.auth?.state.tokenKey ?? null;
-  }
-
   get #isFull(): boolean {
     const mustWait = isFull(this.#call, queuedBytesMax);
     this.#wasFull ||= mustWait;
@@ -348,10 +345,10 @@ export class Multiplexer
       if (error !== null) this.goAway(error, replica.otherAddresses(), true);
     });
     local.catchUpIfLed(() => {
-      const tokenKey = this.#tokenKey;
+      const [key] = authorizer.logins.keys;
       const checked = (error: ErrorInfo | null): void => {
         const isWrong = error?.code === 'UNAUTHENTICATED';
-        this.#login = { tokenKey, error: isWrong ? error : null };
+        this.#login = { key, error: isWrong ? error : null };
         // The token is verified now, while it is fresh. At the stream's first call it might have
         // expired.
         principal.denial(() => []);

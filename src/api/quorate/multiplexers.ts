@@ -63,7 +63,7 @@ const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stoppin
 const needsProof: ErrorInfo = {
   code: 'UNAUTHENTICATED',
   message:
-    'authentication is off: use the secret (--secret-file) without TLS options, or a client certificate',
+    'no user can log in here: use the secret (--secret-file) without TLS options, or a client certificate',
 };
 
 const tooMany: ErrorInfo = {

@@ -133,6 +133,7 @@ export class SessionWrite {
   mayBegin(): boolean {
     const [principal, { session }] = [this.#principal, this.#item];
     if (principal.isRoot) return true;
+    if (principal.isCheckedOnlyHere) return false;
     // A session's id is the index of the entry that opened it. If this server has not applied that
     // entry, it cannot know the session's owner yet.
     const isNew = session > this.#backend.replica.appliedIndex && session !== opened.get(principal);
@@ -165,7 +166,11 @@ export class SessionWrite {
     const rejection =
       authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ??
       (owns(this.#backend, principal, session) ? null : foreignSession);
-    const command = withTag(this.#command, { session, sequence, acknowledgedBelow });
+    const command = withTag(principal.ownCommand(this.#command), {
+      session,
+      sequence,
+      acknowledgedBelow,
+    });
     const bytes = rejection ?? checkedEncoding(command);
     if (!(bytes instanceof Uint8Array)) return done({ error: bytes, index: 0 });
     const answer = (outcome: CommandOutcome): void => done(this.#resultOf(outcome));

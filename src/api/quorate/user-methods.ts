@@ -44,7 +44,7 @@ export function userMethods(backend: Backend) {
           else if (result.error === 'off') call.fail(badRequest('authentication is off').error);
           else call.fail(grpcError(wrongPassword));
         });
-        authorizer.logins.logIn({ ...login, host: call.client.host }, answer);
+        authorizer.logins.logIn(login, call.client, answer);
       },
     },
 
@@ -88,7 +88,7 @@ function changeAuthMethod({ authorizer }: Backend): Methods['changeAuth'] {
       const hashed = orFail(call, (hash: string) => {
         withHash.handle({ change: { ...change, value: { user, password: null, hash } } }, call);
       });
-      options.hash(password, hashed);
+      authorizer.logins.hash(password, call.client, hashed);
     },
   };
 }

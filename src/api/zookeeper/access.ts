@@ -1,5 +1,5 @@
 /**
- * The user of one ZooKeeper connection, while authentication is on. The user is the name in the
+ * The user of one ZooKeeper connection, where logins are checked. The user is the name in the
  * client's certificate, or the last name that the client has proved by `digest` or SASL. A request
  * must be allowed by both the user's permissions and the node's ACL. A write is checked before it
  * is proposed, and again by the state machine. Source: docs/adr/0028.
@@ -24,11 +24,16 @@ import { configPath } from '../../state/zookeeper/znode-path.js';
 import { znodeTarget } from '../auth/audit.js';
 import { type Authorizer, Principal } from '../auth/authorizer.js';
 import type { OpenWatches } from '../auth/user-limits.js';
-import type { Proof } from './requests.js';
+import type { Proof, Read, Write } from './requests.js';
 
 /** The operations that a client may send before a required login. `setWatches` is among them,
  * because clients ignore its errors. */
 const beforeLogin = new Set(['auth', 'sasl', 'setWatches', 'setWatches2', 'closeSession']);
+
+/** Whether a write is about nodes, and not about the client's own session. */
+function isForNodes({ op }: ZnodeRequest): boolean {
+  return op !== 'auth' && op !== 'close';
+}
 
 /** Knows the user of one connection, and checks that user's permissions. */
 export class ZooKeeperAccess {
@@ -64,21 +69,35 @@ export class ZooKeeperAccess {
     return this.principal.isLoggedIn;
   }
 
+  /** Whether the client had a user, or needs one, and can no longer be served as that user. While
+   * authentication is on, the state machine decides that (`ZnodeView.isRevoked`). */
+  get hasLostLogin(): boolean {
+    const isWaiting = this.caller === undefined && this.#authorizer.mayHaveUsers;
+    return !isWaiting && !this.isLoggedIn;
+  }
+
   /** The index of the first operation of a write that the user may not do; −1 if the write may be
    * proposed. */
   firstDenied(request: ZnodeRequest): number {
-    const { op } = request;
-    if (!this.#authorizer.hasUsers || op === 'auth' || op === 'close') return -1;
+    if (!this.principal.isChecked || !isForNodes(request)) return -1;
     if (!this.isLoggedIn) return 0;
-    const ops = op === 'multi' ? request.ops : 'path' in request ? [request] : [];
+    const ops = request.op === 'multi' ? request.ops : 'path' in request ? [request] : [];
     return ops.findIndex((one) => this.principal.denial(() => needOf(one)) !== null);
+  }
+
+  /** Whether this server must catch up with the cluster before it decides on a request, because
+   * the user's permissions may have changed in entries that are not applied here yet. */
+  mustCatchUp(request: Read | Write): boolean {
+    if (request.kind !== 'write') return request.kind !== 'known' && this.principal.isCutOff;
+    const isUnchecked = this.principal.isCheckedOnlyHere && isForNodes(request.request);
+    return isUnchecked || this.firstDenied(request.request) >= 0;
   }
 
   /** Applies the rate limit for session writes of clients without a login
    * (`UserLimits.sessionDelay`).
    * @returns how long the write must wait, milliseconds; null if the wait would be too long */
   sessionDelay(bytes: number): number | null {
-    const isLimited = this.#authorizer.hasUsers && !this.isLoggedIn;
+    const isLimited = this.#authorizer.checksLogins && !this.isLoggedIn;
     return isLimited ? this.#authorizer.limits.sessionDelay(this.principal.host ?? '', bytes) : 0;
   }
 
@@ -127,14 +146,17 @@ export class ZooKeeperAccess {
    */
   logIn(proof: Proof, done: (error: ErrorInfo | null) => void): boolean {
     const authorizer = this.#authorizer;
-    if (!authorizer.hasUsers || proof.kind !== 'auth' || proof.scheme !== 'digest') return false;
+    if (!authorizer.checksLogins || proof.kind !== 'auth' || proof.scheme !== 'digest')
+      return false;
     const [, name, password = ''] =
       /^([^:]*):(.*)$/s.exec(decodeUtf8(proof.bytes ?? new Uint8Array(0)) ?? '') ?? [];
     if (name === undefined) return false;
     authorizer.local.catchUpIfLed(() => {
-      // A name that belongs to no user with a password is only an identity for ACLs, and must not
-      // count as a failed login.
-      if (!authorizer.replica.auth?.state.users.get(name)?.hash) return done(null);
+      // A name that belongs to no user is only an identity for ACLs. If the user has no password,
+      // the login fails, but must not count towards the limit of wrong passwords.
+      const user = authorizer.replica.auth?.state.users.get(name);
+      if (user !== undefined && !user.hash) this.principal.failLogin();
+      if (!user?.hash) return done(null);
       this.principal.logIn(name, password, (error) => {
         done(error?.code === 'UNAUTHENTICATED' ? null : error);
       });

@@ -435,11 +435,8 @@ export class Connection implements Reader, Renewed {
     const operation = opNames.get(code) ?? 'unknown';
     const request = this.access.decide(operation) === null ? this.#prepare(read) : rejected;
     const arrived = { xid, code, bytes, arrivedAt, operation, read };
-    // Before a write is denied, this server catches up and checks again: the permission may have
-    // been granted in an entry that is not applied here yet.
-    const isDenied = request.kind === 'write' && this.access.firstDenied(request.request) >= 0;
     const mustSync = request.kind === 'sync' && this.#syncedReceptions < this.#receptions;
-    if (!isDenied && !mustSync) return this.#serve(arrived, request);
+    if (!mustSync && !this.access.mustCatchUp(request)) return this.#serve(arrived, request);
     this.#isChecking = true;
     this.#syncedReceptions = this.#receptions;
     this.host.authorizer.local.catchUp(

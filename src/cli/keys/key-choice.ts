@@ -91,6 +91,7 @@ export function nothingChosen(verb: string): never {
 
 /** Converts the selected keys to the argument that the client library takes. */
 export function keysOf(chosen: Choice): Keys {
+  if (chosen === everyKey) return { all: true };
   return 'key' in chosen ? chosen.key : chosen;
 }
 

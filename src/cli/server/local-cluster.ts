@@ -10,7 +10,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as os from 'node:os';
 import * as path from 'node:path';
-import { CommandError } from '../../base/errors.js';
+import { CommandError, hasCode } from '../../base/errors.js';
 import { defaultTargets, localTargets } from '../../client/default-targets.js';
 import { ownProgram } from '../../server/own-program.js';
 import { checkPort } from '../../server/process/port-check.js';
@@ -172,8 +172,8 @@ class LocalCluster {
   }
 
   /**
-   * Returns the cluster's status once it has a leader and a majority, which a successful read
-   * proves.
+   * Returns the cluster's status once it has a leader and a majority, which a read proves. While
+   * authentication is on, its denial proves that too: a server catches up before it denies.
    */
   async #statusWithLeader() {
     const { connect } = await import('../../client/connect.js');
@@ -183,13 +183,15 @@ class LocalCluster {
       timeoutMillis: readyMillisMax,
       ...(await secretOf({})),
     });
-    await client.get('ready');
+    await client.get('ready').catch((error) => {
+      if (!hasCode(error, 'UNAUTHENTICATED')) throw error;
+    });
     return await client.status();
   }
 
   /** Prints the leader's name, if there was an election since the last leader was printed. */
   async #nameNewLeader(): Promise<void> {
-    // The read fails if too many servers were stopped, or if the user has turned on authentication.
+    // The read fails if too many servers were stopped.
     const status = await this.#statusWithLeader().catch(() => null);
     if (this.#state === 'stopping' || !status?.leader || status.term <= this.#term) return;
     this.#term = status.term;

@@ -41,9 +41,11 @@ const passwordOption = {
     conflicts: ['certificateOnly'],
   }),
 };
+const forAll = 'for all names use --all';
 const nameParameters = {
-  '<name>': kind.text('a key or another name, or with --prefix its beginning'),
-  '--prefix': kind.flag('all names that begin like this; "" is all names'),
+  '[name]': kind.text('a key or another name, or with --prefix its beginning'),
+  '--prefix': kind.flag('all names that begin like this'),
+  '--all': kind.flag('all names of this kind', { conflicts: ['prefix'] }),
   '--on <kind>': oneOf(permissionKinds)('the kind of name', { default: 'keys' }),
 };
 
@@ -143,11 +145,13 @@ const role = command({
         'role grant shop write orders --on streams',
         'role grant shop readwrite --prefix /shop --on znodes',
         'role grant monitor read metrics --on actions',
+        'role grant auditor read --all',
       ],
       run({ role, ...given }, context) {
         const names = namesOf(given);
-        const error = validateNames(names);
-        if (error !== null) throw new UsageError(error);
+        const error = given.all ? null : validateNames(names);
+        const advice = names.name.length === 0 ? `: perhaps a variable is not set; ${forAll}` : '';
+        if (error !== null) throw new UsageError(error + advice);
         const access = given.access === 'readwrite' ? 'readWrite' : given.access;
         const permission = { access, ...rangeOfNames(names) } as const;
         return change(context, { $case: 'grantPermission', value: { role, permission } });
@@ -185,7 +189,7 @@ const auth = command({
       run: (_given, context) => enable(context),
     }),
     disable: command({
-      description: 'let every client do everything again',
+      description: 'let the clients that need no login do everything again',
       examples: ['auth disable'],
       run: (_given, context) => change(context, { $case: 'disable', value: {} }),
     }),
@@ -212,8 +216,11 @@ async function authReport({ connect, limits }: CommandContext): Promise<Report> 
   return client.auth(limits());
 }
 
-function namesOf({ name, on, prefix = false }: Values<typeof nameParameters>): Names {
-  return { on, name: keyOf(name), isPrefix: prefix };
+/** @throws UsageError unless there is either a name or `--all` */
+function namesOf({ name, on, prefix = false, all = false }: Values<typeof nameParameters>): Names {
+  if (all && name !== undefined) throw new UsageError('give either a name or --all');
+  if (!all && name === undefined) throw new UsageError(`the name is missing; ${forAll}`);
+  return { on, name: keyOf(name ?? ''), isPrefix: prefix || all };
 }
 
 /**

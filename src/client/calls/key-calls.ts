@@ -164,7 +164,7 @@ export class KeyCalls {
 
   /**
    * Deletes keys in one revision. If there are none, `count` is 0.
-   * @param keys a key, `{ prefix }` or `{ from, to }`
+   * @param keys a key, `{ prefix }`, `{ from, to }` or `{ all: true }`. An empty prefix is an error
    * @throws CONFLICT if `expectedModRevision` does not hold; FENCED if the `fence` is lost.
    * @example
    * const { count } = await client.delete({ prefix: 'sessions/' });

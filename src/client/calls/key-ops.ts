@@ -42,33 +42,52 @@ export type Op = Writable<v1.Op>;
 /** The fields with which a request of the API selects one key, a prefix or a range. */
 export type KeyRange = Pick<Writable<v1.GetRequest>, 'key' | 'prefix' | 'end'>;
 
-/** A range as callers write it: by a prefix, or from a key on. */
+/** A range as callers write it: by a prefix, from a key on, or all keys. */
 interface RangeOfKeys {
   readonly prefix?: Data;
   readonly from?: Data;
   readonly to?: Data;
+  readonly all?: true;
 }
 
 const rangeOfKeys = objectOf<RangeOfKeys>()({
   prefix: v.exactOptional(prefix),
   from: v.exactOptional(prefix),
   to: v.exactOptional(key),
+  all: v.exactOptional(v.literal(true, 'true')),
 });
 
-/** The schema of the argument that selects keys: one key, `{ prefix }` or `{ from, to }`. */
-export const keys = v.union(
-  [
-    v.pipe(
-      key,
-      v.transform((one) => ({ key: one })),
-    ),
-    v.nonOptional(v.pipe(rangeOfKeys, v.transform(keysIn))),
-  ],
-  'a key, { prefix } or { from, to }',
-) as v.GenericSchema<Keys, KeyRange>;
+type GivenRange = v.InferOutput<typeof rangeOfKeys>;
 
-/** Converts `{ prefix }` or `{ from, to }` to request fields. Undefined: the object is neither. */
-function keysIn({ prefix: begin, from, to }: v.InferOutput<typeof rangeOfKeys>) {
+/** The schema of the argument that selects keys: one key, `{ prefix }`, `{ from, to }` or
+ * `{ all: true }`. */
+export const keys = selection(keysIn);
+
+/** Like `keys`, for a deletion. Only `{ all: true }` selects all keys. Otherwise a variable that is
+ * empty by mistake would delete them. */
+export const deletedKeys = selection((given) => {
+  const range = keysIn(given);
+  if (given.all || range?.key?.length !== 0 || given.to !== undefined) return range;
+  const name = given.prefix === undefined ? 'from' : 'prefix';
+  throw wrong('is empty: perhaps a variable is not set; for all keys use { all: true }', name);
+});
+
+function selection(rangeOf: (given: GivenRange) => KeyRange | undefined) {
+  return v.union(
+    [
+      v.pipe(
+        key,
+        v.transform((one) => ({ key: one })),
+      ),
+      v.nonOptional(v.pipe(rangeOfKeys, v.transform(rangeOf))),
+    ],
+    'a key, { prefix }, { from, to } or { all: true }',
+  ) as v.GenericSchema<Keys, KeyRange>;
+}
+
+/** Converts a range to request fields. Undefined: the object mixes several kinds, or has none. */
+function keysIn({ prefix: begin, from, to, all }: GivenRange): KeyRange | undefined {
+  if (all) return (begin ?? from ?? to) ? undefined : keysWith(new Uint8Array(0));
   if (begin === undefined) return from && keysFrom(from, to);
   return from === undefined && to === undefined ? keysWith(begin) : undefined;
 }
@@ -249,7 +268,7 @@ const addition = objectOf<ActionOf<'add'>>()({
   ttlMillis: v.exactOptional(ttl),
 });
 const append = objectOf<ActionOf<'append'>>()({ append: ownBytes, ...appendOpOptions });
-const deletion = objectOf<ActionOf<'delete'>>()({ delete: keys, ...deleteOpOptions });
+const deletion = objectOf<ActionOf<'delete'>>()({ delete: deletedKeys, ...deleteOpOptions });
 const range = objectOf<ActionOf<'range'>>()({ range: keys, ...rangeOpOptions });
 const nested = objectOf<ActionOf<'txn'>>()({ txn: v.lazy(() => transaction) });
 

@@ -17,6 +17,7 @@ import type { Headers } from '../../proto/grpc/http2-stream.js';
 import { MessageSplitter, prefixOf } from '../../proto/grpc/message-splitter.js';
 import { asBuffer } from '../../transport/network/as-buffer.js';
 import { dialError } from '../../transport/network/dial-error.js';
+import { staysOnThisHost } from '../../transport/network/socket-path.js';
 import type { ClientStream } from '../../transport/transport.js';
 
 /**
@@ -35,6 +36,8 @@ const closeMillisMax = 5000;
 export interface BatchStreamInit {
   /** A socket whose TLS handshake is complete. */
   readonly socket: TLSSocket;
+  /** True if the server has proved who it is, by a certificate or the secret. */
+  readonly isVerified: boolean;
   readonly address: string;
   readonly clientId: string;
   readonly clock: Clock;
@@ -45,6 +48,7 @@ export interface BatchStreamInit {
  */
 export class BatchStream implements ClientStream {
   readonly clientId: string;
+  readonly isPrivate: boolean;
   /**
    * Resolves when the server has accepted the call. Rejects with UNAUTHENTICATED if the server does
    * not serve this client.
@@ -61,7 +65,8 @@ export class BatchStream implements ClientStream {
   #receivedAtMillis: number;
   #reason: string | null = null;
 
-  constructor({ socket, address, clientId, clock }: BatchStreamInit) {
+  constructor({ socket, isVerified, address, clientId, clock }: BatchStreamInit) {
+    this.isPrivate = isVerified || staysOnThisHost(socket);
     this.clientId = clientId;
     this.#clock = clock;
     this.#socket = socket;

@@ -177,7 +177,7 @@ class TlsClientDialer implements ClientDialer {
         });
         socket = secure.on('error', fail);
         secure.once('secureConnect', () => {
-          const stream = this.#streamOn(secure, formatAddress({ host, port }));
+          const stream = this.#streamOn(secure, formatAddress({ host, port }), proof !== 'nothing');
           // In TLS 1.3 a server rejects a client's certificate only after the client has finished
           // its handshake. So the dial succeeds only when the server has accepted the stream.
           stream.opened.then(() => {
@@ -191,9 +191,10 @@ class TlsClientDialer implements ClientDialer {
     });
   }
 
-  #streamOn(socket: TLSSocket, address: string): BatchStream {
+  #streamOn(socket: TLSSocket, address: string, isVerified: boolean): BatchStream {
     const stream = new BatchStream({
       socket,
+      isVerified,
       address,
       clientId: this.#clientId,
       clock: this.#clock,

@@ -15,9 +15,13 @@ import type {
   LeaseGranted,
 } from './calls.js';
 
-/** Selects keys: one key; all keys with `prefix`; or the keys from `from` up to `to`, without `to`
- * itself (omitted: up to the last key). Results are in byte order. */
-export type Keys = Data | { readonly prefix: Data } | { readonly from: Data; readonly to?: Data };
+/** Selects keys: one key; all keys with `prefix`; the keys from `from` up to `to`, without `to`
+ * itself (omitted: up to the last key); or `all` keys. Results are in byte order. */
+export type Keys =
+  | Data
+  | { readonly prefix: Data }
+  | { readonly from: Data; readonly to?: Data }
+  | { readonly all: true };
 
 /** Options of a put, also within a transaction. */
 export interface PutOpOptions {

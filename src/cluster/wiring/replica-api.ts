@@ -30,7 +30,7 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
   readonly peers: Pick<Peers, 'self' | 'addressesOfMembers'>;
   readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
   readonly gossip: Pick<Gossip, 'suspectedBy' | 'record'>;
-  readonly leaders: Pick<LeaderTracker, 'leaderless'>;
+  readonly leaders: Pick<LeaderTracker, 'leaderless' | 'longOutages'>;
   readonly changes: ChangeNotifier;
   readonly operator: Operator;
   readonly control: Pick<Control, 'askMember' | 'memberMethods'>;
@@ -88,6 +88,9 @@ export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
     },
     get state() {
       return member()?.machine ?? null;
+    },
+    get longOutages() {
+      return deps.leaders.longOutages;
     },
     get isEarly() {
       return deps.isEarly();

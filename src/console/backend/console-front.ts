@@ -242,12 +242,14 @@ export class ConsoleFront implements Front {
    *  - While authentication is on, a user with the role root may.
    *  - While authentication is off, any admitted client may if the cluster has no secret. Its
    *    other APIs serve that client, too.
-   * The message tells the page what is needed: a `link`, a `login`, or the role `root`.
+   * The message tells the page what is needed: a `link`, a `login`, the role `root`, or `tls`
+   * before it may ask for a password.
    */
   #denial({ hasUsers }: Authorizer, principal: Principal): ErrorInfo | null {
     const [error, code] = [principal.denial(() => 'root'), 'UNAUTHENTICATED' as const];
     if (principal.isRoot || error?.code === 'NO_LEADER') return error;
     if (this.#deps.hasSecret && !hasUsers) return { code, message: 'link' };
+    if (error !== null && principal.exposure !== null) return { code, message: 'tls' };
     return error && { code, message: error.code === 'PERMISSION_DENIED' ? 'root' : 'login' };
   }
 

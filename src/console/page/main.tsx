@@ -82,8 +82,8 @@ function Console(): VNode {
 
 /**
  * The page for a user who must sign in.
- * @param props.needed what the server asks for: a `link` from `quorate console`, a `login`, or the
- * role `root`
+ * @param props.needed what the server asks for: a `link` from `quorate console`, a `login`, the
+ * role `root`, or `tls`
  */
 function SignIn({ needed }: { readonly needed: string }): VNode {
   const [error, setError] = useState<Failure | null>(null);
@@ -99,7 +99,12 @@ function SignIn({ needed }: { readonly needed: string }): VNode {
     <main class="sign-in card">
       <img src="/console/icon.svg" alt="" width="40" height="40" />
       <h1>Sign in to Quorate</h1>
-      {needed === 'link' ? (
+      {needed === 'tls' ? (
+        <p>
+          The network could read your password. Start the server with <code>--tls</code> and use
+          https, or open this page on the server's machine.
+        </p>
+      ) : needed === 'link' ? (
         <>
           <p>This cluster has a secret. Run this command, and open the link that it prints:</p>
           <pre>quorate console -t {location.host} --secret-file FILE</pre>

@@ -339,21 +339,25 @@ function AddRole(): VNode {
 function GrantPermission({ role }: { readonly role: string }): VNode {
   const [access, setAccess] = useState('read');
   const [on, setOn] = useState<Names['on']>('keys');
-  const [match, setMatch] = useState<'prefix' | 'name'>('prefix');
+  const [match, setMatch] = useState<'prefix' | 'name' | 'all'>('prefix');
   const [text, setText] = useState('');
-  const names = { on, name: textBytes(utf8Text(text)), isPrefix: match === 'prefix' };
+  const isAll = match === 'all';
+  const names = { on, name: textBytes(utf8Text(isAll ? '' : text)), isPrefix: match !== 'name' };
   const value = { role, permission: { access, ...rangeOfNames(names) } };
-  const [title, error] = [`Grant a permission to ${named(role)}`, validateNames(names)];
-  const matches = { prefix: 'With a prefix', name: 'With one name' };
+  const title = `Grant a permission to ${named(role)}`;
+  const error = isAll ? null : validateNames(names);
+  const matches = { prefix: 'With a prefix', name: 'With one name', all: 'All' };
   return (
     <Ask title={title} $case="grantPermission" value={value} error={error}>
       <Choice label="Access" options={accesses} value={access} choose={setAccess} />
       <Select label="On" options={permissionKinds} value={on} choose={setOn} />
       <Choice label="Which" options={matches} value={match} choose={setMatch} />
-      <Field label={names.isPrefix ? 'Prefix' : 'Name'} value={text} change={setText} />
-      <p>
-        The users of this role may then {accesses[access]?.toLowerCase()} {namesText(names)}.
-      </p>
+      {!isAll && <Field label={names.isPrefix ? 'Prefix' : 'Name'} value={text} change={setText} />}
+      {(isAll || text !== '') && (
+        <p>
+          The users of this role may then {accesses[access]?.toLowerCase()} {namesText(names)}.
+        </p>
+      )}
     </Ask>
   );
 }

@@ -9,6 +9,9 @@ export interface ClientPath {
   /** True if the client runs on the server's machine, so that it may be told loopback addresses. */
   readonly isOnThisHost: boolean;
   readonly usesTls: boolean;
+  /** True if TLS uses the publicly known key. Anyone on the network could then have answered in the
+   * server's place. */
+  readonly usesOpenKey?: boolean;
   /** The client's IP address. */
   readonly host?: string | undefined;
   /** True if the client has a certificate from a trusted authority. */

@@ -4,7 +4,7 @@
  * RFC 7519.
  */
 
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Claims, LoginOptions } from '../../api/auth/logins.js';
 import { tokenKeyBytes } from '../../base/limits.js';
 import type { ServerConfig } from '../settings/config.js';
@@ -15,12 +15,16 @@ const header = encoded({ alg: 'HS256', typ: 'JWT' });
 
 /** Returns the cryptography of logins: bcrypt for passwords, signed JSON Web Tokens. */
 export function nodeLogins(
-  { tokenTtl, bcryptCost }: Pick<ServerConfig, 'tokenTtl' | 'bcryptCost'>,
+  config: Pick<ServerConfig, 'tokenTtl' | 'bcryptCost'> &
+    Partial<Pick<ServerConfig, 'secret' | 'cleartextPasswords'>>,
   { clock, log }: Omit<PasswordsDeps, 'thread'>,
 ): LoginOptions {
+  const { tokenTtl, bcryptCost, cleartextPasswords = false } = config;
   const passwords = new Passwords({ clock, log, thread: new BcryptThread() });
   return {
     tokenTtlMillis: tokenTtl,
+    cleartextPasswords,
+    secretKeys: () => config.secret?.understood.map(tokenKeyOf) ?? [],
     newKey: () => randomBytes(tokenKeyBytes),
     sign: (claims, key) => signed(encoded(claims), key),
     read,
@@ -28,6 +32,17 @@ export function nodeLogins(
     verify: (attempt, hash, answer) => passwords.verify(attempt, hash, answer),
     count: (attempt, isRight) => passwords.count(attempt, isRight),
   };
+}
+
+/** The derived keys, by the keys of the secret. Each request with a token asks for them. */
+const tokenKeys = new WeakMap<Uint8Array, Uint8Array>();
+
+function tokenKeyOf(secretKey: Uint8Array): Uint8Array {
+  const key =
+    tokenKeys.get(secretKey) ??
+    new Uint8Array(hkdfSync('sha256', secretKey, '', 'quorate login tokens', tokenKeyBytes));
+  tokenKeys.set(secretKey, key);
+  return key;
 }
 
 function encoded(value: object): string {

@@ -206,6 +206,9 @@ const security = {
   certUsers: setting(yesOrNo, 'yes', {
     help: "take the common name in a client's certificate as its [user](../guides/security.md)",
   }),
+  cleartextPasswords: setting(yesOrNo, 'no', {
+    help: 'accept [passwords and tokens](access.md#log-in) from other machines without TLS',
+  }),
   tokenTtl: setting(duration(1000, 365 * dayMillis), '5m', {
     help: 'time until an unused [token](access.md#log-in) expires',
   }),

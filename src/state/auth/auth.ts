@@ -123,11 +123,13 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
     return { kind: 'authChanged', error, index, term };
   }
 
-  denial({ name, passwordIndex }: Caller, need: Need): ErrorInfo | null {
-    const { tokenKey, users } = this.#state;
-    if (tokenKey === null) return null;
+  denial(caller: Caller, need: Need): ErrorInfo | null {
+    return this.#state.tokenKey === null ? null : this.denialOfLogin(caller, need);
+  }
+
+  denialOfLogin({ name, passwordIndex }: Caller, need: Need): ErrorInfo | null {
     if (name === '') return noLogin;
-    const user = users.get(name);
+    const user = this.#state.users.get(name);
     if (passwordIndex !== 0 && passwordIndex !== user?.passwordIndex) return oldLogin;
     // A client certificate stays valid after its user was deleted, so the user may be missing here.
     if (user === undefined) return noUser;

@@ -186,6 +186,9 @@ export interface AuthView {
   /** Why a caller may not do something: UNAUTHENTICATED, LOGIN_EXPIRED or PERMISSION_DENIED. Null:
    * the caller may, or authentication is off. */
   denial(caller: Caller, need: Need): ErrorInfo | null;
+  /** Like `denial`, but checks the caller also while authentication is off. Only a server's own
+   * checks may use it: commands in the log must keep their meaning. */
+  denialOfLogin(caller: Caller, need: Need): ErrorInfo | null;
 }
 
 /** The byte format of the name of a user or a role. */

@@ -51,11 +51,11 @@ export function namesOfRange({ space, key, end }: NameRange): Names | null {
   return { on: kind === 'lock' ? 'locks' : 'elections', name: textBytes(rest), isPrefix: !ending };
 }
 
-/** Returns in one line why a permission for these names could never allow anything; null: it
- * can. */
+/** Returns in one line why a permission for a typed name or prefix is not granted; null: it is. An
+ * empty prefix is usually a variable that is not set, so all names must be asked for otherwise. */
 export function validateNames({ on, name, isPrefix }: Names): string | null {
   const text = decodeUtf8(name) ?? '';
-  if (name.length === 0) return isPrefix ? null : 'the name is empty: for all names, use a prefix';
+  if (name.length === 0) return `the ${isPrefix ? 'prefix' : 'name'} is empty`;
   if (on === 'znodes' && !text.startsWith('/')) return 'the path of a znode begins with /';
   const isMeant = (action: string): boolean =>
     isPrefix ? action.startsWith(text) : action === text;

@@ -24,6 +24,7 @@ export function localStreams(
 
 class LocalStream implements ClientStream {
   readonly clientId: string;
+  readonly isPrivate = true;
   readonly silentMillis = 0;
   /** Always 0. The count only shows that a slow frame is making progress, and frames on an
    * in-process stream arrive whole. */

@@ -27,6 +27,11 @@ export function remoteAddressOf({ remoteAddress = 'unknown', remotePort = 0 }: S
   return formatAddress({ host: plainHost(remoteAddress), port: remotePort });
 }
 
+/** Whether a connected socket leads to a program of this machine. */
+export function staysOnThisHost(socket: Socket): boolean {
+  return isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
+}
+
 /** Whether both ends are on this machine. @param remoteHost the host of the other end */
 export function isOnThisHost(socket: Socket | null, remoteHost: string): boolean {
   return isLoopbackHost(remoteHost) || remoteHost === ownHostOf(socket);

@@ -85,7 +85,7 @@ export interface ClientAcceptorDeps {
   readonly keyed: (socket: TLSSocket) => void;
   /** Serves a connection that uses HTTP. @default it is closed */
   readonly http?: HttpHandler | undefined;
-  /** Whether authentication is on, or may be. @default it is off */
+  /** Whether there is a user who can log in, or may be. @default there is none */
   readonly hasUsers?: (() => boolean) | undefined;
   /** The certificates for clients that use HTTP with TLS. @default such clients are not served */
   readonly certificates?: Certificates | null;
@@ -343,6 +343,7 @@ export class ClientAcceptor {
     http(socket, {
       ...path,
       isRoot,
+      usesOpenKey: !isRoot,
       needsLogin,
       seesStatus: !needsLogin,
       rejection: error ?? undefined,
@@ -371,7 +372,7 @@ export class ClientAcceptor {
     const isPrivate = path.usesTls || path.isOnThisHost;
     const needsLogin = error !== null && hasUsers && isPrivate && path.rejection === undefined;
     const isServed = error === null || needsLogin;
-    const cause = hasUsers ? '. Authentication is on, or this server has not caught up yet' : '';
+    const cause = hasUsers ? '. There are users, or this server has not caught up yet' : '';
     if (!isServed) unknownPeer(remoteAddressOf(socket), error + cause);
     if (isServed && zooKeeper !== undefined) {
       zooKeeper.accept(socket, zooKeeperPathOf(socket, { ...path, needsLogin }));
@@ -442,7 +443,7 @@ export class ClientAcceptor {
 
   /** Whether a client may connect with the publicly known key, which does not authenticate the
    * server. A cluster with a secret allows that only if the client can log in, and would also be
-   * allowed to send its password by HTTP without TLS. */
+   * served by HTTP without TLS. */
   #servesOpenKey(socket: TLSSocket): boolean {
     const protection = this.#protectionOf(socket);
     if (!protection.hasSecret) return true;

@@ -21,8 +21,8 @@ const nameCharsMax = 256;
 const needsTls = 'this server needs TLS: use https';
 
 const needsUsers =
-  'this cluster has a secret, so other machines must log in: turn authentication on ' +
-  '(quorate auth enable), or use client certificates (--tls)';
+  'this cluster has a secret, so other machines must log in: turn TLS on (--tls), and add a ' +
+  'user (quorate user add) or make a client certificate (quorate cert new)';
 
 const otherAccount =
   'this server does not serve your account without credentials: use its secret (--secret-file), ' +
@@ -70,7 +70,7 @@ export type HttpHandler = (socket: Socket, client: ClientPath) => void;
 export interface Protection {
   readonly certificates: Certificates | null;
   readonly hasSecret: boolean;
-  /** Whether authentication is on, or may be. */
+  /** Whether there is a user who can log in, or may be. */
   readonly hasUsers: boolean;
   /** Whether this client is served without credentials (admission.ts). */
   readonly isAdmitted: boolean;

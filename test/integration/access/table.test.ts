@@ -289,33 +289,55 @@ async function callCell(stage: Stage, one: Operation, clients: readonly Who[], e
   }
 }
 
+/** All operations, by the title of their table. */
+function allOperations(stage: Stage, client: EtcdClient) {
+  const backend = {
+    authorizer: { logins: {} },
+    replica: { onAuthChanged: () => {}, onMemberRequest: () => {} },
+    clock,
+  } as unknown as Backend;
+  return new Map([
+    [
+      'quorate.v1, by gRPC, as JSON, in a batch and in a session',
+      operationsOf(
+        quorateApi(backend, { log: silentLog }),
+        operations.quorateMethods,
+        stage,
+        client,
+      ),
+    ],
+    ["ZooKeeper's protocol", zooKeeperOperations(stage)],
+    ['The console and metrics', consoleOperations(stage)],
+    [
+      "etcd's API, by gRPC and JSON",
+      operationsOf(etcdApi(backend, {} as never), operations.etcdMethods, stage, client),
+    ],
+  ]);
+}
+
+test('before authentication is on, a login is denied all that it would be denied after', () =>
+  withStage({ console: 'write' }, async (stage) => {
+    await stage.change({ kind: 'disable' });
+    const client = new EtcdClient(stage.address);
+    using _ = { [Symbol.dispose]: () => client.close() };
+    const columnsFor = await columnsOf(stage);
+    await prepare(stage);
+    await (await stage.zooKeeper()).call({ op: 'create', path: '/z' });
+    for (const one of [...allOperations(stage, client).values()].flat()) {
+      // The first column has no login. Neither has a digest in the last, whose user is gone.
+      const [, lacking = [], , expired = []] = await columnsFor(one.needs);
+      const [, isLackingAllowed, , isExpiredAllowed] = expectedOf(one.needs);
+      if (!isLackingAllowed) await callCell(stage, one, lacking, false);
+      if (!isExpiredAllowed) await callCell(stage, one, expired, false);
+    }
+  }));
+
 test('each operation is allowed to exactly those who have what it needs', () =>
   withStage({ console: 'write' }, async (stage) => {
     const { operator } = stage;
     const client = new EtcdClient(stage.address);
     using _ = { [Symbol.dispose]: () => client.close() };
-    const backend = {
-      authorizer: { logins: {} },
-      replica: { onAuthChanged: () => {}, onMemberRequest: () => {} },
-      clock,
-    } as unknown as Backend;
-    const all = new Map([
-      [
-        'quorate.v1, by gRPC, as JSON, in a batch and in a session',
-        operationsOf(
-          quorateApi(backend, { log: silentLog }),
-          operations.quorateMethods,
-          stage,
-          client,
-        ),
-      ],
-      ["ZooKeeper's protocol", zooKeeperOperations(stage)],
-      ['The console and metrics', consoleOperations(stage)],
-      [
-        "etcd's API, by gRPC and JSON",
-        operationsOf(etcdApi(backend, {} as never), operations.etcdMethods, stage, client),
-      ],
-    ]);
+    const all = allOperations(stage, client);
     const rows = [...all.values()].flat();
     const columnsFor = await columnsOf(stage);
     for (const { needs } of rows) await columnsFor(needs);

@@ -51,6 +51,8 @@ test('an operator with the secret manages users, and replaces a lost password', 
     const quorate = (line: string) =>
       run([...line.split(' '), '-t', address, '--secret-file', secretFile]);
     assert.match(await quorate('auth enable'), /^password of root, shown only now: \w{32}$/);
+    const emptyPrefix =
+      'the prefix is empty: perhaps a variable is not set; for all names use --all';
     const lines: readonly (readonly [string, string])[] = [
       ['auth enable', ''],
       ['auth status', 'authentication is on'],
@@ -73,7 +75,12 @@ test('an operator with the secret manages users, and replaces a lost password', 
       ],
       ['role grant shop read one --on streams', ''],
       ['role grant shop readwrite one --on locks', ''],
-      ['role grant shop read --prefix  --on elections', ''],
+      ['role grant shop read --all --on elections', ''],
+      ['role grant shop read --prefix ', emptyPrefix],
+      ['role grant shop read --prefix  --on locks', emptyPrefix],
+      ['role grant shop read --prefix base64:', emptyPrefix],
+      ['role grant shop read --prefix', 'the name is missing; for all names use --all'],
+      ['role grant shop read one --all', 'give either a name or --all'],
       ['role grant shop write member --on actions', `the actions are ${actions.join(', ')}`],
       ['role grant shop write shop --on znodes', 'the path of a znode begins with /'],
       ['role revoke shop one --on groups', 'the role has no permission for exactly these names'],
@@ -92,7 +99,7 @@ test('an operator with the secret manages users, and replaces a lost password', 
     ];
     assert.equal(await rights(), ['ok', 'permission denied']);
     assert.is(await quorate('role revoke shop --prefix shop/'), '');
-    assert.is(await quorate('role grant shop read --prefix '), '');
+    assert.is(await quorate('role grant shop read --all'), '');
     assert.equal(await rights(), ['permission denied', 'ok']);
     const { password } = JSON.parse(await quorate('user password root --json'));
     using root = await new AuthClient(address).logIn('root', password);

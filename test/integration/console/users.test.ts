@@ -85,6 +85,8 @@ soakWith(browserProgram)('an operator adds, changes and deletes users and roles'
   const put = () => ann.outcome('KV/Put', { key: bytes('läden/1') });
   await use('Add a role…', () => field('Name').fill('shop'));
   await button('Grant a permission to shop').click();
+  await fails('the prefix is empty');
+  await button('Grant a permission to shop').click();
   await dialog.getByRole('combobox').selectOption('znodes');
   await field('Prefix').fill('a');
   await fails('begins with /');
@@ -109,6 +111,8 @@ soakWith(browserProgram)('an operator adds, changes and deletes users and roles'
   assert.is(await page.evaluate('document.documentElement.scrollWidth'), 360);
   await use('Revoke from shop: Write keys from “a” up to, but not including, “c”');
   await use('Revoke from shop: Read the stream “orders”');
+  await use('Grant a permission to shop', () => button('All').click());
+  await use('Revoke from shop: Read all keys');
   await use('Revoke from shop: Read and write keys that begin with “läden/”');
   await page.getByText('No permissions').waitFor();
   assert.is(await put(), 'permission denied');

@@ -65,8 +65,15 @@ test('a killed server comes back, and data that is kept outlasts the cluster', a
   const second = dev(...words);
   await second.says('ready');
   assert.match((await client('query')).out, /kept/);
+  assert.match((await client('auth', 'enable')).out, /^password of root/);
   second.end('SIGTERM');
   assert.is(await second.ended, 0, second.out);
+
+  const withUsers = dev(...words);
+  await withUsers.says('ready');
+  assert.match((await client('query')).err, /log in/);
+  withUsers.end('SIGTERM');
+  assert.is(await withUsers.ended, 0, withUsers.out);
   assert.equal(fs.readdirSync(directory), ['data']);
   assert.equal(fs.readdirSync(data), ['dev-server1']);
 

@@ -145,7 +145,7 @@ step('the store is filled, everything is deleted while watched, and all restart'
   for (let n = 0; code === 'ok'; n++) code = await codeOf(client.put(`more/${n}`, value));
   assert.is(code, 'STATE_FULL');
   using watch = await etcdWatch({ key: text('large/1'), range_end: text('large/2') });
-  assert.ok((await client.delete({ prefix: '' })).count > largeKeys);
+  assert.ok((await client.delete({ all: true })).count > largeKeys);
   assert.ok((await watch.revision()) > 10);
   for (const server of servers.all) await server.kill();
   await Promise.all(servers.all.map((server) => servers.start(server, startOptions(2))));

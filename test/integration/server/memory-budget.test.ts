@@ -55,7 +55,7 @@ test('a server at its bound rejects what adds, takes what frees, and goes on', a
   await until((alarm) => alarm?.includes('writes that add data are rejected') === true);
   const rejected = await client.append('more').catch((error) => error.code);
   assert.is(rejected, 'STATE_FULL');
-  const { revision } = await client.delete({ prefix: '' });
+  const { revision } = await client.delete({ all: true });
   await client.compact(revision);
   await until((alarm) => alarm === null);
   assert.is((await client.append('more')).seq, 1);

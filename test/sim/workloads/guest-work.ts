@@ -5,7 +5,8 @@
  *
  * What must hold: the guest sees no state from a time at which it had no access. A call is denied
  * only if the guest had no access at some time during the call. The model checks the writes.
- * A server never goes by permissions from before its start. A session with an ephemeral node is not
+ * A server never goes by permissions from before its start, and shows the guest nothing after ten
+ * seconds without a leader. A session with an ephemeral node is not
  * served, and so not kept alive, without its permission.
  */
 
@@ -21,6 +22,7 @@ import { changeAuth } from '../../support/client/auth-changes.js';
 import { type Session, ZkClient } from '../../support/zookeeper/zk-client.js';
 import { demand } from '../checkers/violation.js';
 import { simDialer } from '../env/sim-dialer.js';
+import type { SimHost } from '../env/sim-host.js';
 import type { SimProcess } from '../env/sim-process.js';
 import { SimSocket } from '../env/sim-socket.js';
 import { type Guarded, guest } from '../models/auth-model.js';
@@ -34,6 +36,7 @@ const path = '/a';
 /** The operator changes a permission at one step in this many. */
 const changesEvery = 8;
 
+const cutOffMillis = 10_000;
 const openMax = 8;
 const forEver = Number.POSITIVE_INFINITY;
 
@@ -50,6 +53,8 @@ export class GuestWork {
   /** The runs of servers, and the last committed entry, as of the last step. */
   readonly #runs = new WeakSet<object>();
   #lastCommit = 0;
+  /** The addresses of the servers without a leader at which a read of the guest is open. */
+  readonly #visited = new Set<string>();
   #open = 0;
   #texts = 0;
 
@@ -68,6 +73,7 @@ export class GuestWork {
     const { clusterId } = this.#world.clients.find((one) => one.clusterId !== null) ?? {};
     if (clusterId == null) return;
     for (const [address, since] of started) this.#visitStarted(address, since, clusterId);
+    for (const host of this.#world.hosts) this.#visitIfCutOff(host, clusterId);
     if (this.#open >= openMax) return;
     this.#clients ??= {
       operator: this.#client(this.#processes[0], clusterId),
@@ -111,6 +117,24 @@ export class GuestWork {
       read.finally(() => void client.close()),
       done,
     );
+  }
+
+  /** Reads at a server that has long had no leader. The read may only succeed at another server, or
+   * after the outage. */
+  #visitIfCutOff({ address, server }: SimHost, clusterId: string): void {
+    const isCutOff = () => (server?.replica?.leaderless()?.millis ?? 0) >= cutOffMillis;
+    if (!isCutOff() || this.#visited.has(address)) return;
+    this.#visited.add(address);
+    const client = this.#client(this.#processes[1], clusterId, [address]);
+    const read = client.range(name, { consistency: 'stale', timeoutMillis: 1000 });
+    const ended = (): void => {
+      this.#visited.delete(address);
+      void client.close();
+    };
+    this.#when(read.finally(ended), () => {
+      const isRight = client.address !== address || !isCutOff();
+      demand(isRight, () => `the guest read at ${address}, which has long had no leader`);
+    });
   }
 
   #client(process: SimProcess, clusterId: string, targets = this.#world.addresses()): Client {

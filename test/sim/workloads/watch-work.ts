@@ -85,6 +85,7 @@ export class WatchWork {
     const keys = keysOf(this.#world.range());
     if (typeof keys === 'string' || keys instanceof Uint8Array) return { key: keys };
     if ('prefix' in keys) return keys;
+    if ('all' in keys) return { prefix: '' };
     return keys.to === undefined ? { from: keys.from } : { from: keys.from, to: keys.to };
   }
 

@@ -71,7 +71,7 @@ export class Stage {
   }
 }
 
-/** Runs a test. The only user is root. */
+/** Runs a test with authentication on. The only user is root. */
 export function withStage(options: ServerOptions, run: (stage: Stage) => Promise<void>) {
   return withDirectory(async (data) => {
     const own = { listen: '127.0.0.1:0', data, mdns: false, bcryptCost: 4, secret };

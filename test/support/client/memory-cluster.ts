@@ -451,6 +451,7 @@ export class MemoryCluster implements ClientDialer {
       status: () => this.#status(address),
       isEarly: false,
       leaderless: () => this.#leaderless(),
+      longOutages: 0,
       noLeader: () => noLeader,
       operate: (request, answer) =>
         later(answer, () => this.#operate(request as OperatorRequest, address) as never),

@@ -83,7 +83,7 @@ test('a key that had a lease comes back only if the operator says how', async ()
     ['--leases drop', 'imported 2 keys', [0, 0]],
   ] as const;
   for (const [option, said, leases] of rows) {
-    await client.delete({ prefix: '' });
+    await client.delete({ all: true });
     assert.equal(await stage.command(`import ${file} ${option}`), [said]);
     const { keys } = await client.range({ prefix: '' });
     assert.equal(
@@ -168,7 +168,7 @@ test('an import takes many lines, a key twice, and the output of range --json', 
   // One transaction ends at the second "a", and the others at their size.
   assert.is((await stage.client.txn({})).revision, 5);
   const listed = fileWith((await stage.command('range a --json')).join('\n'));
-  await stage.client.delete({ prefix: '' });
+  await stage.client.delete({ all: true });
   await stage.command(`import ${listed}`);
   assert.equal(await contents(stage), ['a=last']);
 });

@@ -142,7 +142,7 @@ const rejected: readonly (readonly [() => unknown, RegExp])[] = [
   [() => takes.lock.name('a/'), /^name must have no \/\/ in it/],
   [
     () => takes.range.keys({ prefix: 'a', from: 'b' } as never),
-    /^keys must be a key, \{ prefix \} or/,
+    /^keys must be a key, \{ prefix \}, /,
   ],
   [
     () => takes.range.keys({ from: 'a', to: undefined } as never),

@@ -57,6 +57,7 @@ const said: [Keys, string, string | null][] = [
   [{ from: 'a', to: 'c' }, 'a', 'c'],
   [{ from: 'a' }, 'a', ''],
   [{ from: '' }, '', ''],
+  [{ all: true }, '', ''],
 ];
 
 for (const [keys, key, end] of said) {
@@ -66,6 +67,28 @@ for (const [keys, key, end] of said) {
     assert.is(op.end === null ? null : Buffer.from(op.end).toString('latin1'), end);
   });
 }
+
+test('only the word all deletes all keys, and nothing that is empty does', async () => {
+  const { clock, cluster } = world();
+  const client = cluster.client();
+  await clock.until(client.put('a', '1'));
+  for (const keys of [{ prefix: '' }, { prefix: new Uint8Array(0) }, { from: '' }]) {
+    const deletions = [
+      () => client.delete(keys),
+      () => client.txn({ do: [{ delete: keys }] }),
+      () => client.txn({ else: [{ txn: { do: [{ delete: keys }] } }] }),
+    ];
+    for (const deletion of deletions) {
+      const { message } = await errorOf(clock.until<unknown>(deletion()));
+      assert.match(message, /(prefix|from) is empty.*\{ all: true \}/);
+    }
+  }
+  for (const keys of [{ all: false }, { all: true, prefix: 'b' }, { all: true, to: 'b' }]) {
+    assert.is((await errorOf(clock.until(client.delete(keys as Keys)))).code, 'BAD_REQUEST');
+  }
+  assert.is((await clock.until(client.delete({ from: '', to: 'a' }))).count, 0);
+  assert.is((await clock.until(client.delete({ all: true }))).count, 1);
+});
 
 test('a condition asks for a value, or not, above or below one', () => {
   const words: KeyCondition = {
@@ -95,7 +118,7 @@ const wrong: [string, (client: Client) => Promise<unknown>, RegExp][] = [
   [
     'no key',
     (client) => client.range(null as unknown as string),
-    /keys must be a key, \{ prefix \} or \{ from, to \}, not null/,
+    /keys must be a key, \{ prefix \}, \{ from, to \} or \{ all: true \}, not null/,
   ],
   [
     'a value of another kind',

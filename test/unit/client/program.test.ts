@@ -134,7 +134,7 @@ test('a small value does not keep its reply in memory', async () => {
     (await clock.until(client.read())).records[0]?.data,
     (await clock.until(follow.next())).value?.data,
     (await clock.until(watch.next())).value?.events[0]?.value,
-    (await clock.until(client.delete({ prefix: '' }, { prevKv: true }))).prevKvs[0]?.value,
+    (await clock.until(client.delete({ all: true }, { prevKv: true }))).prevKvs[0]?.value,
   ];
   assert.equal(
     small.map((bytes) => bytes?.buffer.byteLength),

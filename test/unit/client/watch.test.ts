@@ -67,7 +67,7 @@ test('what is asked for: keys, from when, which changes, what was before', async
   for (const [key, value] of ['a1', 'b1', 'a2', 'c1'].map((pair) => [...pair])) {
     await clock.until(client.put(key as string, value as string));
   }
-  await clock.until(client.delete({ prefix: '' }));
+  await clock.until(client.delete({ all: true }));
   const cases: readonly [WatchOptions, string[]][] = [
     [{ key: 'a', revision: 1 }, ['2: a=1', '4: a=2', '6: no a']],
     [{ prefix: 'b', revision: 3 }, ['3: b=1', '6: no b']],
@@ -221,7 +221,7 @@ test('a revision of many parts comes whole, whatever the reader has space for', 
   const keys = ['a', 'b', 'c', 'd'];
   for (const key of keys) await clock.until(client.put(key, value));
   const watch = client.watch({ prefix: '', previous: true });
-  await clock.until(client.delete({ prefix: '' }));
+  await clock.until(client.delete({ all: true }));
   const { value: item } = await clock.until(watch.next());
   assert.equal(
     item?.events.map(({ key, previous }) => [text(key), previous?.value.length]),

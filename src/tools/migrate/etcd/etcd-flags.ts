@@ -210,15 +210,18 @@ function clientFlags(
   const hasCa = flags['trustedCaFile'] !== undefined;
   const namesAreUsers = given.take('client-cert-auth') !== undefined;
   if (namesAreUsers && !hasCa) throw invalidInput('client-cert-auth needs trusted-ca-file');
+  // As in etcd, a client URL with http beyond loopback is the operator's decision against TLS.
+  let cleartextPasswords: true | undefined;
   for (const { protocol, origin, hostname } of listen) {
     const isLocal = isLoopbackHost(hostname.replace(/^\[|\]$/g, ''));
+    if (protocol === 'http:' && !isLocal) cleartextPasswords = true;
     if (protocol === 'https:' && !hasCert)
       throw invalidInput(`${origin} needs cert-file and key-file`);
     if (protocol === 'http:' && (hasCa || (hasCert && !isLocal))) {
       throw invalidInput(`${origin}: with these certificates, clients must use TLS: write https`);
     }
     if (hasSecret && !hasCa && !isLocal) {
-      warnings.push(`${origin} serves other machines only while authentication is on`);
+      warnings.push(`${origin} serves other machines only if they log in`);
     }
   }
   const advertised = given.urls('advertise-client-urls');
@@ -229,6 +232,7 @@ function clientFlags(
   return {
     etcdListen: addressesOf(listen),
     autoTls,
+    cleartextPasswords,
     certUsers: hasCa ? namesAreUsers : undefined,
     advertiseClientUrls: urlsOf(advertised),
     allowHost: names.join(',') || undefined,

@@ -5,8 +5,10 @@
  * Invariant: each call ends within `answerMillis`, and throws only SourceError.
  */
 
+import { once } from 'node:events';
 import * as http2 from 'node:http2';
 import { type LeaseId, leaseIdOf64 } from '../../../base/lease-id.js';
+import { allowsCleartext, cleartextError } from '../../../client/cleartext.js';
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -15,6 +17,7 @@ import * as kv from '../../../proto/generated/etcdserverpb/kv.js';
 import * as lease from '../../../proto/generated/etcdserverpb/lease.js';
 import { MessageSplitter, prefixOf } from '../../../proto/grpc/message-splitter.js';
 import { decode, encode, type MessageType, type Writable } from '../../../proto/protobuf.js';
+import { staysOnThisHost } from '../../../transport/network/socket-path.js';
 import { readableMessage } from '../../../transport/network/tls-errors.js';
 
 /** The time limit of a call to etcd, milliseconds. etcd itself gives up after about 7 s, but a
@@ -52,12 +55,14 @@ const compacted = 'required revision has been compacted';
 /** Reads from a running etcd. Each call ends in time, and throws only SourceError. */
 export class EtcdSource {
   readonly #session: http2.ClientHttp2Session;
+  readonly #url: string;
   #token: { readonly token?: string } = {};
 
   constructor({ url, tls }: SourceAddress) {
     // With Node's default flow-control window of 64 KiB, a distant etcd would wait most of the
     // time.
     const windowBytes = 4 * 1024 * 1024;
+    this.#url = url;
     this.#session = http2.connect(url, { ...tls, settings: { initialWindowSize: windowBytes } });
     this.#session.on('connect', () => this.#session.setLocalWindowSize(2 * windowBytes));
     // Errors of the session are reported by its calls. Without a listener, an error would crash the
@@ -71,7 +76,24 @@ export class EtcdSource {
     setImmediate(() => this.#session.destroy());
   }
 
+  /** Fails unless the connection is safe for a password. That error is final, so it is no
+   * SourceError. */
+  async #checkPrivacy(): Promise<void> {
+    const session = this.#session;
+    if (this.#url.startsWith('https:') || allowsCleartext()) return;
+    if (session.connecting) {
+      await once(session, 'connect', { signal: AbortSignal.timeout(answerMillis) }).catch(
+        (error) => {
+          throw new SourceError(readableMessage(error));
+        },
+      );
+    }
+    if (session.destroyed) throw new SourceError(connectionLost);
+    if (!staysOnThisHost(session.socket)) throw cleartextError(this.#url, 'use https');
+  }
+
   async logIn(user: NonNullable<SourceAddress['user']>): Promise<void> {
+    await this.#checkPrivacy();
     const types = [AuthenticateRequest, AuthenticateResponse] as const;
     this.#token = { token: (await this.#call('Auth/Authenticate', types, user)).token };
   }

@@ -9,11 +9,13 @@ import { JuteReader, JuteWriter } from '../../../api/zookeeper/jute.js';
 import { writeAcl } from '../../../api/zookeeper/replies.js';
 import { opCode } from '../../../api/zookeeper/requests.js';
 import { hostOf, portOf } from '../../../base/encoding/addresses.js';
-import { QuorateError } from '../../../base/errors.js';
+import { hasCode, QuorateError } from '../../../base/errors.js';
+import { allowsCleartext, cleartextError } from '../../../client/cleartext.js';
 import { permission } from '../../../state/zookeeper/acl.js';
 import { zkError } from '../../../state/zookeeper/znode-commands.js';
 import { eventType } from '../../../state/zookeeper/znode-ops.js';
 import { passwordBytes } from '../../../state/zookeeper/znodes.js';
+import { staysOnThisHost } from '../../../transport/network/socket-path.js';
 import { readableMessage } from '../../../transport/network/tls-errors.js';
 import { ZnodeError } from './znode-error.js';
 
@@ -80,10 +82,11 @@ export class ZooKeeperClient {
     for (const address of targets) {
       const client = new ZooKeeperClient(address, options);
       try {
-        await client.#begin(Math.ceil(timeoutMillis / targets.length));
+        await client.#begin(address, Math.ceil(timeoutMillis / targets.length));
         return client;
       } catch (error) {
         client.#socket.destroy();
+        if (hasCode(error, 'UNAUTHENTICATED')) throw error;
         errors.push((error as Error).message);
       }
     }
@@ -143,7 +146,7 @@ export class ZooKeeperClient {
     this.#socket.destroy();
   }
 
-  async #begin(timeoutMillis: number): Promise<void> {
+  async #begin(address: string, timeoutMillis: number): Promise<void> {
     const out = this.#out;
     // A connect request has no header. The two zeros for xid and code are sent as the protocol
     // version and the first half of the last zxid, which are 0.
@@ -160,8 +163,12 @@ export class ZooKeeperClient {
     const silent = setTimeout(() => this.#socket.destroy(new Error('it is silent')), givenMillis);
     this.#socket.on('data', () => silent.refresh()).once('close', () => clearTimeout(silent));
     this.#pinging = setInterval(() => this.#send(pingXid, opCode.ping, nothing), givenMillis / 3);
-    const { user } = this.#options;
+    const { user, tls } = this.#options;
     if (user === null) return;
+    if (tls === null && !staysOnThisHost(this.#socket) && !allowsCleartext()) {
+      await this.close();
+      throw cleartextError(address, 'use TLS (--cacert)');
+    }
     this.#send(authXid, opCode.auth, () => {
       out.int(0);
       out.string('digest');

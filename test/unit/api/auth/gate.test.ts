@@ -26,8 +26,10 @@ import { statusCode } from '../../../../src/proto/grpc/grpc-status.js';
 import { decodeRequest, encode } from '../../../../src/proto/protobuf.js';
 import type { ReplicaApi } from '../../../../src/replica/api.js';
 import { nodeLogins } from '../../../../src/server/auth/node-logins.js';
+import type { ServerConfig } from '../../../../src/server/settings/config.js';
 import type { AuthChange } from '../../../../src/state/commands/auth-commands.js';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
+import { newSecretText, parseSecret } from '../../../../src/transport/network/network-secret.js';
 import { ApiFront } from '../../../support/api/api-front.js';
 import { type BatchCall, BatchLine, call as batched } from '../../../support/api/batch-line.js';
 import { streamPair } from '../../../support/client/memory-stream.js';
@@ -35,6 +37,7 @@ import { VirtualClock } from '../../../support/client/virtual-clock.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
 
 const ttlMillis = 10_000;
+const here = { isOnThisHost: true };
 const grant = { kind: 'grantRole', user: 'ann', role: 'root' } as const;
 const revoke = { ...grant, kind: 'revokeRole' } as const;
 const enable = { kind: 'enable', tokenKey: text('key') } as const;
@@ -50,12 +53,13 @@ class Cluster {
     { kind: 'addUser', user: 'ann', hash: 'old' },
   ];
 
-  server(clusterId = 'one'): Authorizer {
+  server(clusterId = 'one', settings: Partial<ServerConfig> = {}): Authorizer {
     const bench = new Bench();
     const replica = {
       clusterId,
       auth: bench.machine.auth,
       isAuthPending: () => false,
+      longOutages: 0,
       get appliedIndex() {
         return bench.machine.appliedIndex;
       },
@@ -72,7 +76,10 @@ class Cluster {
     return new Authorizer(
       { replica, clock, session, local, log: silentLog },
       {
-        ...nodeLogins({ tokenTtl: ttlMillis, bcryptCost: 4 }, { clock, log: silentLog }),
+        ...nodeLogins(
+          { tokenTtl: ttlMillis, bcryptCost: 4, ...settings },
+          { clock, log: silentLog },
+        ),
         verify: ({ password }, hash, answer) => {
           this.checks.push(() => answer({ ok: true, value: password === hash }));
         },
@@ -83,7 +90,7 @@ class Cluster {
   /** Logs ann in. @param meanwhile runs while her password is checked */
   token(authorizer: Authorizer, meanwhile = (): void => undefined): string {
     let result = '';
-    authorizer.logins.logIn({ name: 'ann', password: 'old', host: '' }, (outcome) => {
+    authorizer.logins.logIn({ name: 'ann', password: 'old' }, here, (outcome) => {
       if (outcome.ok) result = 'token' in outcome.value ? outcome.value.token : outcome.value.error;
     });
     meanwhile();
@@ -99,7 +106,7 @@ function admitted(
   client: Credentials['client'] = {},
 ): string {
   let result = 'no answer';
-  const principal = new Principal(authorizer, 'etcd', { token, client });
+  const principal = new Principal(authorizer, 'etcd', { token, client: { ...here, ...client } });
   const root = (): 'root' => 'root';
   const decide = (error: { readonly code: string } | null): void => {
     result = (error ?? principal.denial(root))?.code ?? `as "${principal.caller.name}"`;
@@ -277,6 +284,79 @@ test('a client that only a login lets in is rejected when authentication is off'
   assert.is(admitted(authorizer, token, { needsLogin: true }), 'PERMISSION_DENIED');
 });
 
+test('before authentication is on, a token is checked by any key of the secret', () => {
+  const cluster = new Cluster();
+  const [old, next] = [newSecretText(), newSecretText()];
+  const serverWith = (text: string) => cluster.server('one', { secret: parseSecret(text) });
+  const token = cluster.token(serverWith(old));
+  assert.is(admitted(serverWith(old), token), 'PERMISSION_DENIED');
+  assert.is(admitted(serverWith(old), 'no token'), 'LOGIN_EXPIRED');
+  cluster.log.push(grant);
+  assert.is(admitted(serverWith(next + old), token, { needsLogin: true }), 'as "ann"');
+  assert.is(admitted(serverWith(next), token), 'LOGIN_EXPIRED');
+  assert.is(cluster.token(cluster.server()), 'off', 'without a secret, as in etcd');
+});
+
+test('before authentication is on, a server catches up before the write of a user', async () => {
+  for (const write of [makeRoot, inSession(2)]) {
+    const cluster = new Cluster();
+    cluster.log.push(grant);
+    const authorizer = cluster.server('one', { secret: parseSecret(newSecretText()) });
+    authorizer.local.start();
+    cluster.log.push(revoke);
+    assert.equal(await passedOn(authorizer, { certifiedName: 'ann' }, write), [
+      'PERMISSION_DENIED',
+    ]);
+  }
+});
+
+test('a password or a token that the network can read is accepted only if allowed', () => {
+  const paths: readonly (readonly [Credentials['client'], boolean])[] = [
+    [here, true],
+    [{ usesTls: true }, true],
+    [{ ...here, usesTls: true, usesOpenKey: true }, true],
+    [{ usesTls: false }, false],
+    [{ usesTls: true, usesOpenKey: true }, false],
+  ];
+  for (const cleartextPasswords of [false, true]) {
+    for (const [path, isPrivate] of paths) {
+      const cluster = new Cluster();
+      cluster.log.push(enable, grant);
+      const server = cluster.server('one', { cleartextPasswords });
+      const client = { isOnThisHost: false, ...path };
+      const accepted = [admitted(server, cluster.token(server), client) === 'as "ann"'];
+      server.logins.logIn({ name: 'ann', password: 'old' }, client, ({ ok }) => accepted.push(ok));
+      for (const protocol of ['quorate.v1', 'metrics'] as const) {
+        const principal = new Principal(server, protocol, { client, token: undefined });
+        principal.logIn('ann', 'old', (error) => accepted.push(error === null));
+      }
+      server.logins.options.hash = (_, answer) => answer({ ok: true, value: '' });
+      server.logins.hash('new', client as never, ({ ok }) => accepted.push(ok));
+      for (const check of cluster.checks) check();
+      assert.equal(accepted, Array(5).fill(isPrivate || cleartextPasswords), JSON.stringify(path));
+    }
+  }
+});
+
+test('after a long outage, a server that has a leader catches up before it serves a user', () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable, grant);
+  const authorizer = cluster.server();
+  authorizer.local.start();
+  cluster.log.push(revoke);
+  Object.assign(authorizer.replica, { longOutages: 1, leaderless: () => null });
+  const method = forRoot(authorizer, { handle: (_request, call) => call.reply({}) });
+  const answers: string[] = [];
+  const call = {
+    client: { certifiedName: 'ann' },
+    onCancelled: () => undefined,
+    reply: () => answers.push('data'),
+    fail: ({ message }: { message: string }) => answers.push(message),
+  };
+  (method as UnaryMethod).handle({ stale: true } as never, call as unknown as Call<never>);
+  assert.equal(answers, ['PERMISSION_DENIED']);
+});
+
 test('a token lasts where it is used, and only in its cluster', () => {
   const cluster = new Cluster();
   const [first, second] = [cluster.server(), cluster.server()];
@@ -343,7 +423,7 @@ test('an open call outlasts its token, but not the key of the token', () => {
   const cluster = new Cluster();
   cluster.log.push(grant, enable);
   const server = cluster.server();
-  const principal = new Principal(server, 'etcd', { token: cluster.token(server), client: {} });
+  const principal = new Principal(server, 'etcd', { token: cluster.token(server), client: here });
   assert.ok(principal.isLoggedIn);
   cluster.now += 2 * ttlMillis;
   for (const key of ['key', 'new key']) {
@@ -359,7 +439,7 @@ test('a permission that needs a closed store gives an error that clients repeat'
   const server = cluster.server();
   const token = cluster.token(server);
   assert.ok(server.replica.auth);
-  server.replica.auth.denial = () => {
+  server.replica.auth.denialOfLogin = () => {
     throw new StoreClosedError();
   };
   assert.is(admitted(server, token), 'STOPPING');
@@ -385,7 +465,14 @@ test('a server that is behind does not reject a watch that has just been permitt
   );
   const sent: unknown[] = [];
   const send = ({ cancel_reason }: WatchResponse) => sent.push(cancel_reason ?? 'created');
-  const call = { token, client: {}, send, queuedBytes: 0, onDrained: nothing, setPaused: nothing };
+  const call = {
+    token,
+    client: here,
+    send,
+    queuedBytes: 0,
+    onDrained: nothing,
+    setPaused: nothing,
+  };
   const method = service[WatchDefinition.fullName]?.['Watch'] as StreamMethod;
   const request = encode(WatchRequest, { create_request: { key: text('k') } });
   method
