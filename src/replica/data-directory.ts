@@ -6,6 +6,7 @@
 
 import type { PeerAddresses } from '../base/encoding/address-list.js';
 import type { LogBase, Membership } from '../raft/types.js';
+import type { NotesFile } from '../storage/directory/member-notes.js';
 import type { DiskError } from '../storage/disk/disk.js';
 import type { LogStore, RecoveredLog, Scrub } from '../storage/log/log-store.js';
 import type {
@@ -25,6 +26,8 @@ export interface OpenedLog {
   readonly snapshots: SnapshotStore;
   /** The background check of the log's files for damage. @default the files are not checked */
   readonly scrub?: Scrub;
+  /** What the member knows beside its log. @default it knows only what its store has */
+  readonly notes?: NotesFile | undefined;
 }
 
 /**
@@ -43,9 +46,12 @@ export function addState(
   });
 }
 
-/** Closes the state machine's store, and then the log. */
-export function closeOpened(opened: Pick<OpenedLog, 'store' | 'state'>, done: () => void): void {
-  opened.state.store.close(() => opened.store.close(done));
+/** Closes the state machine's store, then the log, and then the notes. */
+export function closeOpened(
+  { store, state, notes }: Pick<OpenedLog, 'store' | 'state' | 'notes'>,
+  done: () => void,
+): void {
+  state.store.close(() => store.close(() => (notes ? notes.close(done) : done())));
 }
 
 /** The data directory of one server. */

@@ -130,16 +130,17 @@ export async function startServer(
 ): Promise<StartedServer> {
   const timeline = new Timeline(nodeClock);
   const log = timeline.tee(surroundings.log);
-  const { fatal } = surroundings;
+  const { fatal, giveUp } = surroundings;
   const { config, ...noted } = await heedNote(given, { ...surroundings, log });
-  await restoreAtStart(config, log, surroundings.giveUp);
+  await restoreAtStart(config, log, giveUp);
   const security = await securityOf(config, log);
   const traces = await tracesOf(config, log);
   const meters = new Meters(nodeClock, traces?.tracer);
   const { data: path, id: serverName, cluster: clusterName } = config;
   const { scrubBytesPerSecond, segmentBytesMax } = config;
   const owner = { path, serverName, clusterName, scrubBytesPerSecond, segmentBytesMax };
-  const directory = await openDataDirectory(owner, { clock: nodeClock, meters, log, fatal });
+  const directoryDeps = { clock: nodeClock, meters, log, fatal };
+  const directory = await openDataDirectory(owner, directoryDeps, giveUp);
   const sockets = socketsMax(log);
   let { secretFile } = config;
   const status = (): ClusterStatus => supervisor.run.status();
@@ -183,7 +184,7 @@ export async function startServer(
     await close();
     throw error;
   });
-  await supervisor.start(surroundings.giveUp);
+  await supervisor.start(giveUp);
   backups?.start();
   security.warn();
   const stop = async (): Promise<void> => {
@@ -467,9 +468,10 @@ class RunningServer implements ServerRun {
     });
   }
 
-  async start(): Promise<'started' | 'gaveUp'> {
+  async start(giveUp: AbortSignal): Promise<'started' | 'gaveUp'> {
     const { membership } = this.#directory;
-    const opened = membership && (await openLogAtStart(this.#directory, membership, this.#config));
+    const opened =
+      membership && (await openLogAtStart(this.#directory, membership, this.#config, giveUp));
     if (membership !== null && opened === null) {
       this.#log.info({}, 'giving up the unused cluster, because this server has peers');
       return 'gaveUp';

@@ -46,8 +46,9 @@ export interface ServerRun extends UsageSource {
   /** Serves a client's stream. */
   accept(stream: ClientStream): void;
   /** Resolves with `gaveUp` if the server has abandoned its unused cluster instead of opening its
-   * network. The run must then be abandoned. */
-  start(): Promise<'started' | 'gaveUp'>;
+   * network. The run must then be abandoned.
+   * @param giveUp ends a wait for disk space */
+  start(giveUp: AbortSignal): Promise<'started' | 'gaveUp'>;
   /** Releases the resources of a failed start. */
   abandon(): Promise<void>;
   /** Stops this run of the server on request, and closes its log and its network. */
@@ -134,7 +135,7 @@ export class Supervisor {
     let next = run;
     let outcome: 'started' | 'gaveUp';
     try {
-      outcome = await startOrAbandon(next);
+      outcome = await startOrAbandon(next, giveUp);
     } catch (error) {
       this.#error = textOf(error);
       const isRepaired = await this.#deps.repaired(error, giveUp).finally(() => {
@@ -142,7 +143,7 @@ export class Supervisor {
       });
       if (!isRepaired) throw error;
       next = this.#deps.build({ others: [] });
-      outcome = await startOrAbandon(next);
+      outcome = await startOrAbandon(next, giveUp);
     }
     if (outcome === 'gaveUp') {
       await this.#deps.reset(giveUp);
@@ -195,8 +196,8 @@ export class Supervisor {
 }
 
 /** Starts one run of the server, and releases its resources unless it has started. */
-async function startOrAbandon(run: ServerRun): Promise<'started' | 'gaveUp'> {
-  const outcome = await run.start().catch(async (error: unknown) => {
+async function startOrAbandon(run: ServerRun, giveUp: AbortSignal): Promise<'started' | 'gaveUp'> {
+  const outcome = await run.start(giveUp).catch(async (error: unknown) => {
     await run.abandon();
     throw error;
   });

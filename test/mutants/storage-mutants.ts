@@ -345,8 +345,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: 'marked-directory-opened',
     file: 'src/server/data-directory/data-directory.ts',
-    from: 'if (error === undefined) return this.#openLog(membership);',
-    to: "if (error !== '') return this.#openLog(membership);",
+    from: '    const { error } = this.#identity;',
+    to: '    const error = undefined;',
     killer: { file: 'unit/server/setting-aside.test.ts', test: 'a directory that is marked' },
     why: 'a member whose state is wrong serves it again after a restart',
   },

@@ -24,6 +24,9 @@ export type ConsoleLink = (hasToken: boolean) => string | null;
 /** The longest text of SetPolicy, bytes: several times what all settings take together. */
 const policyBytesMax = 4096;
 
+/** The most evicted members that a confirmed status lists, which keeps it below 100 KB. */
+const evictedIdsMax = 10_000;
+
 /** The handlers of the methods for operators, by method name. */
 export function clusterMethods({ replica, authorizer }: Backend, consoleLink: ConsoleLink) {
   /** Makes the handler of a method that the replica executes, or forwards to the leader. */
@@ -48,7 +51,11 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
       rule: 'status',
       reads: manyRows,
       handle: (_, call) => {
-        const answer = orFail(call, () => call.reply(statusFor(replica, call.client)));
+        const answer = orFail(call, () => {
+          const evicted = replica.state?.members.tombstones.filter(({ mayRejoin }) => mayRejoin);
+          const evictedIds = (evicted ?? []).slice(-evictedIdsMax).map(({ id }) => id);
+          call.reply({ ...statusFor(replica, call.client), evictedIds });
+        });
         replica.readKeys(noKeys, 'linearizable', answer);
       },
     },

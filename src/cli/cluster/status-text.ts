@@ -45,6 +45,7 @@ export async function statusText(status: ClusterStatus): Promise<string> {
     rows.push(['WARNING', printable(secondClusterWarning(other))]);
   }
   if (status.differingSettings) rows.push(['WARNING', printable(status.differingSettings)]);
+  if (status.waitingForSpace) rows.push(['WARNING', printable(status.waitingForSpace)]);
   if (self.waitingFor !== null) rows.push(['waiting for', printable(self.waitingFor)]);
   if (self.certificates) rows.push(['valid until', self.certificates.map(expiryText).join('; ')]);
   if (self.open !== undefined) rows.push(['OPEN', printable(self.open)]);
@@ -83,6 +84,7 @@ function verdict(status: ClusterStatus): string {
     return `degraded: ${errors || `${printable(self.name)} needs attention (ALARM)`}`;
   }
   if (errors !== '') return `degraded, writes work: ${errors}`;
+  if (status.waitingForSpace) return 'degraded, writes work: a server waits for disk space';
   const healthy = `healthy, tolerates ${failures(faultTolerance)}`;
   if (otherClusters.length > 0) return `${healthy}, but another cluster has this name`;
   return members.length < serversWanted

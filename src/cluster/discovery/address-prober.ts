@@ -76,6 +76,8 @@ export interface AddressProberDeps {
   readonly clock: Clock;
   /** Called when a server with this server's own key answers at an address. */
   readonly ownKeyAt: (address: string) => void;
+  /** Called when a dial has ended with a rejected handshake. @default ignored */
+  readonly rejectedAt?: (server: ProbedServer) => void;
 }
 
 /** The state of an address that a search wants dialled. */
@@ -192,12 +194,13 @@ export class AddressProber {
   }
 
   async #dial(address: string, target: Target): Promise<void> {
-    const { clock, ownKeyAt } = this.#deps;
+    const { clock, ownKeyAt, rejectedAt } = this.#deps;
     target.sinceMillis = clock.monotonicMillis();
     target.isDialling = true;
     target.result = await this.probe(address, this.#timing.dialMillisMax);
     target.isDialling = false;
     if (target.result.kind === 'ownKey' && this.#searches.size > 0) ownKeyAt(address);
+    if (target.result.kind === 'rejected' && this.#searches.size > 0) rejectedAt?.(target.result);
     for (const [search, { addresses }] of this.#searches) {
       if (addresses.includes(address)) search.poll?.();
     }

@@ -28,7 +28,7 @@ import {
   noMember,
   type Term,
 } from '../../raft/types.js';
-import type { CommandOutcome } from '../../replica/api.js';
+import type { CommandOutcome, ReplicaApi } from '../../replica/api.js';
 import { guardedReads } from '../../replica/checkpoints/guarded-store.js';
 import {
   type AppliedListener,
@@ -48,6 +48,7 @@ import { isKeepalive, Requests } from '../../replica/consensus/requests.js';
 import { RoundTripTracker } from '../../replica/consensus/round-trip-tracker.js';
 import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.js';
 import { DiskAlarm } from '../../replica/health/disk-alarm.js';
+import { HistoryGuard } from '../../replica/health/history-guard.js';
 import { StateCheck, strangeState } from '../../replica/health/state-check.js';
 import {
   type StateBounds,
@@ -67,6 +68,7 @@ import type { Reply } from '../../state/commands/commands.js';
 import type { Machine } from '../../state/machine.js';
 import { sessionsMax } from '../../state/sessions/sessions.js';
 import type { MachineVersions } from '../../state/versions.js';
+import type { Halt } from '../../storage/directory/member-notes.js';
 import {
   type LogStore,
   segmentBytesMaxDefault,
@@ -110,6 +112,7 @@ export interface MemberDeps extends Pick<ApplierDeps, 'meters'>, Pick<StateQuota
    * @param reason one line.
    */
   readonly distrusted: (reason: string) => void;
+  readonly askMember: ReplicaApi['askMember'];
   readonly listener: MemberListener;
 }
 
@@ -128,6 +131,8 @@ export interface MemberListener {
   /** Called when this member has stopped and installed a snapshot. A new `Member` must begin on
    * `opened`. */
   replaced(opened: OpenedLog): void;
+  /** Called when this member has ceased to take part in its cluster (`Member.halt`). */
+  halted(halt: Halt): void;
   fatal(reason: string): void;
 }
 
@@ -161,18 +166,20 @@ export class Member {
   readonly states: StateCheck;
   readonly quota: StateQuota;
   readonly pendingAuth: PendingAuth;
+  readonly history: HistoryGuard;
   /** The membership policy in the applied log. */
   readonly policy: ActivePolicy;
   readonly #options: MemberOptions;
   readonly #deps: MemberDeps;
   readonly #store: LogStore;
-  readonly #opened: Pick<OpenedLog, 'store' | 'state'>;
+  readonly #opened: Pick<OpenedLog, 'store' | 'state' | 'notes'>;
   readonly #driver: Driver;
   readonly #applier: Applier;
   readonly #keepalives: Keepalives;
   /** All parts, in the order in which they receive events. */
   readonly #parts: readonly MemberPart[];
   #stopped: ErrorInfo | null = null;
+  #halt: Halt | null = null;
   /** Aborts the installation of a snapshot; null: no installation has begun. */
   #installation: AbortController | null = null;
   /** Resolves the promise of `stop`. Set only if the server stops during the installation of a
@@ -192,7 +199,7 @@ export class Member {
     this.#deps = deps;
     this.#store = store;
     this.machine = opened.state.machine;
-    this.#opened = { store, state: opened.state };
+    this.#opened = { store, state: opened.state, notes: opened.notes };
     const { machine } = this;
     this.policy = new ActivePolicy(options.policy, () => machine.policy());
     this.pendingAuth = new PendingAuth(joinIndex, { machine, store, recovered });
@@ -242,6 +249,7 @@ export class Member {
     this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
     store.watchSpace((shortage) => this.alarm.changed(shortage));
     [this.versions, this.states] = this.#makeGuards();
+    this.history = this.#makeHistoryGuard();
     this.#applier = this.#makeApplier();
     this.snapshots = this.#makeSnapshots(opened);
     opened.state.store.onDamage = (reason) => this.#storeDamaged(reason);
@@ -260,6 +268,7 @@ export class Member {
       this.alarm,
       this.versions,
       this.#applier,
+      this.history,
       this.pendingAuth,
       this.states,
       this.quota,
@@ -281,6 +290,23 @@ export class Member {
       this.#deps.listener.configurationApplied(index, configuration);
     }
     this.#driver.start(isBootstrapped);
+    const { halt = null } = this.#opened.notes?.notes ?? {};
+    if (halt !== null) this.halt(halt);
+  }
+
+  /** Ends this member's part in its cluster, also for later starts. Its log and its state stay as
+   * they are, for an operator. It serves only its status and stale reads. */
+  halt(halt: Halt): void {
+    if (this.#halt !== null || this.#stopped !== null) return;
+    this.#halt = halt;
+    for (const part of this.#parts) part.stop?.({ code: 'NO_LEADER', message: halt.reason });
+    this.#opened.notes?.change({ halt });
+    this.#deps.listener.halted(halt);
+  }
+
+  /** Why this member has halted; null: it has not. */
+  get halted(): Halt | null {
+    return this.#halt;
   }
 
   /** Whether the state machine has not yet applied the log up to this member's own admission. */
@@ -309,7 +335,7 @@ export class Member {
 
   #end(error: ErrorInfo, closed: () => void): void {
     this.#stopped = error;
-    for (const part of this.#parts) part.stop?.(error);
+    if (this.#halt === null) for (const part of this.#parts) part.stop?.(error);
     this.snapshots.close(() => closeOpened(this.#opened, closed));
   }
 
@@ -418,16 +444,19 @@ export class Member {
   }
 
   #message(message: Message | null): void {
-    if (message !== null && this.alarm.admits(message)) this.#driver.message(message);
+    if (message === null || this.#halt !== null || !this.history.admits(message)) return;
+    if (this.alarm.admits(message)) this.#driver.message(message);
   }
 
-  linkUp(): void {
+  linkUp(peer: PeerId): void {
     this.requests.releaseHeld();
+    const member = this.#deps.peers.peerHandshake(peer)?.memberId ?? noMember;
+    if (member !== noMember && this.#halt === null) this.history.linkUp(member);
   }
 
   linkDown(peer: PeerId): void {
     const member = this.#deps.peers.peerHandshake(peer)?.memberId ?? noMember;
-    if (member === noMember) return;
+    if (member === noMember || this.#halt !== null) return;
     for (const part of this.#parts) part.linkDown?.(member);
   }
 
@@ -454,6 +483,7 @@ export class Member {
         this.leaseManager.roleChanged(leads, term, leader);
         this.membership.roleChanged(leads, term, leader);
         this.alarm.roleChanged(leads);
+        this.history.roleChanged();
         listener.roleChanged(role, term, leader);
       },
       sendSnapshot: (to) => this.snapshots.orders.order(to),
@@ -487,6 +517,7 @@ export class Member {
         this.requests.applied(entry, reply);
         this.leaseManager.applied(entry, reply);
         this.snapshots.checkpointer.applied(entry);
+        this.history.applied(entry);
         if (reply?.kind === 'stateChecked') this.states.checkAsked();
         if (entry.configuration === null) return;
         this.membership.configurationApplied(entry.index, entry.configuration);
@@ -565,6 +596,17 @@ export class Member {
     ];
   }
 
+  #makeHistoryGuard(): HistoryGuard {
+    return new HistoryGuard(this.machine.appliedIndex, this.origin.index, {
+      ...this.#deps,
+      self: this.identity.memberId,
+      core: this.core,
+      durableTerm: () => this.durableTerm,
+      file: this.#opened.notes,
+      lost: (reason) => this.halt({ kind: 'lost', reason }),
+    });
+  }
+
   #makeSnapshots({ store, recovered, state, snapshots, scrub }: OpenedLog): MemberSnapshots {
     return new MemberSnapshots(this.#options, recovered.base, {
       ...this.#deps,
@@ -581,6 +623,7 @@ export class Member {
       newestVersion: this.#options.versions.newest,
       shortage: () => this.alarm.line,
       install: (base) => this.#install(base),
+      trustsLeader: () => this.history.trustsLeader,
       fatal: (reason) => this.#fatal(reason),
     });
   }

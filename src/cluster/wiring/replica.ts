@@ -20,6 +20,7 @@ import type { Outcome, ReplicaApi } from '../../replica/api.js';
 import { handleStoreError } from '../../replica/checkpoints/guarded-store.js';
 import { Refs } from '../../replica/consensus/driver.js';
 import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
+import { termStartsRequest } from '../../replica/health/history-guard.js';
 import { SpaceWaiter } from '../../replica/health/space-waiter.js';
 import { LeaderTracker } from '../../replica/leader-tracker.js';
 import { Peers, type SelfIdentity } from '../../replica/links/peers.js';
@@ -47,8 +48,9 @@ import {
   type UnusedClusterOptions,
 } from '../bootstrap/unused-cluster.js';
 import { VoteReport } from '../bootstrap/vote-report.js';
-import { AddressProber } from '../discovery/address-prober.js';
+import { AddressProber, type ProbedServer } from '../discovery/address-prober.js';
 import { PeerSearch } from '../discovery/peer-search.js';
+import { haltIfReplaced, haltIfTold } from '../discovery/replacement.js';
 import { type SeedSource, Seeds } from '../discovery/seeds.js';
 import { Gossip } from '../gossip/gossip.js';
 import type { GossipPorts } from '../gossip/gossip-options.js';
@@ -181,8 +183,9 @@ export class Replica {
 
   constructor(options: ReplicaOptions, deps: ReplicaDeps) {
     this.#options = options;
-    this.#space = new SpaceWaiter(deps.directory, deps);
-    this.#deps = { ...deps, directory: this.#space.directory };
+    const waitsForSpace = (is: boolean): void => this.#peers.announce({ waitsForSpace: is });
+    this.#space = new SpaceWaiter({ ...deps, waitsForSpace });
+    this.#deps = { ...deps, directory: this.#space.around(deps.directory) };
     this.#refs = new Refs(deps.rng);
     const { transport, clock, log, directory } = deps;
     const save = (addressBook: readonly PeerAddresses[]): void => {
@@ -202,7 +205,8 @@ export class Replica {
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
     const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
     this.#seeds = seeds;
-    this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt });
+    const rejectedAt = (server: ProbedServer): void => haltIfReplaced(this.#member, server, peers);
+    this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt, rejectedAt });
     const asMember = (): Member => this.#member as Member;
     const searching = { ...world, gossip, seeds, prober: this.#prober, member: asMember };
     this.#search = new PeerSearch(searching);
@@ -372,12 +376,16 @@ export class Replica {
       refs: this.#refs,
       peers: this.#peers,
       gossip: this.#gossip,
+      askMember: (...request) => this.#control.askMember(...request),
       listener: this.#listener(() => member),
     });
+    this.#control.memberMethods.set(termStartsRequest, () => member.history.answer());
     this.#member = member;
     this.#changes.renewed(member.machine);
     if (isNew) {
       const { incarnation } = this.#peers.self;
+      const clusterIds = member.origin.configuration.replaces?.map(({ clusterId }) => clusterId);
+      if (clusterIds?.length) this.#peers.announce({ replaces: { clusterIds } });
       this.#peers.becameMember(membership.clusterId, membership.memberId, this.#unused.mayGiveUp);
       this.#gossip.becameMember({ ...membership, incarnation });
       this.#reportMembers();
@@ -413,6 +421,7 @@ export class Replica {
     const reason = this.#peers.handshakeDone(peer, handshake, path);
     if (reason === null) this.#others.accepted(handshake);
     else this.#search.rejected(peer, handshake, reason);
+    if (reason === null) haltIfTold(this.#member, peer, handshake);
     // The rest is only for repeated handshakes. The first handshake of a link precedes `linkUp`,
     // which handles it.
     if (reason !== null || !this.#deps.transport.isLinked(peer)) return reason;
@@ -459,6 +468,11 @@ export class Replica {
         this.#leaders.ticked(() => member().links.whyNoLeader());
         if (leader === noMember) return;
         this.#votes.ticked(member().reads.hasBeenCurrent, member().policy.policy.votersWanted);
+      },
+      halted: ({ kind, reason }) => {
+        log.error({ reason }, 'this server takes no part in its cluster any more');
+        this.#leaders.changed(null);
+        if (kind === 'replaced') this.#peers.announce({ whyReplaced: reason });
       },
       replaced: (opened) => {
         const next = this.#begin(member().identity, opened);
@@ -513,7 +527,8 @@ export class Replica {
   }
 
   #removed(index: Index, canRejoin: boolean): void {
-    if (this.#removedAt !== null) return;
+    // A halted member must keep its log, which an eviction would set aside.
+    if (this.#removedAt !== null || this.#member?.halted) return;
     this.#removedAt = index;
     this.#deps.removed(index, canRejoin);
   }

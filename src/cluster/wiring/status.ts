@@ -47,19 +47,38 @@ export interface StatusSources {
 /** The status as this server sees it. */
 export function clusterStatus(sources: StatusSources): ClusterStatus {
   const { member, error } = sources;
-  const status = member === null ? statusWithoutCluster(sources) : statusOfMember(member, sources);
-  if (error === null) return sources.isStopped ? afterStop(status) : status;
+  const seen = member === null ? statusWithoutCluster(sources) : statusOfMember(member, sources);
+  const status = withSpaceWaiters(seen, sources.peers);
+  if (member?.halted) return afterStop(status, member.halted.reason);
+  if (error === null) return sources.isStopped ? afterStop(status, status.self.alarm) : status;
   const waitingFor = 'a leader of its cluster, to join again';
   return { ...status, leader: null, self: { ...status.self, waitingFor, alarm: error } };
 }
 
-/** The status of a server that has stopped. The core and gossip still have what they knew last,
- * which is not true any more. */
-function afterStop(last: ClusterStatus): ClusterStatus {
+/** Adds the servers that wait for disk space. An evicted server is no member meanwhile, so only
+ * its handshakes tell of it. */
+function withSpaceWaiters(status: ClusterStatus, peers: Peers): ClusterStatus {
+  const waiting = [peers.self, ...peers.recentHandshakes()].filter((one) => one.waitsForSpace);
+  if (waiting.length === 0) return status;
+  const names = [...new Set(waiting.map(({ name }) => name))].sort().join(', ');
+  const waitingForSpace = `the disk is full on ${names}: it waits for space to join or catch up`;
+  const self = { ...status.self, ...(peers.self.waitsForSpace && { waitingFor: 'disk space' }) };
+  return { ...status, waitingForSpace, self };
+}
+
+/** The status of a server that has stopped or halted. The core and gossip still have what they
+ * knew last, which is not true any more. */
+function afterStop(last: ClusterStatus, alarm: string | null): ClusterStatus {
   const members = last.members.map((member): MemberStatus => {
     return { ...member, health: member.peerId === last.self.peerId ? 'left' : 'unknown' };
   });
-  const self = { ...last.self, role: 'stopped', waitingFor: null, leaderless: null } as const;
+  const self = {
+    ...last.self,
+    role: 'stopped',
+    waitingFor: null,
+    leaderless: null,
+    alarm,
+  } as const;
   const zoneTolerance = last.zoneTolerance === null ? null : 0;
   const tolerance = { faultTolerance: 0, hostTolerance: 0, zoneTolerance };
   return { ...last, ...tolerance, leader: null, members, self };

@@ -66,7 +66,8 @@ export function errorOf(error: Decoded<v1.Error>): ErrorInfo {
 /** Converts a response of Status to `ClusterStatus`. The optional fields that the server does not
  * report are missing, not null.
  * @throws ProtobufError if the response does not describe its server */
-export function statusOf({ backup, differingSettings, self, ...rest }: Decoded<v1.StatusResponse>) {
+export function statusOf(response: Decoded<v1.StatusResponse>) {
+  const { backup, differingSettings, waitingForSpace, evictedIds, self, ...rest } = response;
   if (self === null) throw new ProtobufError('the status does not describe its server');
   const { run, open, certificates, ...always } = self;
   const reported = {
@@ -74,6 +75,11 @@ export function statusOf({ backup, differingSettings, self, ...rest }: Decoded<v
     ...(open !== null && { open }),
     ...(certificates.length > 0 && { certificates }),
   };
-  const optional = { ...(backup && { backup }), ...(differingSettings && { differingSettings }) };
+  const optional = {
+    ...(backup && { backup }),
+    ...(differingSettings && { differingSettings }),
+    ...(waitingForSpace && { waitingForSpace }),
+    ...(evictedIds.length > 0 && { evictedIds }),
+  };
   return { ...rest, ...optional, self: { ...always, ...reported } } as ClusterStatus;
 }

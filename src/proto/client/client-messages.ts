@@ -161,12 +161,21 @@ export interface OtherCluster extends v1.StatusResponse_OtherCluster {}
 /** The status of the cluster, as the asked server sees it. A field that is not set is null. This
  * type must stay stable, because `--json` prints it as it is. */
 export interface ClusterStatus
-  extends Omit<Decoded<v1.StatusResponse>, 'backup' | 'self' | 'differingSettings'> {
+  extends Omit<
+    Decoded<v1.StatusResponse>,
+    'backup' | 'self' | 'differingSettings' | 'waitingForSpace' | 'evictedIds'
+  > {
   readonly members: readonly MemberStatus[];
   readonly otherClusters: readonly OtherCluster[];
   /** Names the running members whose settings for backups or security differ, in one line.
    * @default none differ */
   readonly differingSettings?: string;
+  /** Names the servers that cannot join or catch up until their disks have space, in one line.
+   * @default none waits */
+  readonly waitingForSpace?: string;
+  /** The newest members that were evicted, for a damaged server that asks whether it may join
+   * again. @internal */
+  readonly evictedIds?: readonly number[];
   /** The state of the continuous backups. @default no server has `backup-to` */
   readonly backup?: BackupStatus;
   readonly self: ServerStatus;

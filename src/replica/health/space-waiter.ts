@@ -1,6 +1,6 @@
 /**
- * Retries writes that fail on a full disk while a server has no open log: when the server becomes a
- * member, installs a snapshot, or gives up its cluster. An open log waits for space by itself
+ * Retries writes that fail on a full disk while a server has no open log: when the server starts,
+ * becomes a member, installs a snapshot, or starts over. An open log waits for space by itself
  * (docs/adr/0016).
  *
  * Invariant: only operations that may be interrupted at any step are repeated.
@@ -17,16 +17,24 @@ const pauseMillisMin = 1000;
 
 type Ended<T> = (error: DiskError | null, result: T | null) => void;
 
-/** Wraps a data directory so that its operations wait for disk space instead of failing. */
+export interface SpaceWaiterDeps extends PartDeps<'clock' | 'log'> {
+  /** Called when a wait for space begins, and when it has ended. @default nobody is told */
+  readonly waitsForSpace?: (isWaiting: boolean) => void;
+}
+
+/** Makes operations wait for disk space instead of failing. */
 export class SpaceWaiter {
-  readonly directory: DataDirectory;
-  readonly #deps: PartDeps<'clock' | 'log'>;
+  readonly #deps: SpaceWaiterDeps;
   #isStopped = false;
   #pause: Timer | null = null;
 
-  constructor(directory: DataDirectory, deps: PartDeps<'clock' | 'log'>) {
+  constructor(deps: SpaceWaiterDeps) {
     this.#deps = deps;
-    this.directory = {
+  }
+
+  /** Wraps a data directory so that its operations wait. */
+  around(directory: DataDirectory): DataDirectory {
+    return {
       openIncoming: (...parameters) => directory.openIncoming(...parameters),
       saveAddresses: (addressBook) => directory.saveAddresses(addressBook),
       keepIdentity: (done) => {
@@ -53,7 +61,7 @@ export class SpaceWaiter {
   /** Repeats `work` while it fails for lack of space.
    * @param signal ends the waiting, with the last error */
   repeat<T>(work: (ended: Ended<T>) => void, done: Ended<T>, signal?: AbortSignal): void {
-    const { clock, log } = this.#deps;
+    const { clock, log, waitsForSpace } = this.#deps;
     let fullSince: number | null = null;
     const attempt = (): void => {
       const beganAt = clock.monotonicMillis();
@@ -63,10 +71,12 @@ export class SpaceWaiter {
           log.info({ fullForMillis: Math.round(now - fullSince) }, 'the disk has space again');
         }
         const isFull = result === null && error !== null && isOutOfSpace(error);
+        if (!isFull && fullSince !== null) waitsForSpace?.(false);
         if (!isFull || signal?.aborted) return done(error, result);
         if (fullSince === null) {
           const todo = 'free some space; until then this server takes no part in the cluster';
           log.error({ code: error.code, error: error.message, todo }, 'the disk is full');
+          waitsForSpace?.(true);
         }
         fullSince ??= now;
         const giveUp = (): void => done(error, null);

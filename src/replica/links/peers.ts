@@ -159,6 +159,13 @@ export class Peers {
     this.#deps.transport.repeatHandshake();
   }
 
+  /** Announces in new handshakes what this server's cluster replaces, or what keeps the server from
+   * its work. */
+  announce(news: Pick<SelfIdentity, 'replaces' | 'whyReplaced' | 'waitsForSpace'>): void {
+    this.#self = { ...this.#self, ...news };
+    this.#deps.transport.repeatHandshake();
+  }
+
   /** Whether to log this error of a peer: true only if it differs from the peer's last error. */
   isNews(peer: PeerId, reason: string): boolean {
     if (this.#errors.get(peer) === reason) return false;
@@ -265,6 +272,15 @@ export class Peers {
 
   peerHandshake(peer: PeerId): Handshake | undefined {
     return this.#contacts.get(peer)?.handshake;
+  }
+
+  /** The last handshakes of the peers that have a link, or have just sent one. */
+  recentHandshakes(): readonly Handshake[] {
+    const { transport, clock } = this.#deps;
+    const since = clock.monotonicMillis() - handshakeTimeoutMillisMax;
+    return [...this.#contacts].flatMap(([peer, { handshake, atMillis }]) => {
+      return transport.isLinked(peer) || atMillis > since ? [handshake] : [];
+    });
   }
 
   /** Where the peer's last handshake came from, `host:port`; empty when there was none. */

@@ -87,6 +87,8 @@ export interface MemberSnapshotsDeps
   /** Called when a complete snapshot up to `base` is on disk. The snapshot must replace the
    * beginning of the log. */
   readonly install: (base: LogBase) => void;
+  /** False while the leader may lack entries that this member has committed (history-guard.ts). */
+  readonly trustsLeader: () => boolean;
   /** The store on disk that holds the state machine's rows. */
   readonly rows: GuardedStore;
   readonly applier: Pick<Applier, 'isBetweenEntries' | 'wake'>;
@@ -267,7 +269,8 @@ export class MemberSnapshots {
       case 'needed':
         // The leader's `needed` message may arrive after the snapshot was installed. Without the
         // check, a second snapshot would be requested.
-        if (isLeader && !this.#has(message)) this.receiver.needed(from, message);
+        if (!isLeader || this.#has(message)) return;
+        if (this.#deps.trustsLeader()) this.receiver.needed(from, message);
         return;
       case 'keep':
         if (isLeader) this.orders.keep(message.index);

@@ -8,6 +8,7 @@
  *   ran-twice.json   a copy of this directory was in use: the directory is not opened
  *   bootstrap.json   what this server has signed to create a cluster with others
  *   peers.json       last known addresses of the others (a cache)
+ *   member-notes.json  how far the log is committed; why the member has halted
  *   log/             the write-ahead log
  *   store/           the state of the machine at an entry of that log
  *   snapshots/       a snapshot that is to be loaded into a new store
@@ -25,7 +26,6 @@ import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import type { LogBase, Membership } from '../../raft/types.js';
 import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.js';
 import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
-import { SpaceWaiter } from '../../replica/health/space-waiter.js';
 import {
   type Identity,
   loadAddressBook,
@@ -35,6 +35,7 @@ import {
   saveIdentity,
 } from '../../storage/directory/directory-files.js';
 import type { DirectoryLock } from '../../storage/directory/directory-lock.js';
+import { type NotesFile, openNotes } from '../../storage/directory/member-notes.js';
 import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
 import { type DiskError, type Done, inSequence, type Step } from '../../storage/disk/disk.js';
 import { attempted, diskErrorOf, logErrorText, promised } from '../../storage/disk/disk-errors.js';
@@ -52,13 +53,11 @@ import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
 import { rejectIfCopied } from './copy-mark.js';
 import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
+import { hasMark, type Mark, makeMark, removeMarks, shortageIn, whenSpace } from './full-disk.js';
 import { asideName, freeBytesAt, setLogAside } from './log-aside.js';
 import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
 import { removeState, stateDirectories, withState } from './snapshots.js';
 import { storeScrub } from './store-scrub.js';
-
-/** More than the disk space that writing identity.json takes, bytes. */
-const identitySpaceBytes = 16 * 1024;
 
 /** The path of a data directory, and the server and cluster to which it must belong. */
 export interface DirectoryOptions {
@@ -81,13 +80,21 @@ export interface DirectoryDeps extends Pick<WalDeps, 'meters'> {
 }
 
 /**
- * Opens or creates a data directory, and takes its lock.
+ * Opens or creates a data directory, and takes its lock. A server that has run before waits if its
+ * disk is full.
+ * @param giveUp ends that wait
  * @throws QuorateError with one line: unreadable, in use, damaged, or of another cluster.
  */
-export async function openDataDirectory(
+export function openDataDirectory(
   options: DirectoryOptions,
   deps: DirectoryDeps,
+  giveUp?: AbortSignal,
 ): Promise<OpenDirectory> {
+  const open = () => openOnce(options, deps);
+  return fs.existsSync(`${options.path}/identity.json`) ? whenSpace(open, deps, giveUp) : open();
+}
+
+async function openOnce(options: DirectoryOptions, deps: DirectoryDeps): Promise<OpenDirectory> {
   const { path } = options;
   makeDirectory(path);
   const { log, fatal } = deps;
@@ -106,7 +113,7 @@ export async function openDataDirectory(
     },
   });
   try {
-    const contents = await readDirectory(options, directoryAt(path, disk), log);
+    const contents = await readDirectory(options, directoryAt(path, disk), deps);
     return new OpenDirectory(options, { ...deps, lock, disk }, contents);
   } catch (error) {
     disk.close();
@@ -123,13 +130,17 @@ interface HeldDeps extends DirectoryDeps {
 }
 
 /** Reads the small files of a directory, and checks that it is this server's. */
-async function readDirectory(options: DirectoryOptions, checked: CheckedDirectory, log: Log) {
+async function readDirectory(
+  options: DirectoryOptions,
+  checked: CheckedDirectory,
+  { clock, log }: DirectoryDeps,
+) {
   const { path, clusterName } = options;
   const written = await promised<Identity | null>((done) => loadIdentity(checked, done), {
     DAMAGED: 'restore that file from a copy, or move the directory away and start again',
   });
   if (written === null) rejectUnownedFiles(path);
-  const identity = written ?? (await newIdentity());
+  let identity = written ?? (await newIdentity());
   const belongsTo = identity.membership?.clusterName;
   if (belongsTo !== undefined && clusterName !== null && belongsTo !== clusterName) {
     throw new QuorateError(
@@ -141,16 +152,36 @@ async function readDirectory(options: DirectoryOptions, checked: CheckedDirector
     );
   }
   rejectIfCopied(path, identity.incarnation);
+  const { membership, incarnation } = identity;
+  const isDiscarded = membership !== null && hasMark(path, 'discarded', incarnation);
+  if (isDiscarded) {
+    identity = successorOf(membership, await generatePeerKey(), path, clock);
+    await removeState(path);
+  } else if (hasMark(path, 'distrusted', incarnation)) {
+    identity = { ...identity, error: 'the state of this member was found to be wrong' };
+  }
   if (identity.former !== undefined) setLogAside(path, identity.former, log);
   const signed = await readBootstrap(options, checked, identity, log);
   const addresses = await new Promise<readonly PeerAddresses[]>((resolve) => {
     loadAddressBook(checked, log, resolve);
   });
-  return { identity, isWritten: written !== null, signed, addresses };
+  return { identity, isWritten: written !== null && !isDiscarded, signed, addresses };
 }
 
 async function newIdentity(): Promise<Identity> {
   return { privateKey: await generatePeerKey(), incarnation: randomHex(), membership: null };
+}
+
+/** The identity with which a server starts over when its member is gone. */
+function successorOf(
+  { clusterName, clusterId, memberId }: Membership,
+  privateKey: Uint8Array,
+  path: string,
+  clock: Clock,
+) {
+  const log = asideName(path, memberId, clock.wallMillis());
+  const former = { clusterName, clusterId, memberId, log };
+  return { privateKey, incarnation: randomHex(), membership: null, former } satisfies Identity;
 }
 
 /** Throws if a directory without identity.json has a log or a state. A server writes its identity
@@ -186,7 +217,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   readonly #deps: HeldDeps;
   readonly #files: ReturnType<typeof directoryAt>;
   #identity: Identity;
-  /** Whether identity.json exists. A new server has its identity only in memory at first. */
+  /** Whether identity.json has the identity. A new server has it only in memory at first, and so
+   * does a server that starts over on a full disk. */
   #isWritten: boolean;
   /** Resolves when all queued writes of the small JSON files (identity, bootstrap, peers) have
    * ended. */
@@ -225,12 +257,13 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   }
 
   /**
-   * Opens the log of a member, and its store.
+   * Opens the log of a member, and its store. Waits while the disk has no space for that.
+   * @param giveUp ends the wait
    * @throws QuorateError when it is damaged, missing, or of another server.
    */
-  openLog(membership: Membership): Promise<OpenedLog> {
+  openLog(membership: Membership, giveUp?: AbortSignal): Promise<OpenedLog> {
     const { error } = this.#identity;
-    if (error === undefined) return this.#openLog(membership);
+    if (error === undefined) return whenSpace(() => this.#openLog(membership), this.#deps, giveUp);
     const todo = 'move the directory away and start this server again, or let it repair itself';
     const message = `${this.#options.path}: ${error}; ${todo}`;
     return Promise.reject(new QuorateError('DAMAGED', message));
@@ -296,6 +329,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     // A log without a membership in the identity is left over from an interrupted attempt to join.
     // Nothing in it was ever acknowledged.
     removeState(path)
+      .then(() => removeMarks(path))
       .then(() => fs.promises.rm(options.directory, { recursive: true, force: true }))
       .then(create, failed);
   }
@@ -344,22 +378,23 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
    * @param options.giveUp ends a wait for disk space
    */
   async setAside(
-    { clusterName, clusterId, memberId }: Membership,
+    membership: Membership,
     options: { readonly privateKey?: Uint8Array; readonly giveUp?: AbortSignal } = {},
   ): Promise<void> {
     const { privateKey = this.#identity.privateKey, giveUp } = options;
     const { clock, log } = this.#deps;
     const { path } = this.#options;
-    const name = asideName(path, memberId, clock.wallMillis());
-    const former = { clusterName, clusterId, memberId, log: name };
-    const fresh = { privateKey, incarnation: randomHex(), membership: null, former };
+    const fresh = successorOf(membership, privateKey, path, clock);
     const change = ({ restored }: Identity) => ({ ...fresh, ...(restored && { restored }) });
     const freeBytes = freeBytesAt(path);
-    // The state is normally deleted with the next log. It goes now only if the identity needs its
-    // space, because a member without a state could not start again after a crash.
-    if (freeBytes < identitySpaceBytes) await removeState(path);
-    await this.#saveIdentityWhenSpace(change, giveUp);
-    setLogAside(path, former, log, freeBytes);
+    const isSaved = await whenSpace(
+      () => this.#saveOrMark(change, 'discarded'),
+      this.#deps,
+      giveUp,
+    );
+    // The state is normally deleted with the next log. It goes now if the identity needs its space.
+    if (!isSaved) await removeState(path);
+    setLogAside(path, fresh.former, log, freeBytes);
   }
 
   /**
@@ -375,17 +410,35 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
 
   /** Changes identity.json durably. On a full disk it waits for space, until `giveUp`. */
   #saveIdentityWhenSpace(change: (old: Identity) => Identity, giveUp?: AbortSignal): Promise<void> {
-    const save = (done: (error: DiskError | null, result: null) => void): void => {
-      this.#saveIdentity(change, (error) => done(error, null));
-    };
-    return promised((done) => new SpaceWaiter(this, this.#deps).repeat(save, done, giveUp));
+    return whenSpace(
+      () => promised((done) => this.#saveIdentity(change, done)),
+      this.#deps,
+      giveUp,
+    );
   }
 
   /** Durably marks the directory's state as wrong. Until `setAside`, `openLog` refuses the
    * directory.
    * @param error the reason, in one line */
-  distrust(error: string): Promise<void> {
-    return promised((done) => this.#saveIdentity((identity) => ({ ...identity, error }), done));
+  async distrust(error: string): Promise<void> {
+    await this.#saveOrMark((identity) => ({ ...identity, error }), 'distrusted');
+  }
+
+  /** Changes the identity durably. If the disk has no space for that, the change is only in memory,
+   * and a mark lets the next start repeat it.
+   * @returns whether identity.json was written */
+  async #saveOrMark(change: (old: Identity) => Identity, mark: Mark): Promise<boolean> {
+    try {
+      await promised((done) => this.#saveIdentity(change, done));
+      return true;
+    } catch (error) {
+      // A mark cannot say which cluster a restored server joins.
+      if (shortageIn(error) === null || this.#identity.restored !== undefined) throw error;
+      makeMark(this.#options.path, mark, this.#identity.incarnation);
+      this.#identity = change(this.#identity);
+      this.#isWritten = false;
+      return false;
+    }
   }
 
   /** Durably records the names of the servers that were restored together with this one
@@ -457,19 +510,22 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   /** Opens the state that belongs to an opened log, and adds a scrubber, which checks the files of
    * both for damage while they are in use. */
   async #withState(
-    { clusterId }: Membership,
+    membership: Membership,
     wal: OpenedWal,
     signal?: AbortSignal,
   ): Promise<OpenedLog> {
     const { path, scrubBytesPerSecond: bytesPerSecond = 0 } = this.#options;
     const { clock, log } = this.#deps;
-    const opened = await withState(path, clusterId, wal, { log, signal });
+    const opened = await withState(path, membership.clusterId, wal, { log, signal });
     const { engine } = opened.state.store;
     assert(engine instanceof LmdbStore, 'a data directory has a store on disk');
     this.store = engine;
     const store = storeScrub(engine, opened.state.store, log);
     const scrub = new Scrubber(path, { bytesPerSecond }, { ...this.#files, clock, store });
-    return { ...opened, scrub };
+    const notes = await new Promise<NotesFile>((done) =>
+      openNotes(this.#files, membership, log, done),
+    );
+    return { ...opened, scrub, notes };
   }
 
   #walOptions({ clusterId, memberId }: Membership) {

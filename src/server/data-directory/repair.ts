@@ -5,8 +5,8 @@
  * old member. Its votes and acknowledgements are lost with the log, so it must not continue as that
  * member.
  *
- * Invariant: nothing is set aside before a leader of that cluster has answered. The leader must
- * have this server as a member, and a majority without it must have confirmed the leader since the
+ * Invariant: nothing is set aside before a leader of that cluster has answered. This server must
+ * be a member or evicted, and a majority without it must have confirmed the leader since the
  * request: a leader that has not yet noticed the loss of its majority may need this very log.
  * Without a leader, the log may be needed for `force-new-cluster`. So the server keeps asking,
  * since the others may still be starting, and can be stopped at any time.
@@ -44,12 +44,12 @@ export interface RepairDeps {
   readonly setAside: () => Promise<void>;
 }
 
-/** What a damaged server has learned from another server: who leads, and whether the damaged server
- * is still a member. */
+/** What a damaged server has learned from another server: who leads, and whether an operator has
+ * removed the damaged server. */
 interface Answer {
   /** Name of the leader. */
   readonly leader: string;
-  readonly isMember: boolean;
+  readonly isRemoved: boolean;
 }
 
 /**
@@ -71,8 +71,8 @@ export async function setAsideIfClusterWorks(
   log.error({ error: error.message }, 'the log is damaged; asking the other members for a leader');
   const answer = await firstAnswer(membership, deps, giveUp);
   if (answer === null) return false;
-  const { leader, isMember } = answer;
-  if (!isMember) {
+  const { leader, isRemoved } = answer;
+  if (isRemoved) {
     const todo = 'to join as a new member, move the data directory away and start again';
     log.error({ leader, todo }, 'the cluster has a leader, but this server is no longer a member');
     return false;
@@ -116,19 +116,21 @@ async function firstAnswer(
   return null;
 }
 
-/** Reads from another server's status who leads, and whether this server is still a member. Returns
+/** Reads from another server's status who leads, and whether this server was removed. Returns
  * null if the status shows no other leader of this cluster, or may be out of date. */
-function answerIn(
-  { clusterId, leader, members, self }: ClusterStatus,
-  membership: Membership,
-): Answer | null {
+function answerIn(status: ClusterStatus, membership: Membership): Answer | null {
+  const { clusterId, leader, members, self, evictedIds = [] } = status;
   if (clusterId !== membership.clusterId || leader === null) return null;
   if (leader.memberId === membership.memberId) return null;
   const isMember = members.some(({ memberId }) => memberId === membership.memberId);
-  // Only the leader's status proves that this server is no member. A follower may not have applied
-  // this server's admission yet.
-  const isSure = isMember || self.memberId === leader.memberId;
-  return isSure ? { leader: leader.name, isMember } : null;
+  if (isMember || evictedIds.includes(membership.memberId)) {
+    return { leader: leader.name, isRemoved: false };
+  }
+  // Only the leader's status proves a removal, and only once the change is applied. A follower may
+  // not have applied this server's admission yet.
+  const isPending = status.configurationIndex > status.appliedIndex;
+  const isSure = self.memberId === leader.memberId && !isPending;
+  return isSure ? { leader: leader.name, isRemoved: true } : null;
 }
 
 function pause(clock: Clock, giveUp: AbortSignal): Promise<void> {

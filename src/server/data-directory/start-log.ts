@@ -13,6 +13,7 @@ import type { ServerConfig } from '../settings/config.js';
 import type { OpenDirectory } from './data-directory.js';
 
 /**
+ * @param giveUp ends a wait for disk space
  * @returns null if the server gives up its cluster. The log is closed then.
  * @throws QuorateError as `OpenDirectory.openLog` does.
  */
@@ -20,11 +21,12 @@ export async function openLogAtStart(
   directory: OpenDirectory,
   membership: Membership,
   config: ServerConfig,
+  giveUp: AbortSignal,
 ): Promise<OpenedLog | null> {
-  const opened = await directory.openLog(membership);
+  const opened = await directory.openLog(membership, giveUp);
   if (!mayBeUnused(membership, opened)) return opened;
   const namesOthers = await namesOtherServer(config);
   if (!givesUpAtStart({ namesOthers, leader: config.leader })) return opened;
   const isUnused = await new Promise<boolean>((done) => checkUnused(opened, done));
-  return isUnused ? null : directory.openLog(membership);
+  return isUnused ? null : directory.openLog(membership, giveUp);
 }

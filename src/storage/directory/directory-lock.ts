@@ -111,7 +111,8 @@ export async function lockDirectory(
     return claim;
   } catch (error) {
     if (error instanceof QuorateError) throw error;
-    throw new QuorateError('DISK_FAILED', `cannot lock ${directory}: ${(error as Error).message}`);
+    const message = `cannot lock ${directory}: ${(error as Error).message}`;
+    throw Object.assign(new QuorateError('DISK_FAILED', message), { cause: error });
   }
 }
 

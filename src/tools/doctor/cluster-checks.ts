@@ -42,7 +42,8 @@ export function checkCluster(
   }
   const failure = backupAlarm(first.backup);
   if (failure !== null) findings.push(finding('backups', 'problem', failure));
-  const { differingSettings } = first;
+  const { differingSettings, waitingForSpace } = first;
+  if (waitingForSpace) findings.push(finding('disk', 'warning', waitingForSpace));
   if (differingSettings) findings.push(finding('settings', 'warning', differingSettings));
   for (const other of first.otherClusters) {
     findings.push(finding('cluster', 'warning', secondClusterWarning(other)));

@@ -27,6 +27,9 @@ import type { Handshake } from './handshake.js';
 /** Largest handshake, bytes. The longest addresses take a third of it. */
 export const handshakeBytesMax = 8192;
 
+/** The longest reason, bytes. It has a server's name, and an address twice. */
+const reasonBytesMax = 1024;
+
 const message = { type: proto.Handshake, name: 'handshake', bytesMax: handshakeBytesMax };
 
 const schema: Schema<Handshake> = v.object({
@@ -44,6 +47,9 @@ const schema: Schema<Handshake> = v.object({
   mayGiveUp: v.exactOptional(v.boolean()),
   takesClusterName: v.exactOptional(v.boolean()),
   restored: v.exactOptional(v.object({ clusterId: hexId, index: counter, group: v.array(name) })),
+  replaces: v.exactOptional(v.object({ clusterIds: v.array(hexId) })),
+  whyReplaced: v.exactOptional(line(reasonBytesMax)),
+  waitsForSpace: v.exactOptional(v.boolean()),
 });
 
 /** Writes a handshake. @throws WireError if the peer would reject it */

@@ -52,6 +52,14 @@ export interface Handshake {
   /** Set if the sender was restored from a backup, from its first start until it is a member.
    * @default not restored */
   readonly restored?: RestoredReport;
+  /** The clusters whose place the sender's cluster has taken. @default none */
+  readonly replaces?: { readonly clusterIds: readonly string[] };
+  /** Set if the sender has halted because its cluster was replaced: the reason, in one line.
+   * @default it knows of no replacement */
+  readonly whyReplaced?: string;
+  /** True if the sender cannot join, or install a snapshot, until its disk has space.
+   * @default it does not wait for space */
+  readonly waitsForSpace?: boolean;
 }
 
 /** Describes the cluster that a server has restored from a backup, and has not started yet. */

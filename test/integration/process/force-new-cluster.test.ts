@@ -77,7 +77,7 @@ test('rebuilt from the last of three voters, it has all records and grows to thr
         .readdirSync(last.data)
         .filter((name) => name !== 'lock')
         .sort(),
-      ['identity.json', 'log', 'peers.json', 'store'],
+      ['identity.json', 'log', 'member-notes.json', 'peers.json', 'store'],
     );
 
     const done = await forceNewCluster('--yes');

@@ -5,7 +5,6 @@
 
 // time limit: 420 s
 
-import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import * as assert from 'uvu/assert';
@@ -31,6 +30,7 @@ import {
   statusAt,
   within,
 } from '../../support/process/servers.js';
+import { SmallDisk } from '../../support/process/small-disk.js';
 import { EventLog } from '../../support/storage/wal-fixture.js';
 
 const test = testWith(root, namespaces('--mount'));
@@ -39,33 +39,6 @@ const soak = soakWith(root, namespaces('--mount'));
 const mebibyte = 1024 * 1024;
 /** The default quota would reject writes before the disk is full. */
 const noQuota = ['--state-bytes-max', '0'];
-/** Commands of the system, for root. */
-const system = { mount: 'mount', unmount: 'umount' };
-
-/** A small file system of its own under a directory. */
-class SmallDisk {
-  readonly directory: string;
-
-  private constructor(directory: string) {
-    this.directory = directory;
-  }
-
-  static mount(directory: string, size: string): SmallDisk {
-    fs.mkdirSync(directory);
-    const made = spawnSync(system.mount, ['-t', 'tmpfs', '-o', `size=${size}`, 'small', directory]);
-    assert.is(made.status, 0, String(made.stderr));
-    return new SmallDisk(directory);
-  }
-
-  resize(size: string): void {
-    const done = spawnSync(system.mount, ['-o', `remount,size=${size}`, this.directory]);
-    assert.is(done.status, 0, String(done.stderr));
-  }
-
-  unmount(): void {
-    spawnSync(system.unmount, ['-l', this.directory]);
-  }
-}
 
 test('the only voter rejects writes while its disk is full, and takes them again', async () => {
   const servers = new Servers(noQuota);

@@ -31,6 +31,7 @@ import {
   saveBootstrap,
   saveIdentity,
 } from '../../../src/storage/directory/directory-files.js';
+import { type NotesFile, openNotes } from '../../../src/storage/directory/member-notes.js';
 import type { Checksum, DiskError, Done } from '../../../src/storage/disk/disk.js';
 import type { ScrubFinding } from '../../../src/storage/log/log-store.js';
 import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.js';
@@ -351,7 +352,20 @@ export class SimServer {
     const of = { clusterId: membership.clusterId, newestVersion: this.#plan.versions.newest };
     withState(this.#deps, of, this.#watched(membership, opened), (error, whole) => {
       if (this.tracked !== null) this.tracked.store = whole?.state.store ?? null;
-      done(error, whole === null ? null : this.#readOver(whole));
+      if (whole === null) return done(error, null);
+      this.#openNotes(membership, (notes) => done(error, { ...this.#readOver(whole), notes }));
+    });
+  }
+
+  /** No simulated disk is set back to an old copy, so no member has a reason to halt. */
+  #openNotes(membership: Membership, done: (notes: NotesFile) => void): void {
+    openNotes(this.#checked(), membership, this.#deps.log, (notes) => {
+      const change = notes.change.bind(notes);
+      notes.change = (next) => {
+        demand(!next.halt, () => `${this.#plan.name} halts: ${next.halt?.reason}`);
+        change(next);
+      };
+      done(notes);
     });
   }
 

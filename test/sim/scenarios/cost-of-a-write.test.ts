@@ -25,7 +25,8 @@ interface Load {
   readonly isSpread: boolean;
 }
 
-const countedWrites = 500;
+/** The counts of 100 clients differ by a tenth from seed to seed if each writes only five times. */
+const countedWrites = (clients: number): number => Math.max(500, 20 * clients);
 
 function newClient({ world, leader, hosts }: CalmCluster, { isSpread }: Load, at: number): Client {
   const { address } = (isSpread ? hosts[at % hosts.length] : undefined) ?? leader;
@@ -55,7 +56,7 @@ function costOf(cluster: CalmCluster, load: Load): Cost {
     return { writes, serverMessages, clientMessages, entries, diskWrites };
   };
   // The first writes open connections and sessions.
-  const [before, after] = [countsAfter(3 * load.clients), countsAfter(countedWrites)];
+  const [before, after] = [countsAfter(3 * load.clients), countsAfter(countedWrites(load.clients))];
   const each = (name: keyof Cost): number => {
     return (after[name] - before[name]) / (after.writes - before.writes);
   };

@@ -210,6 +210,9 @@ class Stage {
           });
         },
       },
+      // As a leader of version 0.1.0 answers.
+      askMember: (...[, , , answer]: Parameters<MemberDeps['askMember']>) =>
+        answer({ ok: false, error: { code: 'NOT_MEMBER', message: 'not served' } }),
       distrusted: (reason: string) => this.events.push(`repairs: ${reason}`),
       listener: {
         roleChanged: () => {},

@@ -52,6 +52,7 @@ function statusOf(
   leads: Leads = { leader: 0, standbys: [] },
 ): ClusterStatus {
   const peers = {
+    recentHandshakes: () => [],
     self: { clusterName: 'c', version: '1', name: self.replace('p', 'n') },
     silentForMillis: (peer: string) => silence[peer] ?? Number.POSITIVE_INFINITY,
     addressesOf: () => [],
@@ -344,7 +345,10 @@ test('a server with the role replica is shown as one once it has no vote', () =>
 
 test('what gossip has sent is told, in a cluster and on the way to one', () => {
   assert.equal(statusOf(configurationOf([1]), {}).self.gossipSent, { frames: 20, bytes: 300 });
-  const peers = { self: { clusterName: 'c', version: '1', name: 'n1' } };
+  const peers = {
+    self: { clusterName: 'c', version: '1', name: 'n1' },
+    recentHandshakes: () => [],
+  };
   const { self } = clusterStatus({
     peers: peers as unknown as Peers,
     selfPeerId: 'p1',

@@ -21,6 +21,7 @@ class Stage {
   readonly stopping = new AbortController();
   readonly outcomes: string[] = [];
   readonly waiter: SpaceWaiter;
+  readonly directory: DataDirectory;
   error: DiskError | null = full;
   /** The log can be opened despite the error. */
   opens = false;
@@ -36,7 +37,8 @@ class Stage {
       ...{ createLog: answer, installIncoming: answer, openIncoming: answer },
       ...{ keepIdentity: answer, saveMembership: answer, saveAddresses: answer },
     };
-    this.waiter = new SpaceWaiter(directory, this);
+    this.waiter = new SpaceWaiter(this);
+    this.directory = this.waiter.around(directory);
   }
 
   readonly done = (error: DiskError | null): void => {
@@ -44,15 +46,15 @@ class Stage {
   };
 
   install(): void {
-    this.waiter.directory.installIncoming(own, this.stopping.signal, this.done);
+    this.directory.installIncoming(own, this.stopping.signal, this.done);
   }
 }
 
 test('joining and installing go on when the disk has space again', () => {
   const operations: readonly ((stage: Stage) => void)[] = [
-    ({ waiter, done }) => waiter.directory.keepIdentity(done),
-    ({ waiter, done }) => waiter.directory.createLog(own, base, done),
-    ({ waiter, done }) => waiter.directory.saveMembership(own, done),
+    ({ directory, done }) => directory.keepIdentity(done),
+    ({ directory, done }) => directory.createLog(own, base, done),
+    ({ directory, done }) => directory.saveMembership(own, done),
     (stage) => stage.install(),
   ];
   for (const begin of operations) {

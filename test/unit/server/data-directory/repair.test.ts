@@ -134,6 +134,19 @@ test('a leader that knows it no more ends it: an operator may have taken it out'
   assert.is(stage.said(/no longer a member/), 1);
 });
 
+test('a server that was evicted while it was damaged starts over', async () => {
+  const stage = new Stage();
+  const without = statusOf(2, 2, [2, 3]);
+  stage.answers.set('b:1', { ...without, configurationIndex: 9, appliedIndex: 8 });
+  const over = stage.begin();
+  await stage.rounds(3);
+  assert.is(stage.setAside, 0, 'the change is not applied yet');
+  stage.answers.set('b:1', { ...without, evictedIds: [1] });
+  await stage.rounds(1);
+  assert.is(await over, true);
+  assert.is(stage.setAside, 1);
+});
+
 test('who is not damaged, or knows of nobody else, does not ask', async () => {
   const stage = new Stage();
   stage.answers.set('b:1', statusOf(2, 2));

@@ -1,0 +1,41 @@
+/**
+ * Recognises the cluster that has replaced this server's cluster, after `force-new-cluster` or a
+ * restore with `--replace`. If the old members come back, both clusters would accept writes.
+ *
+ * Invariant: only a server that answers at the address of a lost member counts. A key is no proof,
+ * because a rebuild from a copy of a directory, elsewhere, has the member's key too.
+ */
+
+import { describeCluster } from '../../proto/client/cluster-advice.js';
+import type { Peers } from '../../replica/links/peers.js';
+import type { Handshake, PeerId } from '../../transport/transport.js';
+import type { Member } from '../wiring/member.js';
+import type { ProbedServer } from './address-prober.js';
+
+/** Halts a member if the dialled server has taken the place of its cluster. */
+export function haltIfReplaced(
+  member: Member | null,
+  { address, handshake }: ProbedServer,
+  peers: Pick<Peers, 'addressesOf' | 'silentForMillis'>,
+): void {
+  const { clusterId, name: server, replaces } = handshake;
+  if (member === null || clusterId === null) return;
+  if (!replaces?.clusterIds.includes(member.identity.clusterId)) return;
+  const isInPlace = member.core.configuration.members.some(({ peerId }) => {
+    return peers.silentForMillis(peerId) > 0 && peers.addressesOf(peerId).includes(address);
+  });
+  if (!isInPlace) return;
+  const reason =
+    `this cluster was replaced by cluster ${describeCluster({ clusterId, server, address })}, so ` +
+    'it accepts no writes. Stop this server, move its data directory away, and start it with ' +
+    `--peers ${address}`;
+  member.halt({ kind: 'replaced', reason });
+}
+
+/** Halts a member if another member has found the replacement, which not all may reach. */
+export function haltIfTold(member: Member | null, peer: PeerId, handshake: Handshake): void {
+  const { whyReplaced: reason, clusterId } = handshake;
+  if (reason === undefined || clusterId !== member?.identity.clusterId) return;
+  const isMember = member.core.configuration.members.some(({ peerId }) => peerId === peer);
+  if (isMember) member.halt({ kind: 'replaced', reason });
+}

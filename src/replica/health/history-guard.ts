@@ -1,0 +1,197 @@
+/**
+ * Keeps a leader from overwriting entries that this member knows to be committed
+ * (raft/replication/lost-entries.ts). It notes on disk how far the log is committed, checks each
+ * append against that, and compares the committed terms with those of each new leader.
+ *
+ * Invariant: neither an append nor a snapshot replaces an entry that the notes count as committed,
+ * as long as the leader remembers the term after it.
+ */
+
+import * as v from 'valibot';
+import { counter } from '../../base/encoding/schemas.js';
+import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { Message } from '../../raft/messages.js';
+import {
+  type CommittedHistory,
+  contradictsCommitted,
+  hasForked,
+  type TermStart,
+} from '../../raft/replication/lost-entries.js';
+import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
+import {
+  type NotesFile,
+  noNotes,
+  termStarts,
+  termStartsMax,
+} from '../../storage/directory/member-notes.js';
+import type { ReplicaApi } from '../api.js';
+import type { PartDeps } from '../part-deps.js';
+
+/** The name of the request for a leader's committed terms (`ReplicaApi.askMember`). */
+export const termStartsRequest = 'termStarts';
+
+/** The shortest time between two writes of the notes, milliseconds. Each costs two syncs. */
+const noteEveryMillis = 1000;
+
+/** The pause before a leader that could not tell its terms is asked again, milliseconds. */
+const askAgainMillis = 200;
+
+/** A leader's answer to `termStartsRequest`. */
+const answerSchema = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.object({ term: counter, lastIndex: counter, termStarts }),
+);
+
+export interface HistoryGuardDeps extends PartDeps<'clock'>, Pick<ReplicaApi, 'askMember'> {
+  readonly self: MemberId;
+  readonly core: Pick<RaftCore, 'term' | 'leader' | 'lastIndex' | 'termAt'>;
+  readonly durableTerm: () => Term;
+  readonly file: NotesFile | undefined;
+  /** Called when the leader lacks committed entries of this member. @param reason one line */
+  readonly lost: (reason: string) => void;
+}
+
+/** Guards the committed entries of one member. */
+export class HistoryGuard {
+  readonly #deps: HistoryGuardDeps;
+  #committed: CommittedHistory['committed'];
+  #termStarts: readonly TermStart[];
+  #appliedTerm: Term;
+  /** When the notes may be written next, and the leader asked next, monotonic milliseconds. */
+  #noteAt = 0;
+  #askAt = 0;
+  /** The leader whose terms fit those of this member; `noMember`: none has answered yet. */
+  #compared: MemberId = noMember;
+  #isStopped = false;
+
+  /** @param applied the index of the last entry that the state machine has applied
+   * @param origin the index at which the log of a new member begins */
+  constructor(applied: Index, origin: Index, deps: HistoryGuardDeps) {
+    this.#deps = deps;
+    const { committed, termStarts: starts } = deps.file?.notes ?? noNotes;
+    this.#appliedTerm = deps.core.termAt(applied) ?? 0;
+    // An entry can be committed before it is on this disk, so the log may lack the noted one.
+    const isInLog =
+      committed.index > applied && deps.core.termAt(committed.index) === committed.term;
+    // In a restored cluster the origin is no part of the leader's log.
+    const checkpoint = applied > origin ? { index: applied, term: this.#appliedTerm } : null;
+    this.#committed = isInLog ? committed : (checkpoint ?? noNotes.committed);
+    this.#termStarts = starts;
+  }
+
+  /** Whether the leader is known to have this member's committed entries, or cannot tell. A
+   * snapshot must wait for that, because it replaces the whole log. */
+  get trustsLeader(): boolean {
+    return this.#compared !== noMember && this.#compared === this.#deps.core.leader;
+  }
+
+  applied({ index, term, timeMillis }: Entry): void {
+    const previousTerm = this.#appliedTerm;
+    this.#appliedTerm = term;
+    if (index > this.#committed.index) this.#committed = { index, term };
+    const last = this.#termStarts.at(-1);
+    if (term === last?.term && index === last.index + 1) {
+      this.#termStarts = this.#termStarts.with(-1, { ...last, timeMillis });
+    } else if (term > previousTerm && term > (last?.term ?? 0)) {
+      const start = { term, index, previousTerm, timeMillis: 0 };
+      this.#termStarts = [...this.#termStarts, start].slice(-termStartsMax);
+    }
+  }
+
+  /** Whether the core may get a message. */
+  admits(message: Message): boolean {
+    const { core, lost } = this.#deps;
+    if (message.type !== 'append' || message.term < core.term) return true;
+    if (!contradictsCommitted(message, this.#committed, (at) => core.termAt(at))) return true;
+    lost(lossText(this.#committed.index));
+    return false;
+  }
+
+  /** The answer to `termStartsRequest`. Only a leader tells its terms: of two members that differ,
+   * the one that leads must continue. */
+  answer(): Uint8Array {
+    const { leader, term, lastIndex } = this.#deps.core;
+    const answer = { term, lastIndex, termStarts: this.#termStarts };
+    return utf8Bytes(JSON.stringify(leader === this.#deps.self ? answer : null));
+  }
+
+  /** Asks a member that may lead. If this member has the higher term, it would depose that leader
+   * without ever following it. */
+  linkUp(member: MemberId): void {
+    if (this.#deps.core.leader === noMember) this.#ask(member);
+  }
+
+  roleChanged(): void {
+    this.#compared = noMember;
+    this.#askAt = 0;
+    this.#askLeader();
+  }
+
+  ticked(): void {
+    const now = this.#deps.clock.monotonicMillis();
+    if (now >= this.#noteAt && this.#note()) this.#noteAt = now + noteEveryMillis;
+    this.#askLeader();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#note();
+  }
+
+  /** @returns whether there was something new to note */
+  #note(): boolean {
+    const { file, core, durableTerm } = this.#deps;
+    // With an older term on disk, this member would obey a deposed leader after a crash. Such a
+    // leader may rightly lack committed entries.
+    if (file === undefined || durableTerm() !== core.term) return false;
+    if (file.notes.committed.index >= this.#committed.index) return false;
+    file.change({ committed: this.#committed, termStarts: [...this.#termStarts] });
+    return true;
+  }
+
+  #askLeader(): void {
+    const { clock, core, self } = this.#deps;
+    if (core.leader === noMember || core.leader === self || this.trustsLeader) return;
+    if (clock.monotonicMillis() < this.#askAt) return;
+    this.#askAt = clock.monotonicMillis() + askAgainMillis;
+    this.#ask(core.leader);
+  }
+
+  #ask(member: MemberId): void {
+    const { askMember, core, self, lost } = this.#deps;
+    const asked = { term: core.term, index: this.#committed.index };
+    askMember(member, termStartsRequest, new Uint8Array(0), (outcome) => {
+      if (this.#isStopped || core.leader === self) return;
+      if (!outcome.ok) {
+        // A leader of version 0.1.0 rejects the request.
+        if (outcome.error.code === 'NOT_MEMBER') this.#compared = member;
+        return;
+      }
+      const read = v.safeParse(answerSchema, decodeUtf8(outcome.value));
+      if (!read.success) return;
+      const { term, lastIndex, termStarts: others } = read.output;
+      const own = { committed: this.#committed, termStarts: this.#termStarts };
+      const isShort = term >= asked.term && lastIndex < asked.index;
+      if (isShort || hasForked(own, others)) lost(lossText(own.committed.index));
+      else if (this.#isConclusive(others.at(-1))) this.#compared = member;
+    });
+  }
+
+  /** Whether the leader has applied as much of the current term as is needed to compare it. */
+  #isConclusive(leaders: TermStart | undefined): boolean {
+    if (leaders?.term !== this.#deps.core.term) return false;
+    const own = this.#termStarts.at(-1);
+    return leaders.timeMillis > 0 || own?.term !== leaders.term || own.timeMillis === 0;
+  }
+}
+
+function lossText(index: Index): string {
+  return (
+    `the cluster has lost committed entries that this server has, up to entry ${index}: another ` +
+    'server was set back to an old copy of its data. This server keeps its log, and takes no ' +
+    'part. Stop it, save its data (quorate snapshot save --data), and move its data directory ' +
+    'away to let it join again'
+  );
+}

@@ -1,0 +1,114 @@
+/**
+ * `member-notes.json`: what a member knows beside its log. The log does not say which of its
+ * entries are committed, and forgets its terms when it is compacted. The file may lag behind, or be
+ * missing: the member then only knows less.
+ *
+ * Invariants: notes of another cluster or member are never used. One write runs at a time, because
+ * all use the same temporary name.
+ */
+
+import * as v from 'valibot';
+import { counter, line, list } from '../../base/encoding/schemas.js';
+import type { Log } from '../../base/log.js';
+import type { Membership } from '../../raft/types.js';
+import { type CheckedDirectory, readChecked, writeChecked } from '../disk/checked-file.js';
+
+/** The name of the file in the data directory. */
+export const memberNotesName = 'member-notes.json';
+const format = 1;
+
+/** The most terms whose start is remembered. That many fill about one block of the disk. */
+export const termStartsMax = 48;
+
+/** The first entries of the newest committed terms, oldest first. `previousTerm` is the term of the
+ * entry before. */
+export const termStarts = list(
+  v.object({ term: counter, index: counter, previousTerm: counter, timeMillis: v.number() }),
+  termStartsMax,
+);
+
+const notesSchema = v.object({
+  /** An entry that is known to be committed. */
+  committed: v.object({ index: counter, term: counter }),
+  termStarts,
+  /** Set if the member must not take part in its cluster any more. `lost`: the cluster lacks
+   * entries that were committed. `replaced`: another cluster has taken its place. */
+  halt: v.nullable(v.object({ kind: v.picklist(['lost', 'replaced']), reason: line(4096) })),
+});
+
+const fileSchema = v.object({ clusterId: v.string(), memberId: counter, notes: notesSchema });
+
+/** The notes of a member. */
+export type MemberNotes = Readonly<v.InferOutput<typeof notesSchema>>;
+
+/** Why a member has halted. */
+export type Halt = NonNullable<MemberNotes['halt']>;
+
+/** The notes of a member that knows nothing yet. */
+export const noNotes: MemberNotes = {
+  committed: { index: 0, term: 0 },
+  termStarts: [],
+  halt: null,
+};
+
+type Owner = Pick<Membership, 'clusterId' | 'memberId'>;
+
+/** Opens a member's notes. If the file is unreadable, logs a warning and begins without notes. */
+export function openNotes(
+  directory: CheckedDirectory,
+  { clusterId, memberId }: Owner,
+  log: Log,
+  done: (file: NotesFile) => void,
+): void {
+  readChecked(directory, memberNotesName, format, fileSchema, (error, file) => {
+    if (error !== null)
+      log.warn({ error: error.message }, 'the notes of this member are unreadable');
+    const isOwn = file?.clusterId === clusterId && file.memberId === memberId;
+    done(new NotesFile(directory, { clusterId, memberId }, isOwn ? file.notes : noNotes, log));
+  });
+}
+
+/** The notes of a member whose log is open. */
+export class NotesFile {
+  readonly #directory: CheckedDirectory;
+  readonly #owner: Owner;
+  readonly #log: Log;
+  #notes: MemberNotes;
+  #isWriting = false;
+  #closed: (() => void) | null = null;
+
+  constructor(directory: CheckedDirectory, owner: Owner, notes: MemberNotes, log: Log) {
+    this.#directory = directory;
+    this.#owner = owner;
+    this.#notes = notes;
+    this.#log = log;
+  }
+
+  get notes(): MemberNotes {
+    return this.#notes;
+  }
+
+  /** Changes the notes, and writes them in the background. */
+  change(change: Partial<MemberNotes>): void {
+    this.#notes = { ...this.#notes, ...change };
+    if (!this.#isWriting && this.#closed === null) this.#write();
+  }
+
+  /** Calls `done` when the last change is written. Later changes are not. */
+  close(done: () => void): void {
+    this.#closed = done;
+    if (!this.#isWriting) done();
+  }
+
+  #write(): void {
+    const notes = this.#notes;
+    this.#isWriting = true;
+    writeChecked(this.#directory, memberNotesName, { format, ...this.#owner, notes }, (error) => {
+      this.#isWriting = false;
+      // The log reports a full or failed disk by itself.
+      if (error !== null) this.#log.debug({ error: error.message }, 'notes not saved');
+      if (this.#notes !== notes) this.#write();
+      else this.#closed?.();
+    });
+  }
+}
