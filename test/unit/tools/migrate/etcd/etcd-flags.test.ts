@@ -109,13 +109,21 @@ test('a member of an existing cluster joins, and creates none', () => {
   assert.equal([flags.peers, flags.expect], ['a:1', undefined]);
 });
 
+test('only a client URL with http beyond loopback asks for passwords without TLS', () => {
+  const allows = (...args: string[]) =>
+    translateEtcdFlags({ args, environment: {}, hasSecret: false }).flags['cleartextPasswords'];
+  assert.is(allows('--listen-client-urls=http://0.0.0.0:2379'), true);
+  assert.is(allows('--listen-client-urls=https://0.0.0.0:2379', '--auto-tls'), undefined);
+  assert.is(allows('--listen-peer-urls=http://0.0.0.0:2380'), undefined);
+});
+
 test('the flags for users keep their meaning', () => {
   const tls = '--cert-file c --key-file k --listen-client-urls https://10.0.0.1:2379';
   const { flags } = translated(`${tls} --trusted-ca-file ca --auth-token-ttl 60 --bcrypt-cost 12`);
   assert.equal([flags.certUsers, flags.tokenTtl, flags.bcryptCost], [false, 60_000, '12']);
   const jwt = translated(`${tls} --auth-token jwt,priv-key=k,ttl=10m`, { hasSecret: true });
   assert.is(jwt.flags.tokenTtl, 600_000);
-  assert.match(jwt.warnings.join(), /only while authentication is on.*with its own key/);
+  assert.match(jwt.warnings.join(), /only if they log in.*with its own key/);
 });
 
 test('the port for metrics uses TLS if its URL says so', () => {
