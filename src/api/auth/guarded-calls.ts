@@ -451,7 +451,7 @@ class GuardedCall implements Call<never> {
         this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
       };
       // A stale read must not wait for an election. If the server cannot know the permissions, the
-      // read fails at once with an error that says so.
+      // read fails at once with an error that says so. After a long outage, so does every call.
       const isStale = (request as { readonly stale?: boolean }).stale === true;
       const { local, replica } = authorizer;
       const isLeaderless = (isStale || local.isCutOff) && replica.leaderless() !== null;
@@ -482,8 +482,7 @@ class GuardedCall implements Call<never> {
 
   #denial(): ErrorInfo | null {
     const isPublic = this.#rule === 'status' && this.#call.client.seesStatus === true;
-    if (isPublic) return null;
-    return this.#isCutOff ? permissionsOutdated : this.principal.denial(this.#need);
+    return isPublic ? null : this.principal.denial(this.#need);
   }
 
   #begin(denial: ErrorInfo | null, serve: () => void): void {

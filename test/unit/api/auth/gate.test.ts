@@ -357,6 +357,35 @@ test('after a long outage, a server that has a leader catches up before it serve
   assert.equal(answers, ['PERMISSION_DENIED']);
 });
 
+test('an open stream pauses in a long outage, and goes on when its server has caught up', () => {
+  const cluster = new Cluster();
+  cluster.log.push(enable, grant);
+  const authorizer = cluster.server();
+  const { replica } = authorizer;
+  const events: unknown[] = [];
+  const nothing = (): void => undefined;
+  let mustWait = (): unknown => assert.unreachable();
+  const method = forRoot(authorizer, {
+    handle: (_request, call) => {
+      mustWait = () => events.push(call.mustWait?.());
+      call.onDrained(() => events.push('drained'));
+    },
+  });
+  const call = { client: { certifiedName: 'ann' }, onCancelled: nothing, onDrained: nothing };
+  (method as UnaryMethod).handle({} as never, call as unknown as Call<never>);
+  mustWait();
+  const { readKeys } = replica;
+  let leaderReturns = nothing;
+  replica.readKeys = (...args) => {
+    leaderReturns = () => readKeys(...args);
+  };
+  Object.assign(replica, { longOutages: 1 });
+  mustWait();
+  leaderReturns();
+  mustWait();
+  assert.equal(events, [false, true, 'drained', false]);
+});
+
 test('a token lasts where it is used, and only in its cluster', () => {
   const cluster = new Cluster();
   const [first, second] = [cluster.server(), cluster.server()];
