@@ -82,7 +82,8 @@ monitoring:
   podMonitor:
     enabled: false
     labels: {}
-    # More fields of the endpoint, such as interval. With authentication, it needs basicAuth.
+    # More fields of the endpoint, such as interval. With authentication, it needs basicAuth, and
+    # so TLS: port quorate, scheme https and a tlsConfig.
     endpoint: {}
   # The rules cover all clusters that a Prometheus scrapes, so enable them in one release only.
   prometheusRule:

@@ -42,7 +42,8 @@ export class View {
   constructor({ authorizer, clock }: BrowsingDeps, call: Call<never>) {
     this.replica = authorizer.replica;
     this.clock = clock;
-    this.isAuthenticated = principalOf(call).isRoot || authorizer.hasUsers;
+    const { isRoot, isChecked } = principalOf(call);
+    this.isAuthenticated = isRoot || isChecked;
   }
 
   /** The applied state. Do not keep it across an `await`, because a snapshot may replace it.
