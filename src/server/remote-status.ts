@@ -21,10 +21,9 @@ import type { ServerConfig } from './settings/config.js';
 const answerMillisMax = 2000;
 
 /** The address at which this machine reaches a local server with this listen address. A wildcard
- * host becomes the loopback address. */
+ * host becomes 127.0.0.1, which `::` includes: containers often have no `::1`. */
 export function localAddress({ host, port }: Address): string {
-  const loopback = host.includes(':') ? '::1' : '127.0.0.1';
-  return formatAddress({ host: isWildcardHost(host) ? loopback : host, port });
+  return formatAddress({ host: isWildcardHost(host) ? '127.0.0.1' : host, port });
 }
 
 /**

@@ -27,13 +27,27 @@ export function nearName(name: string, known: readonly string[]): string | null 
   return nearest;
 }
 
+/** Whether two names differ by at most one letter, or by two neighbours that have changed places. */
+export function isTypingError(name: string, known: string): boolean {
+  if (name.length > nameCharsMax) return false;
+  const at = [...name].findIndex((letter, position) => letter !== known[position]);
+  const swapped = name.slice(0, at) + name.charAt(at + 1) + name.charAt(at) + name.slice(at + 2);
+  return editsBetween(name, known) <= 1 || swapped === known;
+}
+
 /** The share of letters that differ, 0 … 1. The order of the words does not matter. */
 function difference(one: string, other: string): number {
   const pairs = [
     [one.toLowerCase(), other.toLowerCase()],
     [sortedWords(one), sortedWords(other)],
   ] as const;
+  if (pairs.some(([a, b]) => isPart(a, b) || isPart(b, a))) return 0;
   return Math.min(...pairs.map(([a, b]) => editsBetween(a, b) / Math.max(a.length, b.length)));
+}
+
+/** Whether one name is a part of the other, such as `timeout` of `timeoutMillis`. */
+function isPart(short: string, long: string): boolean {
+  return short.length >= partCharsMin && long.includes(short);
 }
 
 function sortedWords(name: string): string {
@@ -44,11 +58,8 @@ function sortedWords(name: string): string {
     .join('');
 }
 
-/** The number of letters to insert, delete or replace (Levenshtein). 0 if one name is a part of the
- * other, such as `timeout` and `timeoutMillis`. */
+/** The number of letters to insert, delete or replace (Levenshtein). */
 function editsBetween(one: string, other: string): number {
-  const [short, long] = one.length < other.length ? [one, other] : [other, one];
-  if (short.length >= partCharsMin && long.includes(short)) return 0;
   let above = Array.from({ length: other.length + 1 }, (_, at) => at);
   for (let row = 1; row <= one.length; row++) {
     const next = [row];

@@ -7,6 +7,7 @@
  */
 
 import * as net from 'node:net';
+import { listenAt } from '../../transport/network/listen.js';
 import { listenError } from '../../transport/network/listen-error.js';
 
 /**
@@ -18,6 +19,6 @@ export function checkPort(host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const probe = net.createServer();
     probe.once('error', (error) => reject(listenError(error, host, port)));
-    probe.listen({ host, port, exclusive: true }, () => probe.close(() => resolve()));
+    listenAt(probe, { host, port }, () => probe.close(() => resolve()));
   });
 }

@@ -101,7 +101,7 @@ spec:
             - name: QUORATE_DATA
               value: /data/server
             - name: QUORATE_METRICS_LISTEN
-              value: 0.0.0.0:9464
+              value: '[::]:9464'
             - name: QUORATE_CONFIG
               value: /etc/quorate/settings/server.yaml
             {{- if .Values.tls.clusterAuthority }}

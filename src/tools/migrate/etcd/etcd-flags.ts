@@ -157,7 +157,7 @@ function peerFlags(given: EtcdSettings, id: string, start: EtcdStart): RawConfig
   const expect = peers.length > 0 ? count : ofRecords;
   const advertised = given.urls('initial-advertise-peer-urls');
   return {
-    listen: addressOf(listen),
+    listen: listenAddressOf(listen),
     advertise: addressesOf(advertised),
     advertisePeerUrls: urlsOf(advertised),
     peers: peers.join(',') || undefined,
@@ -230,7 +230,7 @@ function clientFlags(
     /^[\w.-]+$/.test(name),
   );
   return {
-    etcdListen: addressesOf(listen),
+    etcdListen: [...new Set(listen.map(listenAddressOf))].join(','),
     autoTls,
     cleartextPasswords,
     certUsers: hasCa ? namesAreUsers : undefined,
@@ -260,7 +260,7 @@ function otherFlags(given: EtcdSettings, hasHeartbeat: boolean, warnings: string
     electionTimeoutMax: timeout && 2 * timeout,
     // In etcd's configuration file, this interval is a plain number of nanoseconds.
     watchProgressNotifyInterval: millisOf(given.take('watch-progress-notify-interval'), 1e-6),
-    metricsListen: metrics && addressOf(metrics),
+    metricsListen: metrics && listenAddressOf(metrics),
     metricsTls: metrics?.protocol === 'https:' || undefined,
     logLevel: given.take('log-level')?.replace(/^(?:panic|fatal)$/, 'error'),
     logFormat: given.take('log-format')?.replace('console', 'text'),
@@ -340,6 +340,11 @@ function urlOf(setting: string, text: string): URL {
 
 function addressOf({ hostname, port, protocol }: URL): string {
   return `${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`;
+}
+
+/** For etcd, as for all programs in Go, 0.0.0.0 includes IPv6. */
+function listenAddressOf(url: URL): string {
+  return addressOf(url).replace(/^0\.0\.0\.0:/, '[::]:');
 }
 
 function addressesOf(urls: readonly URL[]): string | undefined {
