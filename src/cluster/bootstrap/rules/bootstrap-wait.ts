@@ -85,12 +85,12 @@ function missingBootstrapMembers(waiting: Waiting): string {
     }
   }
   const twice = [...namesTwice(bootstrapMembers)].sort();
-  for (const name of twice) {
-    errors.push(
-      `two servers are named ${name}: give them different names (SERVER_ID), also if one ` +
-        'machine is a copy of the other',
-    );
+  const rename = 'give them different names (SERVER_ID)';
+  if (twice.includes(self.name)) {
+    const other = 'a copy of this machine, or another server,';
+    return `a name of its own: ${other} is also named ${self.name}; ${rename}`;
   }
+  for (const name of twice) errors.push(`two servers are named ${name}: ${rename}`);
   const counted = bootstrapMembers.filter(({ name }) => !twice.includes(name));
   const names = counted.map(({ name }) => name).sort();
   const head = `${names.length} of ${expect} bootstrap members found: ${names.join(', ')}`;

@@ -305,7 +305,7 @@ test('what it waits for, in words', () => {
   assert.is(
     bench.word,
     '1 of 3 bootstrap members found: b; waiting for 2 more; two servers are named a: give ' +
-      'them different names (SERVER_ID), also if one machine is a copy of the other',
+      'them different names (SERVER_ID)',
   );
   bench.sees(c, { version: '2' });
   assert.match(bench.word, /; c is of version 2, this server of 1$/);
@@ -363,7 +363,8 @@ test('without EXPECT it signs no record that names another server than its peers
 });
 
 for (const mayGiveUp of [true, false]) {
-  test(`a peer's ${mayGiveUp ? 'unused cluster is' : 'used cluster is not'} forgotten when it is empty again`, () => {
+  const what = mayGiveUp ? 'unused cluster is' : 'used cluster is not';
+  test(`a peer's ${what} forgotten when it is empty again`, () => {
     const bench = new Bench({ expect: 2 }, a);
     bench.sees(b, { clusterId: 'c1', mayGiveUp });
     bench.sees(b);
@@ -374,5 +375,13 @@ for (const mayGiveUp of [true, false]) {
     );
   });
 }
+
+test('a server whose name another one has says that first', () => {
+  const bench = new Bench();
+  const copy = { ...c, name: 'b' };
+  bench.sees(copy);
+  bench.hears(copy, [b]);
+  assert.match(bench.word, /^a name of its own: a copy of this machine.* is also named b; give/);
+});
 
 test.run();

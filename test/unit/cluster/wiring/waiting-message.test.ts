@@ -102,7 +102,7 @@ test('a newcomer whose address answers now this, now that, says so every ten sec
   const deps = {
     clock,
     log: { warn: () => void said.push(clock.monotonicMillis()), info: () => {} },
-    transport: { probe },
+    transport: { probe, resolve: async () => [], addresses: () => [] },
     peers: { self: { clusterId: null } },
   } as unknown as ClusterFormationDeps;
   const prober = new AddressProber({ ...deps, ownKeyAt: () => {} });
