@@ -226,4 +226,12 @@ export const backupMutants: readonly Mutant[] = [
     killer: { file: 'unit/cli/export.test.ts', test: 'a wrong deletion is undone' },
     why: 'an import overwrites newer values without being told to',
   },
+  {
+    name: 'replaced-cluster-goes-on',
+    file: 'src/cluster/discovery/replacement.ts',
+    from: 'if (!isInPlace) return;',
+    to: 'if (isInPlace) return;',
+    killer: { file: 'integration/process/halting.test.ts', test: 'theirs by force-new-cluster' },
+    why: 'the old members acknowledge writes beside the cluster that has replaced theirs',
+  },
 ];

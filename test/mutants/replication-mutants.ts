@@ -184,4 +184,12 @@ export const replicationMutants: readonly Mutant[] = [
     killer: { file: 'unit/replica/consensus/requests.test.ts', test: 'cannot be decoded' },
     why: 'one malformed request gets into the log, and stops every server',
   },
+  {
+    name: 'commit-forgotten-at-a-restart',
+    file: 'src/replica/health/history-guard.ts',
+    from: 'this.#committed = isInLog ? committed : (checkpoint ?? noNotes.committed);',
+    to: 'this.#committed = checkpoint ?? noNotes.committed;',
+    killer: { file: 'unit/replica/health/history-guard.test.ts', test: 'after a restart' },
+    why: 'the last copy of writes that a rollback has lost is overwritten, and nobody is told',
+  },
 ];

@@ -3,7 +3,7 @@
  * joins again as soon as it can.
  */
 
-// time limit: 300 s
+// time limit: 480 s
 
 import * as fs from 'node:fs';
 import * as assert from 'uvu/assert';

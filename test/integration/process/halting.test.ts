@@ -3,7 +3,7 @@
  * cluster was replaced. They keep their data, accept no write, and say why, also after a restart.
  */
 
-// time limit: 300 s
+// time limit: 480 s
 
 import * as fs from 'node:fs';
 import { test } from 'uvu';

@@ -1,0 +1,106 @@
+/**
+ * What a member remembers of its committed entries over a restart, and which leader it trusts. Real
+ * servers: test/integration/process/halting.test.ts.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Message } from '../../../../src/raft/messages.js';
+import type { Entry } from '../../../../src/raft/types.js';
+import type { Outcome } from '../../../../src/replica/api.js';
+import { HistoryGuard } from '../../../../src/replica/health/history-guard.js';
+import {
+  type MemberNotes,
+  type NotesFile,
+  noNotes,
+} from '../../../../src/storage/directory/member-notes.js';
+import { HandClock } from '../../../support/replica/hand-clock.js';
+
+/** A member whose log has entries of these terms, from index 1 on. Member 1 leads. */
+class Stage {
+  readonly losses: string[] = [];
+  readonly file = {
+    notes: noNotes,
+    change(change: Partial<MemberNotes>): void {
+      this.notes = { ...this.notes, ...change };
+    },
+  };
+  terms: readonly number[];
+  guard: HistoryGuard;
+  /** Answers the last request to the leader. */
+  answer: (outcome: Outcome<Uint8Array>) => void = () => assert.unreachable('nobody was asked');
+  readonly #self: number;
+
+  constructor(self: number, terms: readonly number[], timeMillis = 100) {
+    this.#self = self;
+    this.terms = terms;
+    this.guard = this.restart();
+    for (const [at, term] of terms.entries()) {
+      this.guard.applied({ index: at + 1, term, timeMillis } as Entry);
+    }
+    this.guard.ticked();
+  }
+
+  /** Starts again without a checkpoint. */
+  restart(): HistoryGuard {
+    const term = this.terms.at(-1) as number;
+    const termAt = (index: number) => (index === 0 ? 0 : (this.terms[index - 1] ?? null));
+    return new HistoryGuard(0, 0, {
+      clock: new HandClock(),
+      self: this.#self,
+      core: { term, leader: 1, lastIndex: this.terms.length, termAt },
+      durableTerm: () => term,
+      file: this.file as unknown as NotesFile,
+      askMember: (...[, , , answer]) => {
+        this.answer = answer;
+      },
+      lost: (reason) => this.losses.push(reason),
+    });
+  }
+}
+
+/** An append that replaces entry 3. */
+function appendOf(term: number): Message {
+  const entries = [{ index: 3, term }];
+  return { type: 'append', term, prevIndex: 2, prevTerm: 1, entries } as unknown as Message;
+}
+
+test('after a restart, no append replaces an entry that was committed', () => {
+  const stage = new Stage(2, [1, 1, 3, 3]);
+  const guard = stage.restart();
+  assert.ok(guard.admits(appendOf(2)), 'the core rejects a deposed leader');
+  assert.not(guard.admits(appendOf(4)));
+  assert.match(stage.losses.join(), /has lost committed entries .* up to entry 4/);
+});
+
+test('a noted entry that did not reach the log protects nothing', () => {
+  const stage = new Stage(2, [1, 1, 3, 3]);
+  stage.terms = [1, 1, 2, 2];
+  assert.ok(stage.restart().admits(appendOf(4)));
+});
+
+test('a leader is trusted only if it has the committed entries', () => {
+  const rows: readonly (readonly [string, Stage, boolean])[] = [
+    ['the same log', new Stage(1, [1, 2, 2, 2]), true],
+    ['a longer log', new Stage(1, [1, 2, 2, 2, 2]), true],
+    ['a shorter log', new Stage(1, [1, 2]), false],
+    ['another leader of the same term', new Stage(1, [1, 2, 2, 2], 200), false],
+    ['a term that began too early', new Stage(1, [1, 2, 2, 3, 3]), false],
+  ];
+  for (const [what, leader, isTrusted] of rows) {
+    const own = new Stage(2, [1, 2, 2, 2]);
+    assert.not(own.guard.trustsLeader, what);
+    own.answer({ ok: true, value: leader.guard.answer() });
+    assert.equal([own.guard.trustsLeader, own.losses.length], [isTrusted, isTrusted ? 0 : 1], what);
+  }
+});
+
+test('a leader of version 0.1.0 is trusted, and a silent one is not', () => {
+  for (const code of ['NOT_MEMBER', 'TIMEOUT'] as const) {
+    const own = new Stage(2, [1, 1]);
+    own.answer({ ok: false, error: { code, message: '' } });
+    assert.equal([own.guard.trustsLeader, own.losses], [code === 'NOT_MEMBER', []]);
+  }
+});
+
+test.run();
