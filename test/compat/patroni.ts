@@ -65,6 +65,7 @@ async function startNode(stage: Stage, name: string, store: Store) {
 
 export const patroni = (store: Store): Check => ({
   needs: ['patroni', 'postgres'],
+  serverFlags: user.uid === undefined ? [] : ['--local-accounts', `${user.uid}`],
   run: async (stage) => {
     fs.chmodSync(stage.servers.directory, 0o777);
     const first = await startNode(stage, 'first', store);

@@ -12,6 +12,7 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { CommandError, hasCode } from '../../base/errors.js';
 import { defaultTargets, localTargets } from '../../client/default-targets.js';
+import { isOwnAccountHidden } from '../../server/auth/local-accounts.js';
 import { ownProgram } from '../../server/own-program.js';
 import { checkPort } from '../../server/process/port-check.js';
 import { print, secretOf } from '../common/context.js';
@@ -49,6 +50,7 @@ const directoryPrefix = 'dev-';
  */
 const settings = [
   'QUORATE_SECRET_FILE',
+  'QUORATE_LOCAL_ACCOUNTS',
   'QUORATE_CONSOLE',
   'QUORATE_LOG_LEVEL',
   'QUORATE_LOG_FORMAT',
@@ -207,9 +209,13 @@ class LocalCluster {
     // a server at this address.
     if (peers.length === 0) args.push('--leader');
     else args.push('--peers', peers.join(), '--expect', `${this.#addresses.length}`);
-    const environment = Object.entries({ QUORATE_LOG_LEVEL: 'error', ...process.env }).filter(
-      ([name]) => !name.startsWith('QUORATE_') || settings.includes(name),
-    );
+    // In a sandbox that shows all accounts as one, the servers would not even admit each other.
+    const accounts = isOwnAccountHidden() ? { QUORATE_LOCAL_ACCOUNTS: 'all' } : {};
+    const environment = Object.entries({
+      QUORATE_LOG_LEVEL: 'error',
+      ...accounts,
+      ...process.env,
+    }).filter(([name]) => !name.startsWith('QUORATE_') || settings.includes(name));
     const child = spawn(process.execPath, [...ownProgram, 'start', ...args, '--no-mdns'], {
       // Each server has its own process group, so that Ctrl-C on the terminal reaches only this
       // process.

@@ -87,7 +87,7 @@ async function accountsOf(config: Settings, log: Log, system: AccountSystem): Pr
     const why = `this server cannot tell "${hidden}" from other accounts in its user namespace`;
     throw invalidInput(`local-accounts: ${why}: with systemd, set PrivateUsers=no`);
   }
-  if (!system.isDistinct(system.ownUid() ?? 0)) {
+  if (isOwnAccountHidden(system)) {
     const todo = 'use a secret, or see local-accounts';
     log.warn({}, `this server cannot tell its own account from others in its namespace: ${todo}`);
   }
@@ -112,8 +112,13 @@ async function uidOf(name: string): Promise<number> {
   }
 }
 
+/** Whether the account of this process looks like other accounts, in its user namespace. */
+export function isOwnAccountHidden(system = thisSystem()): boolean {
+  return !system.isDistinct(system.ownUid() ?? 0);
+}
+
 /** Asks the system on which this process runs. */
-export function thisSystem(): AccountSystem {
+function thisSystem(): AccountSystem {
   const owners = new SocketOwners(backgroundClock);
   const overflowUid = textOf('/proc/sys/kernel/overflowuid');
   return {

@@ -76,8 +76,13 @@ test('a stranger gets in with a login, and gets no data and no status before it'
     const login = { user: 'root', password };
     const users = new Stage(address, stage.client);
     await users.addUser('root', 'root');
+    const harmless = ['health', 'reflection', 'version'];
+    assert.equal(
+      (await openDoors(address)).filter((door) => !harmless.includes(door)),
+      [],
+    );
     await users.change({ kind: 'enable' });
-    assert.equal(await openDoors(address), ['health', 'reflection', 'version']);
+    assert.equal(await openDoors(address), harmless);
     assert.is(await consoleServes(address), false);
     assert.is(await libraryResult(address, login), 'served');
     const status = connect({ targets: [address] }).then((client) =>

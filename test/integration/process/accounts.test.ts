@@ -7,6 +7,8 @@ import { chmodSync } from 'node:fs';
 import * as assert from 'uvu/assert';
 import { linux, namespaces, root, testWith, tool } from '../../requirements.js';
 import { clientDoors, libraryResult, openDoors } from '../../support/access/doors.js';
+import { freePort } from '../../support/process/free-port.js';
+import { Running } from '../../support/process/running.js';
 import { type Host, Servers, type StartOptions } from '../../support/process/servers.js';
 import { EtcdMember } from './etcd-member.js';
 
@@ -98,5 +100,18 @@ inNamespace('in a user namespace, the accounts that look like nobody are not ser
     assert.equal(await as(other, () => openDoors(asNobody.address)), []);
   }),
 );
+
+inNamespace('quorate dev works in a sandbox that shows all accounts as one', async () => {
+  const port = await freePort();
+  const dev = [process.execPath, 'bin/quorate.js', 'dev', '--servers', '1', '--port', `${port}`];
+  const cluster = new Running(['unshare', '--user', '--map-user=65534', ...dev], '.', process.env);
+  try {
+    await cluster.says('ready');
+    assert.is(await libraryResult(`127.0.0.1:${port}`), 'served');
+  } finally {
+    cluster.end('SIGTERM');
+    await cluster.ended;
+  }
+});
 
 test.run();
