@@ -155,6 +155,9 @@ function peerFlags(given: EtcdSettings, id: string, start: EtcdStart): RawConfig
   const ofRecords =
     peersSrv === undefined || start.environment['QUORATE_EXPECT'] ? undefined : 'srv';
   const expect = peers.length > 0 ? count : ofRecords;
+  // Without any `expect`, empty servers with the same peers would create a cluster. With 1, a
+  // server with peers only joins.
+  const onlyJoins = peers.length === 0 || start.environment['QUORATE_EXPECT'] ? undefined : 1;
   const advertised = given.urls('initial-advertise-peer-urls');
   return {
     listen: listenAddressOf(listen),
@@ -162,7 +165,7 @@ function peerFlags(given: EtcdSettings, id: string, start: EtcdStart): RawConfig
     advertisePeerUrls: urlsOf(advertised),
     peers: peers.join(',') || undefined,
     peersSrv,
-    expect: isNew ? expect : undefined,
+    expect: isNew ? expect : onlyJoins,
     cluster: given.take('initial-cluster-token'),
   };
 }

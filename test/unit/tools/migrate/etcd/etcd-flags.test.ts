@@ -106,7 +106,7 @@ test('a server that demands certificates is not opened, because its peer port ne
 test('a member of an existing cluster joins, and creates none', () => {
   const line = '--name b --initial-cluster a=http://a:1,b=http://b:1';
   const { flags } = translated(`${line} --initial-cluster-state existing`);
-  assert.equal([flags.peers, flags.expect], ['a:1', undefined]);
+  assert.equal([flags.peers, flags.expect], ['a:1', 1]);
 });
 
 test('only a client URL with http beyond loopback asks for passwords without TLS', () => {
