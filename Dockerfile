@@ -10,10 +10,12 @@ RUN npm pack && npm install --global --prefix /installed quorate-*.tgz
 
 FROM node:24-slim
 COPY --from=build /installed /usr/local
-RUN install --directory --owner=node --group=node --mode=700 /data
+RUN install --directory --owner=node --group=node --mode=700 /data /secret
 USER node
 VOLUME /data
 ENV QUORATE_DATA=/data QUORATE_LISTEN=0.0.0.0:5555 QUORATE_METRICS_LISTEN=127.0.0.1:9464
+# A secret that the server makes must outlast the container.
+ENV XDG_CONFIG_HOME=/data/.config
 EXPOSE 5555
 HEALTHCHECK --start-period=1m \
   CMD ["node", "-e", "fetch('http://127.0.0.1:9464/livez').then(r=>process.exit(r.ok?0:1))"]

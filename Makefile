@@ -10,11 +10,12 @@ NODE_TS := node --import tsx
 # Seven times as fast as typescript 6, which stays for the tools that need its API.
 TSC := node node_modules/typescript-native/bin/tsc
 
-# Options of run-server. HOST, SECRET and LEADER are taken from the command line alone: some shells
-# export one. SECRET names a file; without it the server is open to whoever reaches its port, and says so.
+# Options of run-server. HOST, LEADER and OPEN are taken from the command line alone: some shells
+# export one. So do some programs with SECRET, which counts in the environment only if it names a file.
 HOST := 0.0.0.0
-SECRET :=
+SECRET := $(shell [ -f "$$SECRET" ] && printf %s "$$SECRET")
 LEADER :=
+OPEN :=
 PORT ?= 5555
 SERVER_ID ?= server1
 DATA ?= data/$(SERVER_ID)
@@ -41,7 +42,8 @@ server_flags = \
   $(call flag,--listen,$(if $(findstring :,$(HOST)),[$(HOST:[%]=%)],$(HOST)):$(PORT)) \
   $(call flag,--advertise,$(ADVERTISE)) \
   $(call flag,--peers,$(PEERS)) \
-  $(if $(strip $(SECRET)),$(call flag,--secret-file,$(SECRET)),--open) \
+  $(call flag,--secret-file,$(SECRET)) \
+  $(if $(filter 1 true yes on,$(OPEN)),--open) \
   $(call flag,--data,$(DATA)) \
   $(call flag,--cluster,$(CLUSTER)) \
   $(call flag,--zone,$(ZONE)) \
@@ -91,8 +93,8 @@ help:
 	  /^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
 	@echo
 	@echo "A second server: make run-server SERVER_ID=server2 PORT=5556 PEERS=localhost:5555"
-	@echo "  more options: HOST ADVERTISE SECRET=FILE DATA CLUSTER ZONE EXPECT LEADER=1 MDNS=0 METRICS MODE"
-	@echo "  LOG_LEVEL ELECTION_TIMEOUT_MIN ELECTION_TIMEOUT_MAX HEARTBEAT_INTERVAL MAX_MISSED_HEARTBEATS"
+	@echo "  more options: HOST ADVERTISE SECRET=FILE OPEN=1 DATA CLUSTER ZONE EXPECT LEADER=1 MDNS=0 METRICS"
+	@echo "  MODE LOG_LEVEL ELECTION_TIMEOUT_MIN ELECTION_TIMEOUT_MAX HEARTBEAT_INTERVAL MAX_MISSED_HEARTBEATS"
 	@echo "More targets: sim mutants lab compat soak soak-report (docs/dev/testing.md), bench-compare"
 	@echo "  (docs/design/performance.md), deb executable (docs/deploy), stale-read-demo,"
 	@echo "  release audit (docs/dev/releases.md), site-preview"

@@ -1,6 +1,7 @@
 /**
  * Runs a server inside another program. It takes the settings of `quorate start` as an object,
- * checks them the same way, and uses no environment variables, signals or exits.
+ * checks them the same way, and uses no signals, exits or terminal. Of the environment's settings
+ * it reads only QUORATE_SECRET_FILE.
  */
 
 import * as v from 'valibot';
@@ -18,9 +19,10 @@ export interface ServerOptions
   > {
   /** The name of this server. @default the name in the data directory, or else a new, unique one */
   readonly id?: string;
-  /** The file with the secret of a closed cluster. @default none: the cluster is open */
+  /** The file with the secret of the cluster. @default QUORATE_SECRET_FILE; else the server makes
+   * or finds a secret for this account, if other machines can reach it */
   readonly secretFile?: string;
-  /** The text of a secret, in the format of `secretFile`, for programs that keep it elsewhere. */
+  /** The secret itself, instead of `secretFile`: its text, or 64 hexadecimal digits. */
   readonly secret?: string | undefined;
   /** Address to listen on, `host:port`; port 0: any free port. @default 127.0.0.1:5555 */
   readonly listen?: string;
@@ -77,7 +79,9 @@ export async function createServer(options: ServerOptions = {}): Promise<Server>
     import('./server.js'),
     import('./process/stderr-log.js'),
   ]);
-  const read = readConfig({ flags: {}, environment: {}, options: settings, secret: own.secret });
+  const { QUORATE_SECRET_FILE } = process.env;
+  const environment = own.secret === undefined ? { QUORATE_SECRET_FILE } : {};
+  const read = readConfig({ flags: {}, environment, options: settings, secret: own.secret });
   if (!read.ok) throw invalidInput(read.errors.join('; '));
   const given = withAbsolutePaths(read.config);
   const config = settings.id == null ? { ...given, id: await nameWithoutId(given) } : given;

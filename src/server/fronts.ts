@@ -52,7 +52,6 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const { log, meters, timeline, usages, sockets } = deps;
   const { saslUsers, auditFile, certificates } = deps.security;
   const { recordBytesMax } = config;
-  const hasSecret = config.secret !== null;
   const authorizer = () => grpc.authorizer;
   const hosts = { hostNames: hostNamesOf(config), hostWhitelist: config.hostWhitelist };
   const clock = guardedClock(nodeClock, log);
@@ -62,7 +61,10 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     ...shared,
     timeline,
     mode: config.console,
-    hasSecret,
+    // A server on loopback gets a secret when it joins a cluster that has one.
+    get hasSecret() {
+      return config.secret !== null;
+    },
     hasTls: usesTls(config),
     files: pageFiles,
     backup: () => temporaryBackup(deps.clusterName(), deps.saveBackup),

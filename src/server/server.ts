@@ -34,11 +34,15 @@ import { type Security, securityOf } from './auth/security.js';
 import { continuousBackups } from './backup/backups.js';
 import { connectionTo, saveByCommand } from './backup/commands.js';
 import { restoreAtStart } from './backup/restore-at-start.js';
-import { heedNote, type LostDataDeps, type NotedStart } from './cluster-note/lost-data.js';
+import { heedNote, type NotedStart } from './cluster-note/lost-data.js';
 import { bootstrapAlone, randomHex, sha256 } from './data-directory/bootstrap.js';
 import { CopyAlarm } from './data-directory/copy-alarm.js';
 import { markCopied } from './data-directory/copy-mark.js';
-import { type OpenDirectory, openDataDirectory } from './data-directory/data-directory.js';
+import {
+  type DirectoryDeps,
+  type OpenDirectory,
+  openDataDirectory,
+} from './data-directory/data-directory.js';
 import { DiskUse } from './data-directory/disk-use.js';
 import { repairDirectory, seedsOf } from './data-directory/repair.js';
 import { RestoredDirectory } from './data-directory/restored-directory.js';
@@ -49,9 +53,12 @@ import { warnOfOpenPeers } from './process/exposure.js';
 import { LoopDelay } from './process/loop-delay.js';
 import { socketsMax } from './process/open-files.js';
 import { checkPort } from './process/port-check.js';
+import type { Ask } from './process/terminal.js';
 import { programVersion } from './program-version.js';
 import { isReady, type ReadyOptions, whenReady } from './readiness.js';
 import { statusOf } from './remote-status.js';
+import { Greeter } from './secret/greeter.js';
+import { isUndecided, ServerSecret } from './secret/server-secret.js';
 import type { ServerConfig } from './settings/config.js';
 import { hashText, usesTls } from './settings/http-settings.js';
 import { memberOptions } from './settings/member-options.js';
@@ -75,7 +82,9 @@ const handOverMillisMax = 600;
 const runIdBytes = 8;
 
 /** What the program around a server provides. */
-export interface ServerSurroundings extends Pick<LostDataDeps, 'ask'> {
+export interface ServerSurroundings {
+  /** Asks the person at the terminal. @default nobody is asked */
+  readonly ask?: Ask | undefined;
   readonly log: Log;
   /** Called when a disk failed or an invariant broke. It must end the process at once, since
    * nothing more may be written. */
@@ -116,7 +125,8 @@ export interface StartedServer extends Server {
    * the address is not allowed or not available. */
   serveMetrics(address: Address | null): Promise<void>;
   /** Sets the file from which the backup commands that this server starts read the secret. */
-  useSecretFile(path: string | null): void;
+  useSecretFile(path: string): void;
+  readonly secret: ServerSecret;
 }
 
 /**
@@ -131,20 +141,17 @@ export async function startServer(
   const timeline = new Timeline(nodeClock);
   const log = timeline.tee(surroundings.log);
   const { fatal, giveUp } = surroundings;
-  const { config, ...noted } = await heedNote(given, { ...surroundings, log });
+  const { config: heeded, ...noted } = await heedNote(given, { ...surroundings, log });
+  const secret = new ServerSecret(heeded, log);
+  const { config } = secret;
   await restoreAtStart(config, log, giveUp);
   const security = await securityOf(config, log);
   const traces = await tracesOf(config, log);
   const meters = new Meters(nodeClock, traces?.tracer);
-  const { data: path, id: serverName, cluster: clusterName } = config;
-  const { scrubBytesPerSecond, segmentBytesMax } = config;
-  const owner = { path, serverName, clusterName, scrubBytesPerSecond, segmentBytesMax };
-  const directoryDeps = { clock: nodeClock, meters, log, fatal };
-  const directory = await openDataDirectory(owner, directoryDeps, giveUp);
+  const directory = await openWithSecret(secret, { clock: nodeClock, meters, log, fatal });
   const sockets = socketsMax(log);
-  let { secretFile } = config;
   const status = (): ClusterStatus => supervisor.run.status();
-  const connection = () => connectionTo({ ...config, secretFile }, supervisor.run);
+  const connection = () => connectionTo(config, supervisor.run);
   const save = async (file: string) => void (await saveByCommand(file, connection()));
   const usages = () => [...supervisor.run.usages(), ...(security.auditFile?.usages() ?? [])];
   const shared = { log, security, meters, timeline, sockets, usages, saveBackup: save };
@@ -166,7 +173,8 @@ export async function startServer(
     await directory.close();
     await traces?.stop();
   };
-  const runDeps = { config, noted, directory, log, fatal, sockets, security, fronts, reports };
+  const parts = { noted, directory, secret, sockets, security, fronts, reports };
+  const runDeps = { ...parts, config, log, fatal, ask: surroundings.ask, port: config.port };
   const supervisor: Supervisor = new Supervisor({
     build: (hints) => new RunningServer(hints, runDeps),
     reset: (giveUp) => directory.reset(giveUp),
@@ -193,11 +201,25 @@ export async function startServer(
   };
   return Object.assign(serverOf(supervisor, runDeps, stop), {
     serveMetrics: (address: Address | null) => security.moveMetrics(fronts.http, address),
-    useSecretFile: (path: string | null) => {
-      secretFile = path;
+    secret,
+    useSecretFile: (path: string) => {
+      secret.useFile(path);
       backups?.stopAgent();
     },
   });
+}
+
+/** Opens the data directory, and chooses the secret that goes with it. */
+async function openWithSecret(secret: ServerSecret, deps: DirectoryDeps): Promise<OpenDirectory> {
+  const { data: path, id: serverName, cluster: clusterName } = secret.config;
+  const { scrubBytesPerSecond, segmentBytesMax } = secret.config;
+  const owner = { path, serverName, clusterName, scrubBytesPerSecond, segmentBytesMax };
+  const directory = await openDataDirectory(owner, deps);
+  await secret.settle(directory).catch(async (error) => {
+    await directory.close();
+    throw error;
+  });
+  return directory;
 }
 
 function serverOf(supervisor: Supervisor, deps: RunDeps, stop: () => Promise<void>): Server {
@@ -220,8 +242,12 @@ function serverOf(supervisor: Supervisor, deps: RunDeps, stop: () => Promise<voi
 }
 
 /** What each `RunningServer` gets. All of it stays when the server restarts within its process. */
-interface RunDeps extends Pick<ServerSurroundings, 'log' | 'fatal'> {
+interface RunDeps extends Pick<ServerSurroundings, 'log' | 'fatal' | 'ask'> {
   readonly config: ServerConfig;
+  readonly secret: ServerSecret;
+  /** The port to listen on. If any free port will do, later runs keep that of the first, which
+   * clients know. */
+  port: number;
   readonly directory: OpenDirectory;
   readonly noted: Omit<NotedStart, 'config'>;
   readonly sockets: number;
@@ -238,6 +264,8 @@ interface RunDeps extends Pick<ServerSurroundings, 'log' | 'fatal'> {
 class RunningServer implements ServerRun {
   readonly ended: Promise<ServerRunEnd>;
   readonly #config: ServerConfig;
+  readonly #deps: RunDeps;
+  readonly #greeter: Greeter;
   readonly #clusterName: string;
   readonly #directory: OpenDirectory;
   readonly #log: Log;
@@ -259,8 +287,11 @@ class RunningServer implements ServerRun {
   #isDistrusted = false;
   #founding: Promise<void> | null = null;
 
-  constructor({ others, clusterName = clusterNameDefault }: RunHints, deps: RunDeps) {
+  constructor({ others, clusterName = clusterNameDefault, secret }: RunHints, deps: RunDeps) {
     const { config, directory } = deps;
+    // A server that has joined meanwhile must keep the secret with which it got in.
+    if (secret !== undefined && isUndecided(directory)) deps.secret.use(secret);
+    this.#deps = deps;
     this.#config = config;
     this.#clusterName = config.cluster ?? directory.clusterName ?? clusterName;
     this.#directory = directory;
@@ -275,6 +306,7 @@ class RunningServer implements ServerRun {
     const gossipRng = new Rng(randomInt(2 ** 47));
     const loopDelayMillis = (): number => this.#loopDelay.millis();
     const run = randomHex(runIdBytes);
+    this.#greeter = this.#makeGreeter(others);
     this.#transport = this.#network(deps, { seed: rng.uint32(), run });
     const copies = this.#copyAlarm();
     const disk = new DiskUse(config.data);
@@ -293,9 +325,10 @@ class RunningServer implements ServerRun {
         clients: () =>
           this.#fronts.all.reduce((sum, { clients = 0 }) => sum + clients, this.#localClients),
         ...deps.reports,
+        strangers: this.#greeter,
         create: () => this.#create(),
         takeClusterName: (clusterName) => {
-          void this.#stop({ reason: 'renamed', message: 'stopped', clusterName });
+          void this.#stop({ reason: 'adopted', message: 'stopped', clusterName });
         },
         gaveUp: (addresses) => void this.#stop({ reason: 'gaveUp', message: 'stopped' }, addresses),
         removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
@@ -359,11 +392,32 @@ class RunningServer implements ServerRun {
     };
   }
 
+  #makeGreeter(others: readonly string[]): Greeter {
+    const { config, directory, noted } = this.#deps;
+    const expect = expectOf(config, noted.hasLostData);
+    const isAlone = this.#createsAlone || (config.leader && config.restoreFrom === null);
+    const together = expect === null ? 'join' : 'together';
+    const unrestored = isAlone ? 'alone' : together;
+    const way = directory.identity.restored === undefined ? unrestored : 'restored';
+    const clusterName = this.#clusterName;
+    return new Greeter(
+      { name: config.id, clusterName, way, expect: expect === 'peers' ? null : expect },
+      {
+        ...this.#deps,
+        clock: nodeClock,
+        seeds: () => this.#replica.seeds,
+        found: (secret) => {
+          void this.#stop({ reason: 'adopted', message: 'stopped', clusterName, secret }, others);
+        },
+      },
+    );
+  }
+
   #network(
-    { sockets: socketsMax, security: { admission, certificates, expiry } }: RunDeps,
+    { port, sockets: socketsMax, security: { admission, certificates, expiry } }: RunDeps,
     randomValues: { readonly seed: number; readonly run: string },
   ) {
-    const { host, port, advertise, mdns, secret } = this.#config;
+    const { host, advertise, mdns, secret } = this.#config;
     const clusterName = this.#clusterName;
     const { privateKey } = this.#directory.identity;
     const http = { admission, certificates, httpListen: this.#httpListen };
@@ -383,6 +437,7 @@ class RunningServer implements ServerRun {
           if (client.isCertified) expiry?.connected(socket);
           this.#fronts.grpc.accept(socket, client);
         },
+        greetings: this.#greeter,
         hasUsers: () => this.#fronts.grpc.authorizer?.mayHaveUsers ?? true,
         zooKeeper: {
           isOpen: this.#config.zookeeperOpen,
@@ -408,6 +463,7 @@ class RunningServer implements ServerRun {
     return RestoredDirectory.of(this.#config, {
       directory: this.#directory,
       log: this.#log,
+      mayStart: () => !this.#deps.secret.isMissing,
       started: (membership, opened) => this.#replica.found(membership, opened),
       setAside: (addresses) => {
         void this.#stop({ reason: 'evicted', message: 'stopped' }, addresses);
@@ -477,6 +533,9 @@ class RunningServer implements ServerRun {
       return 'gaveUp';
     }
     await this.#startReplica(membership && opened && { membership, opened });
+    const [address] = this.#config.advertise.length === 0 ? this.addresses : [];
+    if (address !== undefined) this.#deps.port ||= portOf(address);
+    this.#greeter.start();
     return 'started';
   }
 
@@ -505,6 +564,7 @@ class RunningServer implements ServerRun {
 
   /** Releases the resources of a failed start. */
   async abandon(): Promise<void> {
+    this.#greeter.stop();
     for (const front of this.#fronts.all) front.leave();
     this.#upkeep.stop();
     await Promise.all([this.#restored?.close(), this.#replica.stop().catch(() => {})]);
@@ -523,6 +583,7 @@ class RunningServer implements ServerRun {
   }
 
   async #stopOnce(end: Omit<ServerRunEnd, 'others'>, more: readonly string[]): Promise<void> {
+    this.#greeter.stop();
     if (this.#founding !== null && end.reason === 'stopped') await this.#founding;
     // A member with a wrong state must stop answering at once, so it does not transfer leadership.
     if (end.reason !== 'damaged') await this.#handOver();
@@ -542,6 +603,7 @@ class RunningServer implements ServerRun {
 
   /** Creates a cluster of one in the data directory, and opens its log. */
   async #found(): Promise<{ readonly membership: Membership; readonly opened: OpenedLog }> {
+    this.#greeter.creates();
     const { incarnation, privateKey } = this.#directory.identity;
     const self = { peerId: peerIdOfKey(privateKey), incarnation, name: this.#config.id };
     const { membership: own, base } = bootstrapAlone(this.#clusterName, self);
@@ -626,9 +688,11 @@ function bootstrapsTogether({ expect, leader, restoreFrom }: ServerConfig): bool
 /** Makes the dialer for a client in the same process as a server. It reaches that server without a
  * socket, also after the server has restarted within the process. It reaches other servers over the
  * network, with the secret of that server. */
-function localDialer(server: Supervisor, { config: { secret }, log }: RunDeps): ClientDialer {
+function localDialer(server: Supervisor, { config, log }: RunDeps): ClientDialer {
   const clientId = randomUUID();
-  const network = createClientDialer({ secret }, { clock: backgroundClock });
+  // A server on loopback may get its secret only later, from its account.
+  const keys = { secret: config.secret, keptSecrets: config.open ? 'never' : 'only' } as const;
+  const network = createClientDialer(keys, { clock: backgroundClock });
   return {
     dial: async (address, signal, accepted) => {
       if (!server.run.addresses.includes(address)) return network.dial(address, signal, accepted);

@@ -12,6 +12,7 @@
 
 import type { UsageSource } from '../base/metrics/usage.js';
 import type { ClusterStatus } from '../proto/client/client-messages.js';
+import type { KeptSecret } from '../transport/network/kept-secrets.js';
 import type { ClientStream } from '../transport/transport.js';
 
 /** What a server passes on to itself when it restarts within its process. */
@@ -22,17 +23,19 @@ export interface RunHints {
   /** The cluster name that the server has adopted from the servers in its setting `peers`.
    * @default it has adopted none */
   readonly clusterName?: string;
+  /** The secret that the server has found. @default it keeps the one that it has */
+  readonly secret?: KeptSecret;
 }
 
 /** Why one run of a server ended, which decides whether the supervisor starts another. */
 export interface ServerRunEnd extends RunHints {
   /**
    * `stopped`: on request. `removed`: by an operator, for ever. `evicted`: by the leader, and the
-   * server may join again. `gaveUp`: the server has abandoned its unused cluster. `renamed`: it has
-   * adopted `clusterName`, and must open its network again with that name. `damaged`: its state is
-   * wrong, and the directory needs a repair.
+   * server may join again. `gaveUp`: the server has abandoned its unused cluster. `adopted`: it has
+   * taken `clusterName` or `secret`, and must open its network again with that. `damaged`: its
+   * state is wrong, and the directory needs a repair.
    */
-  readonly reason: 'stopped' | 'removed' | 'evicted' | 'gaveUp' | 'renamed' | 'damaged';
+  readonly reason: 'stopped' | 'removed' | 'evicted' | 'gaveUp' | 'adopted' | 'damaged';
   /** The reason for the end, in one line for people. */
   readonly message: string;
 }

@@ -7,11 +7,17 @@
  * Usage: sh test/containers/run.sh compose
  */
 
+import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { table } from '../../src/cli/text/table.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { keepSecret } from '../../src/transport/network/kept-secrets.js';
+import { parseSecret } from '../../src/transport/network/network-secret.js';
 import { askPaused, ways } from '../demo/paused-leader.js';
 import { play } from '../demo/scene.js';
 import type { Reporter } from '../demo/teller.js';
@@ -50,6 +56,8 @@ async function run(reporter: Reporter): Promise<void> {
   const build = composeForPodman ? '--no-build' : '--build';
   await compose('up', build, '--wait', ...firstFive.map(({ name }) => name));
   const targets = firstFive.map(({ address }) => address);
+  await assert.rejects(connect({ targets, timeoutMillis: 30_000 }), { code: 'UNAUTHENTICATED' });
+  await carrySecret();
   const client = await connect({ targets, timeoutMillis: 30_000 });
   await eventually('five servers vote', async () => (await votersOf(client)).length === 5);
   const load = new Load(client, reporter);
@@ -61,6 +69,15 @@ async function run(reporter: Reporter): Promise<void> {
   const image = describeBaseImage(await compose('exec', '-T', 'server1', 'printenv'));
   reporter.summary();
   reporter.show(`counts: ${load} read back from ${servers.length} servers; ${engine}, ${image}`);
+}
+
+/** Gives this process the secret that the containers have made, in an account of its own. */
+async function carrySecret(): Promise<void> {
+  const home = mkdtempSync(join(tmpdir(), 'quorate-compose-'));
+  process.once('exit', () => rmSync(home, { recursive: true }));
+  process.env['XDG_CONFIG_HOME'] = home;
+  const shown = await compose('exec', '-T', 'server1', 'quorate', 'secret', 'show');
+  keepSecret(parseSecret(shown), 'compose');
 }
 
 /** Runs Compose on a project of its own, so that it removes no data but its own. */

@@ -24,7 +24,7 @@ test(
 );
 
 test(
-  'three servers found a cluster together, by make run-server EXPECT=3 on each and nothing else',
+  'three servers found a cluster together, by make run-server EXPECT=3 OPEN=1 on each',
   inLab(3, async (lab) => {
     const [first] = lab.servers;
     for (const server of lab.servers) {

@@ -6,7 +6,7 @@
  * it.
  */
 
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { createInterface } from 'node:readline';
@@ -18,6 +18,8 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 /** The program behind the command `quorate`. */
 export const program = path.join(root, 'bin/quorate.js');
 const port = 5555;
+/** The port of METRICS, for a closed server. */
+export const metricsPort = 9464;
 
 /** Options for the start of a server. */
 export interface LabStart {
@@ -26,6 +28,8 @@ export interface LabStart {
   readonly mdns?: boolean;
   /** EXPECT: the number of servers that create the cluster together. */
   readonly expect?: number;
+  /** SERVER_ID; only with `byMake`. @default its name in the lab */
+  readonly id?: string;
   /** CLUSTER; only with `byMake`. @default the program's */
   readonly cluster?: string;
   /** Further flags of `quorate start`; not with `byMake`. */
@@ -40,6 +44,8 @@ export interface LabStart {
   readonly millis?: number;
   /** Whether it is started by `make run-server`, like users do. @default false */
   readonly byMake?: boolean;
+  /** Whether it is started without OPEN=1, and with METRICS; only with `byMake`. @default false */
+  readonly isClosed?: boolean;
 }
 
 /** Conditions for an awaited log line, beside its event. */
@@ -59,23 +65,18 @@ export interface Place {
   readonly directory: string;
 }
 
-let openWords: readonly string[] | null = null;
-
-/** The flag `--open`, if the program has it: servers beyond loopback need it or a secret. */
-function openFlag(): readonly string[] {
-  if (openWords === null) {
-    const help = execFileSync(process.execPath, [program, 'start', '--help'], { encoding: 'utf8' });
-    openWords = help.includes('--open') ? ['--open'] : [];
-  }
-  return openWords;
+/** The variables that give a process the account with this home. */
+export function accountAt(home: string) {
+  return { XDG_CONFIG_HOME: `${home}/.config`, XDG_STATE_HOME: `${home}/.local/state` };
 }
 
-/** The environment without settings of the lab's user or of a surrounding make. */
-export function plainEnvironment(): NodeJS.ProcessEnv {
+/** The environment without settings of the lab's user or of a surrounding make.
+ * @param home that of a server's host @default that of the clients */
+export function plainEnvironment(home?: string): NodeJS.ProcessEnv {
   const own = Object.entries(process.env).filter(
     ([name]) => !/^(?:QUORATE_|MAKE|MFLAGS|NODE_V8_COVERAGE)/.test(name),
   );
-  return Object.fromEntries(own);
+  return { ...Object.fromEntries(own), ...(home !== undefined && accountAt(home)) };
 }
 
 /** One server. */
@@ -106,6 +107,11 @@ export class LabServer {
 
   get data(): string {
     return path.join(this.#place.directory, this.name);
+  }
+
+  /** The home directory of its account, which no other host has. */
+  get home(): string {
+    return `${this.data}.home`;
   }
 
   get isRunning(): boolean {
@@ -140,7 +146,7 @@ export class LabServer {
     const child = spawn(file as string, words, {
       cwd: root,
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: plainEnvironment(),
+      env: plainEnvironment(this.home),
     });
     this.#child = child;
     this.#isPaused = false;
@@ -246,7 +252,7 @@ export class LabServer {
     return [
       ...(options.wrapper ?? []),
       ...[process.execPath, ...nodeFlags, options.program ?? program, 'start', '--id', this.name],
-      ...['--listen', this.address, '--data', this.data, ...openFlag()],
+      ...['--listen', this.address, '--data', this.data, '--open'],
       ...(peers.length > 0 ? ['--peers', peers.join(',')] : []),
       ...(mdns ? [] : ['--no-mdns']),
       ...(expect === undefined ? [] : ['--expect', String(expect)]),
@@ -254,10 +260,18 @@ export class LabServer {
     ];
   }
 
-  #makeWords({ peers = [], mdns = false, expect, cluster }: LabStart): readonly string[] {
+  #makeWords({
+    peers = [],
+    mdns = false,
+    expect,
+    cluster,
+    isClosed,
+    id,
+  }: LabStart): readonly string[] {
     return [
-      ...['make', '-s', 'run-server', `SERVER_ID=${this.name}`, `PORT=${port}`],
+      ...['make', '-s', 'run-server', `SERVER_ID=${id ?? this.name}`, `PORT=${port}`],
       `DATA=${this.data}`,
+      isClosed ? `METRICS=0.0.0.0:${metricsPort}` : 'OPEN=1',
       ...(peers.length > 0 ? [`PEERS=${peers.join(',')}`] : []),
       ...(mdns ? [] : ['MDNS=0']),
       ...(cluster === undefined ? [] : [`CLUSTER=${cluster}`]),

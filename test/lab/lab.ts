@@ -9,7 +9,7 @@ import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import { within } from '../support/process/servers.js';
 import { AgentProcess } from './agent-process.js';
 import { removeDisks, thawDisks } from './disks.js';
-import { LabServer, type LabStart, plainEnvironment, program } from './lab-server.js';
+import { accountAt, LabServer, type LabStart, plainEnvironment, program } from './lab-server.js';
 import { removeMemoryLimits } from './memory-limits.js';
 import { labDirectory } from './namespaces.js';
 import { Network } from './network.js';
@@ -47,6 +47,8 @@ export class Lab {
     this.clientHost = network.hosts.length;
     this.directory = labDirectory(network.name);
     fs.mkdirSync(this.directory);
+    // Agents and commands inherit the account of the clients.
+    Object.assign(process.env, accountAt(`${this.directory}/clients.home`));
     for (const host of network.hosts.slice(0, -1)) {
       this.servers.push(
         new LabServer(`server${host}`, { network, host, directory: this.directory }),
@@ -116,7 +118,7 @@ export class Lab {
     const [file, ...rest] = this.network.command(host, own);
     const child = spawn(file as string, rest, {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: plainEnvironment(),
+      env: plainEnvironment(this.servers[host - 1]?.home),
     });
     let out = '';
     let err = '';

@@ -1,22 +1,31 @@
 /**
- * What the README promises, with its command: five machines run `make run-server` without PEERS,
- * find each other by mDNS, and go on writing while two servers are killed and a sixth joins.
+ * What the README promises, with its command: five machines with separate homes run `make
+ * run-server`, find each other by PEERS or by mDNS, and are let in with one step each. They go on
+ * writing while two servers are killed and a sixth joins. A seventh machine gets nothing.
  *
  *   ROUNDS=20 make test ONLY=lab/main-job
  */
 
 // time limit: 900 s
 
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
+import { promisify } from 'node:util';
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.js';
 import { sample } from '../soak.js';
 import { inLab, type Lab } from './lab.js';
 import { assertRecords } from './lab-records.js';
 import { labRequirements } from './lab-requirements.js';
-import { type LabServer, plainEnvironment, program } from './lab-server.js';
+import {
+  type LabServer,
+  type LabStart,
+  metricsPort,
+  plainEnvironment,
+  program,
+} from './lab-server.js';
+import { letClientsIn, letIn, stepOf } from './letting-in.js';
 
 const test = testWith(...labRequirements);
 
@@ -24,18 +33,52 @@ const rounds = Number(process.env['ROUNDS'] ?? sample(1, 20));
 const command = { byMake: true, mdns: true, cluster: 'orders' } as const;
 const created = 'created a new, empty cluster';
 
-/** Starts five servers at the same moment, and waits until each says that it votes. */
-async function formCluster(lab: Lab): Promise<void> {
+/** The command of a server that joins `first`, or with null, the command that all have for mDNS. */
+function closedCommand(first: LabServer | null): LabStart {
+  const closed = { byMake: true, isClosed: true };
+  return first === null ? { ...closed, ...command } : { ...closed, peers: [first.address] };
+}
+
+/** Starts five servers at the same moment, lets four in, and waits until each says that it votes. */
+async function formCluster(lab: Lab, usesPeers: boolean): Promise<void> {
   const five = lab.servers.slice(0, 5);
-  const votes = five.map((server) => {
-    const from = server.lines.length;
-    server.launch(command);
-    const line = 'this server votes; the cluster now tolerates 2 failures';
-    return server.says(line, { from, millis: 90_000 });
+  const first = lab.server(1);
+  const line = 'this server votes; the cluster now tolerates 2 failures';
+  const since = (server: LabServer) => ({ from: server.lines.length, millis: 90_000 });
+  const votes = five.map((server) => server.says(line, since(server)));
+  const creator = Promise.any(
+    five.map((server) => server.says(created, since(server)).then(() => server)),
+  );
+  const starts = five.map((server) => {
+    const own = closedCommand(usesPeers && server !== first ? first : null);
+    return server.start({ ...own, mdns: !usesPeers, millis: 90_000 });
   });
+  await Promise.all(starts);
+  await Promise.all(
+    lab
+      .without(await creator)
+      .slice(0, 4)
+      .map((server) => letIn(lab, server)),
+  );
   await Promise.all(votes);
   const creators = five.filter(({ reported }) => reported.some((line) => line.includes(created)));
   assert.is(creators.length, 1);
+}
+
+/** Asserts that a host which was given nothing is served by no protocol, and cannot join. */
+async function assertKeptOut(lab: Lab, stranger: LabServer, member: LabServer): Promise<void> {
+  await stranger.start(closedCommand(member));
+  assert.match(await stepOf(stranger), 'quorate secret show');
+  const own = [process.execPath, '--import', 'tsx', 'test/lab/stranger.ts'];
+  const where = [...member.address.split(':'), String(metricsPort)];
+  const [file, ...words] = lab.network.command(stranger.host, [...own, ...where]);
+  const env = plainEnvironment(stranger.home);
+  const { stdout } = await promisify(execFile)(file as string, words, { env });
+  const served = Object.entries(JSON.parse(stdout)).filter(([, answer]) => answer === 'served');
+  assert.equal(served, [['probe', 'served']], stdout);
+  const { out } = await lab.quorate(['status', '--json'], stranger.host);
+  assert.is(JSON.parse(out).clusterId, null);
+  await stranger.kill();
 }
 
 /** The first lines of this project's source: short and long, empty, and not only ASCII. */
@@ -47,49 +90,57 @@ function sourceLines(count: number): readonly string[] {
   return files.flatMap((file) => fs.readFileSync(file, 'utf8').split('\n')).slice(0, count);
 }
 
-test(
-  '100,000 lines come back once and in order, though two servers are killed and a sixth joins',
-  inLab(6, async (lab) => {
-    await formCluster(lab);
-    const lines = sourceLines(100_000);
-    assert.is(lines.length, 100_000);
-    const targets = lab.running.map(({ address }) => address).join();
-    const own = [process.execPath, program, 'append', '-c', '-', '-t', targets];
-    const [file, ...words] = lab.network.command(lab.clientHost, own);
-    const append = spawn(file as string, words, {
-      stdio: ['pipe', 'ignore', 'inherit'],
-      env: plainEnvironment(),
-    });
-    const ended = once(append, 'exit');
-    // When the pipe has taken a part, the last thousands of its lines are still on their way.
-    const write = (text: string) => new Promise((taken) => append.stdin.write(text, taken));
-    const part = (at: number): string =>
-      `${lines.slice(at * 25_000, (at + 1) * 25_000).join('\n')}\n`;
-    for (const at of [0, 1]) {
-      const leader = await lab.leader();
-      await write(part(at));
-      await leader.kill();
-    }
-    const sixth = lab.server(6);
-    const joined = sixth.says('joining the cluster that mDNS found', { millis: 60_000 });
-    sixth.launch(command);
-    await joined;
-    await write(part(2));
-    await write(part(3));
-    append.stdin.end();
-    assert.equal(await ended, [0, null]);
-    await sixth.says('caught up with the cluster', { millis: 60_000 });
-    await assertRecords(lab, lines);
-  }),
-);
+for (const way of ['PEERS', 'mDNS']) {
+  test(
+    `by ${way}, 100,000 lines come back, though two servers are killed and a sixth joins`,
+    inLab(7, async (lab) => {
+      await formCluster(lab, way === 'PEERS');
+      await letClientsIn(lab, lab.server(1));
+      const lines = sourceLines(100_000);
+      assert.is(lines.length, 100_000);
+      const targets = lab.running.map(({ address }) => address).join();
+      const own = [process.execPath, program, 'append', '-c', '-', '-t', targets];
+      const [file, ...words] = lab.network.command(lab.clientHost, own);
+      const append = spawn(file as string, words, {
+        stdio: ['pipe', 'ignore', 'inherit'],
+        env: plainEnvironment(),
+      });
+      const ended = once(append, 'exit');
+      // When the pipe has taken a part, the last thousands of its lines are still on their way.
+      const write = (text: string) => new Promise((taken) => append.stdin.write(text, taken));
+      const part = (at: number): string =>
+        `${lines.slice(at * 25_000, (at + 1) * 25_000).join('\n')}\n`;
+      for (const at of [0, 1]) {
+        const leader = await lab.leader();
+        await write(part(at));
+        await leader.kill();
+      }
+      const sixth = lab.server(6);
+      const member = lab.running[0] as LabServer;
+      await sixth.start({ ...closedCommand(way === 'PEERS' ? member : null), millis: 60_000 });
+      await letIn(lab, sixth);
+      await sixth.says('joined the cluster', { millis: 60_000 });
+      await write(part(2));
+      await write(part(3));
+      append.stdin.end();
+      assert.equal(await ended, [0, null]);
+      await sixth.says('caught up with the cluster', { millis: 60_000 });
+      await assertKeptOut(lab, lab.server(7), member);
+      await assertRecords(lab, lines);
+    }),
+  );
+}
 
 test(
   `five servers that start at the same moment form one cluster, ${rounds} times`,
   inLab(5, async (lab) => {
     for (let round = 0; round < rounds; round++) {
-      await formCluster(lab);
+      await formCluster(lab, false);
       await Promise.all(lab.servers.map((server) => server.kill()));
-      for (const server of lab.servers) server.wipe();
+      for (const server of lab.servers) {
+        server.wipe();
+        fs.rmSync(server.home, { recursive: true });
+      }
     }
   }),
 );

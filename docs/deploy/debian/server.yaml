@@ -10,4 +10,5 @@ id: server1
 # listen: 0.0.0.0:5555
 # expect: 3
 # peers: [host1, host2, host3]
+# Without this one, a server that creates a cluster alone makes its secret.
 # secret-file: /etc/quorate/secret.key

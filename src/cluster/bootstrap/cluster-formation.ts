@@ -26,6 +26,7 @@ import type { BootstrapMessage } from '../../transport/messages/peer-messages.js
 import type { Handshake, PeerId } from '../../transport/transport.js';
 import {
   ClusterDiscovery,
+  type ClusterDiscoveryDeps,
   createInsteadAdvice,
   listenMillis,
 } from '../discovery/cluster-discovery.js';
@@ -77,7 +78,7 @@ export interface ClusterFormationOptions {
   readonly restored?: RestoredPlan | undefined;
 }
 
-export interface ClusterFormationDeps extends JoinDeps {
+export interface ClusterFormationDeps extends JoinDeps, Pick<ClusterDiscoveryDeps, 'strangers'> {
   /** Creates a cluster together with other servers; null: this server never does so. */
   readonly bootstrapRunner: BootstrapRunner | null;
   readonly directory: DataDirectory;
@@ -239,14 +240,14 @@ export class ClusterFormation {
    */
   #foundNone(isComplete: boolean): void {
     const { seeds, createsWithoutPeers } = this.#options;
-    const { clock, log, peers, create, takeClusterName } = this.#deps;
+    const { clock, log, peers, create, takeClusterName, strangers } = this.#deps;
     const cluster = this.#clusterJoin?.otherClusterName ?? null;
     const hasAskedLongEnough = clock.monotonicMillis() - this.#startedAtMillis >= askPeersMillis;
     if (peers.self.takesClusterName && cluster !== null) {
       log.info({ cluster }, 'taking the name of the cluster of the peers');
       this.stop();
       takeClusterName(cluster);
-    } else if (createsWithoutPeers && isComplete && hasAskedLongEnough) {
+    } else if (createsWithoutPeers && isComplete && hasAskedLongEnough && !strangers?.objection) {
       if (seeds.addresses.length > 0) {
         const fields = { answers: this.#clusterJoin?.findings() ?? [], todo: secondClusterAdvice };
         log.warn(fields, 'no peer has answered from a cluster; creating one, as --leader asks');
@@ -304,6 +305,8 @@ export class ClusterFormation {
 
   /** Describes in one line what this server waits for; null: there is nothing left to wait for. */
   waitingFor(): string | null {
+    const step = this.#deps.strangers?.step ?? null;
+    if (step !== null) return step;
     if (this.#restored !== undefined) return this.#restored.waitingFor;
     if (this.#isStopped) return null;
     if (this.#question !== null) return this.#question;
@@ -471,7 +474,8 @@ export class ClusterFormation {
    * of the search. */
   #logWaitReason(): void {
     const waitingFor = this.waitingFor();
-    if (waitingFor === null) return;
+    // Whoever has found the step has logged it.
+    if (waitingFor === null || waitingFor === this.#deps.strangers?.step) return;
     const { clock, log } = this.#deps;
     const join = this.#question === null ? this.#clusterJoin : null;
     const parts = join === null ? [waitingFor] : this.#parts(join);

@@ -69,6 +69,15 @@ export interface ClusterDiscoveryOptions {
   readonly usesMdns?: boolean;
 }
 
+/** What follows from servers that may have another secret, and so answer no query. */
+export interface Strangers {
+  /** What the operator must do before this server can get in, in one line; null: nothing. */
+  readonly step: string | null;
+  /** What this server waits for instead of creating a cluster, in one line; null: it may create
+   * one. */
+  readonly objection: string | null;
+}
+
 export interface ClusterDiscoveryDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
   /**
    * Called with the cluster to join. Either `join` or `create` is called, once.
@@ -83,6 +92,8 @@ export interface ClusterDiscoveryDeps extends Omit<JoinDeps, 'send' | 'fatal'> {
   /** Called after each round of queries that leaves this server waiting. `waitingFor` or `question`
    * says why. */
   readonly changed: () => void;
+  /** What the server has heard from servers to which it has no link. @default nothing */
+  readonly strangers?: Strangers | undefined;
 }
 
 interface FoundServer {
@@ -136,9 +147,15 @@ export class ClusterDiscovery {
 
   /** Describes in one line what the discovery waits for while `question` is null. */
   get waitingFor(): string {
+    if (this.#objection !== null) return this.#objection;
     if (this.#creators.length === 0) return 'a cluster to join; if there is none, it creates one';
     const creators = this.#creators.join(', ');
     return `the cluster that ${creators} is about to start; ${createInsteadAdvice}`;
+  }
+
+  /** Why a cluster that has not answered may exist. One that has answered is judged by that. */
+  get #objection(): string | null {
+    return this.#clusters.size === 0 ? (this.#deps.strangers?.objection ?? null) : null;
   }
 
   /** One line that asks the operator to choose a cluster for this server; null: no need to. */
@@ -253,6 +270,7 @@ export class ClusterDiscovery {
   }
 
   #take(step: FirstStep): void {
+    if (step.kind === 'create' && this.#objection !== null) return this.#deps.changed();
     this.hasFoundNone ||= step.kind === 'create';
     if (step.kind === 'join') {
       const members = [...this.#servers.values()].flatMap(({ cluster }) => {

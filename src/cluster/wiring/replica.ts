@@ -99,7 +99,7 @@ export interface ReplicaOptions
 
 export interface ReplicaDeps
   extends Pick<MemberDeps, 'distrusted' | 'meters' | 'diskSpace'>,
-    Pick<ClusterFormationDeps, 'create' | 'takeClusterName'>,
+    Pick<ClusterFormationDeps, 'create' | 'takeClusterName' | 'strangers'>,
     Pick<UnusedClusterDeps, 'gaveUp'> {
   readonly clock: Clock;
   readonly log: Log;
@@ -161,7 +161,8 @@ export class Replica {
   readonly #others: OtherClusters;
   readonly #gossip: Gossip;
   readonly #control: Control;
-  readonly #seeds: Seeds;
+  /** The addresses at which this server looks for its cluster. */
+  readonly seeds: Seeds;
   readonly #prober: AddressProber;
   readonly #search: PeerSearch;
   readonly #unused: UnusedCluster;
@@ -204,7 +205,7 @@ export class Replica {
     const gossip = this.#gossip;
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
     const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
-    this.#seeds = seeds;
+    this.seeds = seeds;
     const rejectedAt = (server: ProbedServer): void => haltIfReplaced(this.#member, server, peers);
     this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt, rejectedAt });
     const asMember = (): Member => this.#member as Member;
@@ -259,7 +260,7 @@ export class Replica {
       this.#bootstrapRunner,
       this.#formation,
       this.#space,
-      this.#seeds,
+      this.seeds,
       this.#prober,
     ];
     return parts.filter((part) => part !== null);
@@ -322,14 +323,14 @@ export class Replica {
       ...this.#deps,
       peers: this.#peers,
       send: (peer, message) => this.#control.send(peer, message),
-      hasPeers: this.#seeds.areGiven,
+      hasPeers: this.seeds.areGiven,
       discovered: (addresses) => this.#formation?.learnedOf(addresses),
       bootstrapped: (cluster) => this.#formation?.bootstrapped(cluster),
     });
   }
 
   #makeFormation(): ClusterFormation {
-    const options = { ...this.#options, seeds: this.#seeds };
+    const options = { ...this.#options, seeds: this.seeds };
     return new ClusterFormation(options, {
       ...this.#deps,
       bootstrapRunner: this.#bootstrapRunner,
@@ -570,7 +571,7 @@ export class Replica {
   /** Appends the problems of seed sources, such as DNS, that the line `waitingFor` does not name
    * yet. */
   #withSeedProblems(waitingFor: string): string {
-    const problems = this.#seeds.problems.filter((problem) => !waitingFor.includes(problem));
+    const problems = this.seeds.problems.filter((problem) => !waitingFor.includes(problem));
     return [waitingFor, ...problems].join('; ');
   }
 

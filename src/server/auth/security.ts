@@ -32,17 +32,17 @@ export async function securityOf(config: ServerConfig, log: Log) {
   const trusted = await certificatesOf(config, log);
   const certificates: Certificates | null = trusted && { ...trusted, ...revoked };
   const expiry = certificates && new Expiry(certificates, nodeClock, log);
-  let open = openness(config);
+  let moved = config.metricsListen;
   return {
     admission,
     certificates,
     expiry,
     saslUsers: readSaslUsers(config),
     auditFile: await AuditFile.open(config.auditLog, { clock: nodeClock, log }),
-    status: (): SecurityStatus => ({
-      ...(open !== null && { open }),
-      ...(expiry && { certificates: expiry.ends() }),
-    }),
+    status: (): SecurityStatus => {
+      const open = openness({ ...config, metricsListen: moved });
+      return { ...(open !== null && { open }), ...(expiry && { certificates: expiry.ends() }) };
+    },
     /** Stops watching the files of the certificates and of the revocation list. */
     stop: (): void => {
       trusted?.reloads?.cancel();
@@ -63,7 +63,7 @@ export async function securityOf(config: ServerConfig, log: Log) {
       const exposed = validateExposure({ ...config, metricsListen });
       if (exposed !== null) throw invalidInput(exposed);
       await port.listen(metricsListen);
-      open = openness({ ...config, metricsListen });
+      moved = metricsListen;
     },
   };
 }

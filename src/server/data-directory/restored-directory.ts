@@ -24,7 +24,16 @@ export interface RestoredDirectoryDeps {
   /** Called after the restored log was set aside: the server must start over, and join the cluster
    * at these addresses. */
   readonly setAside: (addresses: readonly string[]) => void;
+  /** False: the server still lacks its secret, and starts over once it has that. */
+  readonly mayStart: () => boolean;
   readonly fatal: (reason: string) => void;
+}
+
+/** Whether a server must look for other restored servers before it starts its own cluster. */
+export function looksForOthers(config: ServerConfig, { identity }: OpenDirectory): boolean {
+  const { restored } = identity;
+  if (restored === undefined || config.leader) return false;
+  return hasPeers(config) || restored.peers.length > 0 || config.mdns || restored.group.length > 1;
 }
 
 /** Holds a data directory that was restored from a backup, while its server finds out whether other
@@ -47,10 +56,9 @@ export class RestoredDirectory {
    * server, or has --leader. */
   static of(config: ServerConfig, deps: RestoredDirectoryDeps): RestoredDirectory | null {
     const { membership, restored } = deps.directory.identity;
-    if (membership === null || restored === undefined || config.leader) return null;
+    if (membership === null || restored === undefined) return null;
+    if (!looksForOthers(config, deps.directory)) return null;
     const settings = hasPeers(config) ? config : { ...config, peers: restored.peers };
-    const isAlone = !hasPeers(settings) && !config.mdns && restored.group.length <= 1;
-    if (isAlone) return null;
     const report = {
       clusterId: membership.clusterId,
       index: restored.index,
@@ -98,7 +106,8 @@ export class RestoredDirectory {
   }
 
   #start(): void {
-    const { directory, log, started } = this.#deps;
+    const { directory, log, started, mayStart } = this.#deps;
+    if (!mayStart()) return;
     const unmarked = promised((done) => directory.saveMembership(this.#membership, done));
     this.#write(unmarked, () => {
       const opened = this.#opened as OpenedLog;

@@ -1,5 +1,5 @@
 /**
- * Checks that a server is protected if other machines can reach it. Each such address needs a
+ * Tells whether a server is protected if other machines can reach it. Each such address needs a
  * secret, or the setting `open`. For the additional ports (etcd, ZooKeeper, metrics), trusted
  * authorities are enough.
  */
@@ -44,15 +44,20 @@ function unprotected(config: Exposed): readonly [keyof typeof dangers, host: str
   return null;
 }
 
-/** Refuses settings that let other machines in without a secret, unless `open` allows that.
- * @returns the error, with two solutions; null: the server may start */
+/** Whether a server must find or make a secret: it was given none, is not `open`, and other
+ * machines can reach it, or it makes certificates. */
+export function needsSecret(config: Exposed): boolean {
+  return config.secret === null && !config.open && (config.tls || unprotected(config) !== null);
+}
+
+/** Refuses new settings of a running server that would let other machines in without a secret.
+ * @returns the error, with two solutions; null: the settings are safe, or `open` allows them */
 export function validateExposure(config: Exposed): string | null {
   const [setting, host] = unprotected(config) ?? [];
   if (setting === undefined || config.open) return null;
   return (
     `${setting}: other machines can reach ${host}, so anyone there could ${dangers[setting]}: ` +
-    'protect the cluster with a secret (--secret-file FILE; quorate secret new ' +
-    'FILE creates one), or allow this with --open'
+    'restart the server, which then uses a secret, or allow this with --open'
   );
 }
 

@@ -8,6 +8,8 @@ import { isatty } from 'node:tty';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
+import { parseSecret } from '../../transport/network/network-secret.js';
+import { readSecretFile } from '../../transport/network/secret-file.js';
 import { readInTime } from '../auth/watched-files.js';
 import { finishMillisMax } from '../backup/commands.js';
 import { type Server, type StartedServer, startServer } from '../server.js';
@@ -71,9 +73,9 @@ export async function runServer(
   process.on('SIGHUP', () => {
     // On a terminal, SIGHUP means that the window was closed.
     if (hasTerminal) stop();
-    else void reloader.reload(target);
+    else void reloader.reload(target).then(() => reloadKept(config, starting, log));
   });
-  let server: Server;
+  let server: StartedServer;
   try {
     server = await starting;
   } catch (error) {
@@ -102,6 +104,20 @@ async function readAgain(sources: ConfigSources, active: ServerConfig): Promise<
   return readConfig(sources);
 }
 
+/** Reads again the file of a secret that no setting names, because the account keeps it. */
+async function reloadKept(given: ServerConfig, starting: Promise<StartedServer>, log: Log) {
+  const secret = (await starting.catch(() => null))?.secret;
+  const path = secret?.config.secretFile ?? null;
+  if (secret === undefined || path === null || given.secret !== null) return;
+  try {
+    await readInTime(path, backgroundClock);
+    secret.change(parseSecret(readSecretFile(path)));
+    log.info({ secretIds: secret.greeting.keys }, 'the secret was read again');
+  } catch (error) {
+    log.error({ setting: 'secret', error: (error as Error).message }, 'setting not changed');
+  }
+}
+
 /** The settings that SIGHUP can change. */
 function reloadable(
   { secret }: ServerConfig,
@@ -117,20 +133,20 @@ function reloadable(
       // keep their old file in those cases.
       if (secret !== null && path !== null) (await starting).useSecretFile(path);
     },
-    secret: (next) => {
-      if (secret !== null && next !== null) secret.change(next);
+    secret: async (next) => {
+      if (secret !== null && next !== null) (await starting).secret.change(next);
       else throw new Error('to add the first secret or remove the last one, restart the server');
     },
     metricsListen: async (address) => (await starting).serveMetrics(address),
   };
 }
 
-function announce(server: Server, config: ServerConfig, log: Log): void {
+function announce(server: StartedServer, config: ServerConfig, log: Log): void {
   const { addresses, peerId } = server;
   log.info({ addresses, cluster: server.status().cluster, data: config.data, peerId }, 'listening');
-  const { secret } = config;
-  if (secret !== null)
-    log.info({ secretIds: secret.ids }, 'only servers and clients with the secret can connect');
+  const { keys: secretIds } = server.secret.greeting;
+  if (secretIds.length > 0)
+    log.info({ secretIds }, 'only servers and clients with the secret can connect');
 }
 
 /** Ends this process when its parent ends, if it has an IPC channel to the parent, as under

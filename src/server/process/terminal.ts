@@ -13,6 +13,9 @@ export interface QuestionOptions {
   readonly signal?: AbortSignal;
 }
 
+/** The function `ask`, for code that also runs where nobody may be asked. */
+export type Ask = typeof ask;
+
 /** Whether somebody can answer a question. A job in the background cannot: the system would stop
  * the whole process when it reads from the terminal. */
 export function canAsk(): boolean {

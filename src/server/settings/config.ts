@@ -13,7 +13,6 @@ import { unknownOption } from '../../base/arguments.js';
 import { fileErrorText } from '../../transport/network/file-errors.js';
 import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
 import { readSecretFile } from '../../transport/network/secret-file.js';
-import { validateExposure } from '../process/exposure.js';
 import { hasPeers } from './seed-sources.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';
 
@@ -26,7 +25,7 @@ export interface ServerConfig extends Omit<SettingValues, 'listen'> {
   readonly port: number;
   /** Data directory. @default data/<id> */
   readonly data: string;
-  /** The contents of `secretFile`; null: the cluster is open. */
+  /** The contents of `secretFile`; null: none was given (server-secret.ts). */
   readonly secret: NetworkSecret | null;
   /** True if `quorate etcd` has started the server. Its client URLs then keep etcd's rules. */
   readonly asEtcd: boolean;
@@ -235,10 +234,6 @@ function validateCombinations(config: ServerConfig): string[] {
   if (port > 0 && metricsListen?.port === port && sharesHost) {
     errors.push(`metrics-listen: port ${port} is that of listen: choose another`);
   }
-  const exposed = validateExposure(config);
-  // If a secret file was given but cannot be read, that error is enough. Advice to use a secret
-  // would mislead.
-  if (exposed !== null && config.secretFile === null) errors.push(exposed);
   errors.push(...validateBackups(config), ...validateTls(config));
   if (config.zookeeperTimeoutMax < config.zookeeperTimeoutMin) {
     errors.push('zookeeper-timeout-max is below zookeeper-timeout-min');

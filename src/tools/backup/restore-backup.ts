@@ -25,6 +25,7 @@ import {
   makeDirectory,
 } from '../../server/data-directory/directory-access.js';
 import { segmentBytesFor } from '../../server/data-directory/segment-bytes.js';
+import { closedMarkName } from '../../server/secret/closed-mark.js';
 import { readConfig } from '../../server/settings/config.js';
 import { clusterNameDefault } from '../../server/settings/settings.js';
 import type { Machine } from '../../state/machine.js';
@@ -45,8 +46,9 @@ import { withTemporaryStore } from '../temporary-store.js';
 import { type BackupSummary, type Reported, readWhole } from './backup.js';
 
 /** The names that a data directory may contain, besides our lock, and still count as empty. The
- * file system creates `lost+found` itself. */
-const ignoredNames: ReadonlySet<string> = new Set(['lost+found']);
+ * file system creates `lost+found` itself. In the image and the Debian package, the account's own
+ * directories are in the data directory. */
+const ignoredNames = new Set(['lost+found', closedMarkName, '.config', '.local']);
 
 /** Matches the names of the files and directories that a restore writes into a data directory. */
 const restoredNames = /^(?:log|snapshots|identity\.json(?:\.tmp)?)$/;

@@ -38,7 +38,7 @@ const greetingSchema = v.object({
 export type Greeting = v.InferOutput<typeof greetingSchema>;
 
 /** A server whose greeting has arrived. */
-export interface Greeter {
+export interface Neighbour {
   /** `host:port` */
   readonly address: string;
   /** Null: the server has sent none. It has version 0.1.0, or is another program. */
@@ -50,8 +50,10 @@ export interface Greeter {
 export interface Greetings {
   /** The server's present greeting. */
   readonly own: () => Greeting;
+  /** Resolves once a server that needs a secret has one. */
+  readonly hasSecret: Promise<void>;
   /** Called for each announcement of another server. */
-  heard(greeter: Greeter): void;
+  heard(neighbour: Neighbour): void;
 }
 
 /** Reads a greeting from its JSON; null: it is none. */
@@ -70,7 +72,7 @@ export function parseGreeting(text: string): Greeting | null {
  * @throws the error of the socket if there is no connection, or the reason of `signal`
  */
 export function greet(address: Address, signal: AbortSignal, accepted = () => {}) {
-  return new Promise<Greeter>((resolve, reject) => {
+  return new Promise<Neighbour>((resolve, reject) => {
     const options = { ...address, lookup: socketLookup, autoSelectFamily: true };
     const socket = createConnection(options);
     // As in client-dialer.ts, only a caller that waits keeps the process alive.
@@ -105,15 +107,15 @@ export function greet(address: Address, signal: AbortSignal, accepted = () => {}
 
 /** The servers that answer at these addresses, with their greetings. */
 export async function greetAll(addresses: readonly string[], clock: Clock) {
-  const answers = addresses.map(async (address): Promise<Greeter[]> => {
+  const answers = addresses.map(async (address): Promise<Neighbour[]> => {
     const parsed = parseAddress(address);
     if (!parsed.ok) return [];
     const giveUp = new AbortController();
     const late = clock.after(greetMillisMax, () => giveUp.abort());
     // Whoever dials it afterwards reports why an address does not answer.
-    const greeter = await greet(parsed.address, giveUp.signal).catch(() => null);
+    const neighbour = await greet(parsed.address, giveUp.signal).catch(() => null);
     late.cancel();
-    return greeter === null ? [] : [greeter];
+    return neighbour === null ? [] : [neighbour];
   });
   return (await Promise.all(answers)).flat();
 }

@@ -7,7 +7,7 @@
  */
 
 import * as fs from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { invalidInput } from '../../base/errors.js';
 import { configDirectory } from './account-directories.js';
 import { type NetworkSecret, parseSecret } from './network-secret.js';
@@ -31,6 +31,7 @@ export function keptSecrets() {
   const problems: string[] = [];
   for (const file of secretFiles()) {
     try {
+      makePrivate(file);
       kept.push({ secret: parseSecret(readSecretFile(file)), file });
     } catch (error) {
       problems.push((error as Error).message);
@@ -84,6 +85,14 @@ export function freeSecretFile(name: string): string {
   // No name of a cluster has a plus sign.
   for (let count = 2; taken.has(file); count++) file = `${name}+${count}.key`;
   return join(directory, file);
+}
+
+/** Takes the permissions of others from a file of this account. A shell or an editor saves files
+ * readable for all; here, the directory has kept the others out so far. */
+function makePrivate(file: string): void {
+  const [own, directory] = [fs.statSync(file), fs.statSync(dirname(file))];
+  const isShielded = own.uid === process.getuid?.() && (directory.mode & 0o077) === 0;
+  if (isShielded && (own.mode & 0o077) !== 0) fs.chmodSync(file, 0o600);
 }
 
 function secretFiles(): readonly string[] {

@@ -18,6 +18,7 @@ import type { Usage } from '../../base/metrics/usage.js';
 import { batchProtocol } from '../../proto/client/client-path.js';
 import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.js';
 import { accountErrors } from '../network/dial-error.js';
+import type { Greetings } from '../network/greeting.js';
 import { listenError } from '../network/listen-error.js';
 import type { NetworkSecret } from '../network/network-secret.js';
 import { isOnThisHost, plainHost, remoteAddressOf } from '../network/socket-path.js';
@@ -89,6 +90,8 @@ export interface ClientAcceptorDeps {
   readonly hasUsers?: (() => boolean) | undefined;
   /** The certificates for clients that use HTTP with TLS. @default such clients are not served */
   readonly certificates?: Certificates | null;
+  /** What this server tells anybody about itself. @default nothing */
+  readonly greetings?: Greetings | undefined;
   /** Serves connections that use ZooKeeper's protocol. @default they are closed */
   readonly zooKeeper?: ZooKeeperService | undefined;
   /** Called when a client is rejected because it lacks the secret, a certificate or a login. */
@@ -119,6 +122,8 @@ export class ClientAcceptor {
   #isClosed = false;
   /** Sockets whose client has offered a key of the secret, not the publicly known key. */
   readonly #withSecret = new WeakSet<TLSSocket>();
+  /** Clients that were served without the secret, because the server had none yet. */
+  readonly #early = new Set<TLSSocket>();
   #isScheduled = false;
   /** True if a client was added to the handshake queue since the last turn of the event loop. */
   #hasArrival = false;
@@ -128,6 +133,9 @@ export class ClientAcceptor {
   constructor(deps: ClientAcceptorDeps) {
     this.#deps = deps;
     this.#floods = new Floods(deps.clock);
+    void deps.greetings?.hasSecret.then(() => {
+      for (const socket of this.#early) socket.destroy();
+    });
     const options = {
       ...clientTls,
       ALPNProtocols: [batchProtocol, clientProtocol],
@@ -207,6 +215,7 @@ export class ClientAcceptor {
     const connection = new NewConnection(socket, this.#https !== null, (protocol) => {
       finish();
       if (protocol !== 'tls') connection.release();
+      if (protocol === 'greeting') return this.#greet(socket);
       this.#checkAdmission(connection, protocol, () => {
         if (protocol === 'tls') this.#enqueue(connection);
         else if (protocol === 'http') this.#acceptHttp(socket);
@@ -274,6 +283,17 @@ export class ClientAcceptor {
     connection.socket.destroy();
   }
 
+  #greet(socket: Socket): void {
+    const greeting = this.#onlyHttp.has(socket) ? undefined : this.#deps.greetings?.own();
+    socket.resume().end(JSON.stringify(greeting) ?? '', () => socket.destroy());
+  }
+
+  /** Whether the server has a secret that a client can have too, and not only a stand-in. Until
+   * then its owner is served without one, and can see what the server waits for. */
+  get #hasKnownSecret(): boolean {
+    return this.#deps.secret !== null && this.#deps.greetings?.own().keys.length !== 0;
+  }
+
   /** Records whether a connection is served without credentials, and then calls `proceed`, unless
    * the connection has ended. */
   #checkAdmission(connection: NewConnection, protocol: Protocol, proceed: () => void): void {
@@ -282,8 +302,8 @@ export class ClientAcceptor {
     this.#admitted.delete(ends);
     // Where the handshake asks for the secret, the account does not matter, and its look-up would
     // only cost time.
-    const asksForSecret =
-      protocol === 'libp2p' || (protocol === 'tls' && this.#isKeyed(connection));
+    const isKeyed = protocol === 'tls' && this.#isKeyed(connection);
+    const asksForSecret = protocol === 'libp2p' || (isKeyed && this.#hasKnownSecret);
     if (this.#deps.secret !== null && asksForSecret) return proceed();
     this.#deps.admission(socket, (isAdmitted) => {
       if (this.#isClosed || socket.destroyed) return void socket.destroy();
@@ -334,7 +354,12 @@ export class ClientAcceptor {
     const host = plainHost(socket.remoteAddress ?? '');
     const isRoot = this.#withSecret.has(socket);
     const protection = this.#protectionOf(socket);
-    const needsLogin = secret === null ? !protection.isAdmitted : !isRoot;
+    const needsLogin = this.#hasKnownSecret ? !isRoot : !protection.isAdmitted;
+    // Such a client must connect again, with the secret that its account then has.
+    if (secret !== null && !this.#hasKnownSecret) {
+      this.#early.add(socket);
+      socket.once('close', () => this.#early.delete(socket));
+    }
     const path = { host, isOnThisHost: isOnThisHost(socket, host), usesTls: true };
     // With a secret, the handshake has already failed for a client that is not served.
     const isChecked = needsLogin && secret === null;
@@ -446,7 +471,7 @@ export class ClientAcceptor {
    * served by HTTP without TLS. */
   #servesOpenKey(socket: TLSSocket): boolean {
     const protection = this.#protectionOf(socket);
-    if (!protection.hasSecret) return true;
+    if (!protection.hasSecret || (!this.#hasKnownSecret && protection.isAdmitted)) return true;
     const isHere = isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
     const error = validateAccess({ isOnThisHost: isHere, usesTls: false }, protection);
     return protection.hasUsers && error === null;

@@ -1,6 +1,6 @@
 /**
  * Real servers behind a secret: who lacks it is told so in one line, on both ends; a key is changed
- * server by server under load; a server that others could reach starts only if that is meant.
+ * server by server under load; an operator carries a secret to another account.
  */
 
 // time limit: 240 s
@@ -13,8 +13,9 @@ import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { readSecretFile, writeNewSecret } from '../../../src/transport/network/secret-file.js';
+import { terminal, testWith } from '../../requirements.js';
 import { soak } from '../../soak.js';
-import { assertLines, quorate } from '../../support/process/commands.js';
+import { assertLines, quorate, quorateOnTerminal } from '../../support/process/commands.js';
 import { type ServerProcess, Servers } from '../../support/process/servers.js';
 
 const quick = ['--stabilisation', '200'];
@@ -77,7 +78,7 @@ test('a closed cluster serves who has the secret, and tells the others in one li
 
     const without = await quorate(['append', '-c', 'x', ...target]);
     assert.is(without.code, 1);
-    assertLines(without.err, [/the server needs its secret \(--secret-file\)/]);
+    assertLines(without.err, [/the server needs its secret: .*quorate secret show.*--secret-file/]);
     const wrong = await quorate(['append', '-c', 'x', ...target, '--secret-file', otherFile]);
     assert.is(wrong.code, 1);
     assertLines(wrong.err, [/the secret is wrong: the server has another one/]);
@@ -100,16 +101,15 @@ test('a server without the secret, or with another, does not join and says why',
   try {
     const secretFile = newSecret(servers, 'secret.key');
     const first = await servers.add('server1', { flags: ['--secret-file', secretFile] });
-    const rows: [string, string[], RegExp][] = [
-      ['server2', [], /may need a secret/],
-      ['server3', ['--secret-file', newSecret(servers, 'other.key')], /may have another one/],
+    const another = ['--secret-file', newSecret(servers, 'other.key')];
+    const rows: [string, string[], string, RegExp][] = [
+      ['server2', [], 'this server is not let in yet', /quorate secret show/],
+      ['server3', another, 'not in a cluster yet; still looking', /may have another one/],
     ];
-    for (const [name, flags, expected] of rows) {
+    for (const [name, flags, event, expected] of rows) {
       const server = await servers.place(name);
       await server.start({ peers: [first.address], flags: [...quick, ...flags] });
-      await server.says('not in a cluster yet; still looking', {
-        where: ({ waitingFor }) => expected.test(String(waitingFor)),
-      });
+      await server.says(event, { where: ({ waitingFor }) => expected.test(String(waitingFor)) });
     }
     const client = await closedClient(servers, secretFile);
     assert.is((await client.status()).members.length, 1);
@@ -194,16 +194,80 @@ soak('the key is changed by rolling restarts, under load, and nothing is lost', 
   }
 });
 
-test('an address that others reach wants a secret or --open, and --open warns', async () => {
+/** The variables of an account of its own. */
+function accountIn({ directory }: Servers, name: string) {
+  return {
+    XDG_CONFIG_HOME: path.join(directory, name),
+    XDG_STATE_HOME: path.join(directory, name),
+  };
+}
+
+testWith(terminal)(
+  'a new server asks for the secret without echo, keeps it, and joins',
+  async () => {
+    const servers = new Servers(quick);
+    try {
+      const [ann, bob] = [accountIn(servers, 'ann'), accountIn(servers, 'bob')];
+      const [first, second] = [await servers.place('server1'), await servers.place('server2')];
+      const everywhere = ({ port }: ServerProcess) => ['--listen', `0.0.0.0:${port}`];
+      await first.start({ flags: everywhere(first), environment: ann });
+      const { toAddMachine } = await first.says('this server has made a secret for its cluster');
+      const [, words = ''] = /"npx quorate (.*)" prints here/.exec(String(toAddMachine)) ?? [];
+      const { out: secret } = await quorate(words.split(' '), { environment: ann });
+      assert.match(secret, /^[0-9a-f]{64}\n$/);
+      const start = ['start', '--id', second.name, '--data', second.data, '--no-mdns'];
+      const { code, out } = await quorateOnTerminal(
+        [...start, ...everywhere(second), '--peers', first.address],
+        [
+          { after: 'not shown): ', type: `${'ab'.repeat(32)}\r` },
+          { after: 'this is not the secret', type: '' },
+          { after: 'not shown): ', type: `${secret.trim()}\r` },
+          { after: 'joined the cluster', type: '\x03' },
+        ],
+        { environment: bob, millis: 60_000 },
+      );
+      assert.is(code, 0, out);
+      assert.not.match(out + JSON.stringify(first.lines), new RegExp(`${secret.trim()}|abababab`));
+      assert.equal(fs.readdirSync(`${bob.XDG_CONFIG_HOME}/quorate/secrets`), ['quorate.key']);
+      assert.is((await quorate(['secret', 'show'], { environment: bob })).out, secret);
+    } finally {
+      await servers.stopAll();
+    }
+  },
+);
+
+test('a secret that the account keeps is carried by a pipe, and changed by SIGHUP', async () => {
+  const servers = new Servers(quick);
+  try {
+    const [ann, bob] = [accountIn(servers, 'ann'), accountIn(servers, 'bob')];
+    const server = await servers.place('server1');
+    const options = { flags: ['--listen', `0.0.0.0:${server.port}`], environment: ann };
+    await server.start(options);
+    const { file } = await server.says('this server has made a secret for its cluster');
+    const at = (environment: typeof ann, ...words: string[]) =>
+      quorate([...words, '-t', server.address], { environment });
+    assert.is((await at(bob, 'put', 'k', 'v')).code, 1);
+    assertLines((await at(bob, 'secret', 'show')).err, [/this account has no such secret/]);
+    const { out: input } = await at(ann, 'secret', 'show');
+    assert.is((await quorate(['secret', 'add'], { input, environment: bob })).code, 0);
+    assert.is((await at(bob, 'put', 'k', 'v')).code, 0);
+    fs.copyFileSync(newSecret(servers, 'next.key'), String(file));
+    server.signal('SIGHUP');
+    await server.says('the secret was read again');
+    assert.is(await server.stop(), 0);
+    await server.start(options);
+    assert.equal([(await at(ann, 'get', 'k')).out, (await at(bob, 'get', 'k')).code], ['v', 1]);
+  } finally {
+    await servers.stopAll();
+  }
+});
+
+test('--open warns, and a secret ends that', async () => {
   const servers = new Servers(quick);
   try {
     const secretFile = newSecret(servers, 'secret.key');
     const server = await servers.place('server1');
     const everywhere = ['--listen', `0.0.0.0:${server.port}`];
-    server.launch({ flags: everywhere });
-    assert.is(await server.exit(), 2);
-    assertLines(server.plain.join('\n'), [/listen: .*0\.0\.0\.0.*--secret-file FILE.*--open/]);
-    assert.not.ok(fs.existsSync(server.data), 'no directory was made');
     const warning =
       'this server is open: anyone who can reach 0.0.0.0 (listen) can join, read and write';
     await server.start({ flags: [...everywhere, '--open'] });

@@ -6,15 +6,18 @@
  */
 
 // soak only: it builds the older version. Run it after a change of a format
-// time limit: 480 s
+// time limit: 900 s
 
+import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.js';
+import { newSecretText } from '../../../src/transport/network/network-secret.js';
 import { connectEtcd } from '../../bench/peers/etcd-client.js';
 import { connectZooKeeper } from '../../bench/peers/zookeeper-client.js';
 import { testWith } from '../../requirements.js';
+import { eventually } from '../../support/process/eventually.js';
 import { buildOlderVersion, history, isSameBuild } from '../../support/process/older-version.js';
 import { recordsAt, type ServerProcess, Servers } from '../../support/process/servers.js';
 
@@ -75,20 +78,46 @@ async function useOtherProtocols(from: ServerProcess, to: ServerProcess, key: nu
   }
 }
 
-test('a cluster of the older version is upgraded under load, and loses nothing', async () => {
+/** The flags with which a server listens on all interfaces. */
+const everywhere = ({ port }: ServerProcess): string[] => ['--listen', `0.0.0.0:${port}`];
+
+/** The name, size and time of each file in a data directory. */
+function filesOf({ data }: ServerProcess): readonly string[] {
+  const names = fs.readdirSync(data, { recursive: true, encoding: 'utf8' }).sort();
+  return names.flatMap((name) => {
+    const stats = fs.statSync(join(data, name));
+    return stats.isFile() ? [`${name} ${stats.size} ${stats.mtimeMs}`] : [];
+  });
+}
+
+/** Asserts that a member of several refuses to start without its secret or `--open`. */
+async function assertRefuses(server: ServerProcess): Promise<void> {
+  const [before, from] = [filesOf(server), server.lines.length];
+  server.launch({ flags: everywhere(server) });
+  assert.is(await server.exit(), 1);
+  await eventually('it says why', () => server.lines.length > from);
+  assert.match(server.lines.splice(from).at(-1)?.msg ?? '', /SECRET.*OPEN=1.*quorate secret new/);
+  assert.equal(filesOf(server), before);
+}
+
+async function upgradeUnderLoad(secret: string | undefined): Promise<void> {
   const older = buildOlderVersion();
   const advice = 'this build is the older version: pin an earlier commit in older-version.ts';
   assert.not(isSameBuild(older, '.'), advice);
-  const servers = new Servers(flags);
-  const old = { program: join(older, 'bin/quorate.js') };
+  const servers = new Servers(secret === undefined ? [...flags, '--open'] : flags, secret);
+  const program = join(older, 'bin/quorate.js');
   const library = pathToFileURL(join(older, 'dist/program/index.js')).href;
   const { connect } = (await import(library)) as typeof import('../../../src/index.js');
   let client: Client | null = null;
   try {
-    for (const name of ['a', 'b', 'c']) await servers.add(name, old);
+    for (const name of ['a', 'b', 'c']) {
+      const server = await servers.place(name);
+      await servers.start(server, { program, flags: everywhere(server) });
+    }
     await servers.untilVoters(3);
     const [a, b, c] = servers.all as [ServerProcess, ServerProcess, ServerProcess];
-    client = await connect({ targets: [a.address, b.address, c.address], timeoutMillis: 30_000 });
+    const targets = [a.address, b.address, c.address];
+    client = await connect({ targets, secret, timeoutMillis: 30_000 });
     const lock = await client.lock('held', { ttlMillis: 5000 });
     const load = new Load(client);
     const operator = await servers.client();
@@ -98,7 +127,8 @@ test('a cluster of the older version is upgraded under load, and loses nothing',
       assert.is(await server.stop(), 0);
       // The first time, an old server leads afterwards.
       await load.goesOn();
-      await servers.start(server);
+      await assertRefuses(server);
+      await servers.start(server, { flags: everywhere(server) });
       const { commitIndex } = await operator.status();
       await servers.until(`${server.name} has caught up`, ({ self, appliedIndex }) => {
         return self.name === server.name && appliedIndex > commitIndex;
@@ -120,7 +150,7 @@ test('a cluster of the older version is upgraded under load, and loses nothing',
     const count = await load.end();
     assert.is(lock.signal.aborted, false);
     const expected = Array.from({ length: count }, (_, at) => `${at}`);
-    for (const server of servers.all) assert.equal(await recordsAt(server.address), expected);
+    for (const { address } of servers.all) assert.equal(await recordsAt(address, secret), expected);
     assert.is(Buffer.from((await operator.get('count'))?.value ?? []).toString(), `${count}`);
     const errors = servers.all.flatMap(({ lines }) =>
       lines.filter((line) => Number(line['level']) >= 50),
@@ -128,6 +158,29 @@ test('a cluster of the older version is upgraded under load, and loses nothing',
     assert.equal(errors, []);
   } finally {
     await client?.close();
+    await servers.stopAll();
+  }
+}
+
+test('an open cluster of the older version is upgraded under load, and loses nothing', () =>
+  upgradeUnderLoad(undefined));
+
+test('so is a cluster with a secret', () => upgradeUnderLoad(newSecretText()));
+
+test('an open server of the older version that is alone is closed, with its data', async () => {
+  const servers = new Servers();
+  try {
+    const server = await servers.place('a');
+    const program = join(buildOlderVersion(), 'bin/quorate.js');
+    await servers.start(server, { program, flags: [...everywhere(server), '--open'] });
+    await (await servers.client()).append('kept');
+    assert.is(await server.stop(), 0);
+    const environment = { XDG_CONFIG_HOME: servers.directory };
+    await servers.start(server, { flags: everywhere(server), environment });
+    const { file } = await server.says('this server has made a secret for its cluster');
+    assert.match(await recordsAt(server.address).then(String, String), 'needs its secret');
+    assert.equal(await recordsAt(server.address, fs.readFileSync(String(file), 'utf8')), ['kept']);
+  } finally {
     await servers.stopAll();
   }
 });

@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type Requirement, succeeds } from '../../requirements.js';
 
 /** CONTRIBUTING.md says when to move it. */
-const pinnedCommit = '2b2f3a32be5bad940fc984d26fd2f7024b424633';
+const pinnedCommit = '636dbe0aa027ea1d20d6eecf9f01e2c8c1a22235';
 
 const cache = join(homedir(), '.cache/quorate/versions');
 

@@ -354,8 +354,13 @@ export async function statusAt(address: string, secret?: string): Promise<Cluste
 }
 
 /** All records of the default stream, as one server has applied them. */
-export async function recordsAt(address: string): Promise<readonly string[]> {
-  const client = await connect({ targets: [address], timeoutMillis: 10_000, preferLeader: false });
+export async function recordsAt(address: string, secret?: string): Promise<readonly string[]> {
+  const client = await connect({
+    targets: [address],
+    secret,
+    timeoutMillis: 10_000,
+    preferLeader: false,
+  });
   try {
     const found: string[] = [];
     for (;;) {

@@ -10,8 +10,10 @@ import * as os from 'node:os';
 import * as path from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { silentLog } from '../../../src/base/log.js';
 import { checked } from '../../../src/server/auth/certificate-files.js';
-import { exposureWarning } from '../../../src/server/process/exposure.js';
+import { exposureWarning, needsSecret } from '../../../src/server/process/exposure.js';
+import { ServerSecret } from '../../../src/server/secret/server-secret.js';
 import {
   type RawConfig,
   readConfig,
@@ -133,9 +135,15 @@ test('what is no secret is one line that names the file and shows nothing of it'
   });
 });
 
-type Row = [listen: string, more: Readonly<Record<string, unknown>>, mayStart: boolean];
+type Row = [listen: string, more: Readonly<Record<string, unknown>>, doesWithout: boolean];
 
-test('an address that others reach wants a secret or the word open; loopback wants nothing', () => {
+function configOf(flags: RawConfig): ServerConfig {
+  const read = readConfig({ flags, environment: {} });
+  if (!read.ok) throw new Error(read.errors.join());
+  return read.config;
+}
+
+test('an address that others reach gets a secret unless it is open; loopback needs none', () => {
   inDirectory((directory) => {
     const secretFile = path.join(directory, 'secret.key');
     writeNewSecret(secretFile);
@@ -154,49 +162,39 @@ test('an address that others reach wants a secret or the word open; loopback wan
       ['0.0.0.0:0', { secretFile }, true],
       ['0.0.0.0:0', { secretFile, open: true }, true],
     ];
-    for (const [listen, more, mayStart] of rows) {
-      const read = readConfig({ flags: { listen, ...more }, environment: {} });
+    for (const [listen, more, doesWithout] of rows) {
+      const config = configOf({ listen, ...more });
       const what = `${listen} ${JSON.stringify(more)}`;
-      assert.is(read.ok, mayStart, what);
-      if (read.ok) {
-        const isOpen = exposureWarning(read.config) !== null;
-        assert.is(isOpen, listen.startsWith('0.') && !('secretFile' in more), what);
-      } else {
-        assert.is(read.errors.length, 1);
-        assert.match(read.errors[0] as string, /^listen: .*--secret-file FILE.*--open$/);
-      }
+      assert.is(needsSecret(config), !doesWithout, what);
+      const isOpen = exposureWarning(new ServerSecret(config, silentLog).config) !== null;
+      assert.is(isOpen, more['open'] === true && !('secretFile' in more), what);
     }
   });
 });
 
 test('each further port follows the same rule', () => {
   for (const name of ['etcdListen', 'zookeeperListen', 'metricsListen']) {
-    const read = (flags: RawConfig) => readConfig({ flags, environment: {} });
-    assert.ok(read({ [name]: 'localhost:1' }).ok, name);
-    const rejected = read({ [name]: '0.0.0.0:1' });
-    assert.match(
-      rejected.ok ? '' : rejected.errors.join(),
-      /^\w+-listen: other machines .*--open$/,
-    );
-    const open = read({ [name]: '0.0.0.0:1', open: true });
-    assert.match((open.ok && exposureWarning(open.config)) || '', settingName(name));
+    assert.not(needsSecret(configOf({ [name]: 'localhost:1' })), name);
+    assert.ok(needsSecret(configOf({ [name]: '0.0.0.0:1' })), name);
+    const open = configOf({ [name]: '0.0.0.0:1', open: true });
+    assert.match(exposureWarning(open) ?? '', settingName(name));
   }
 });
 
 test('trusted authorities protect every further port but that for metrics', () => {
   const tls = { certFile: 'c', keyFile: 'k', trustedCaFile: 'ca' };
-  const starts = ['etcdListen', 'zookeeperListen', 'metricsListen'].map(
-    (name) => readConfig({ flags: { ...tls, [name]: '0.0.0.0:1' }, environment: {} }).ok,
+  const areProtected = ['etcdListen', 'zookeeperListen', 'metricsListen'].map(
+    (name) => !needsSecret(configOf({ ...tls, [name]: '0.0.0.0:1' })),
   );
-  assert.equal(starts, [true, true, false]);
+  assert.equal(areProtected, [true, true, false]);
 });
 
 test('they protect the port for metrics if it uses TLS, and TLS alone does not', () => {
   const own = { certFile: 'c', keyFile: 'k', metricsListen: '0.0.0.0:1', metricsTls: true };
-  const starts = [{ ...own, trustedCaFile: 'ca' }, own].map(
-    (flags) => readConfig({ flags, environment: {} }).ok,
+  const areProtected = [{ ...own, trustedCaFile: 'ca' }, own].map(
+    (flags) => !needsSecret(configOf(flags)),
   );
-  assert.equal(starts, [true, false]);
+  assert.equal(areProtected, [true, false]);
 });
 
 test('a setting for TLS that would have no effect stops the start', () => {

@@ -164,6 +164,7 @@ class LibP2pTransport implements Transport, UsageSource {
       unknownPeer: (remote, reason) => this.#gate.unknownPeer(remote, reason),
       http: deps.http,
       hasUsers: deps.hasUsers,
+      greetings: deps.greetings,
       zooKeeper: deps.zooKeeper,
       certificates: options.certificates,
     });
