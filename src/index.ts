@@ -65,4 +65,5 @@ export { createServer, type ServerOptions } from './server/embed.js';
 export type { ReadyOptions } from './server/readiness.js';
 export type { Server } from './server/server.js';
 export type { ServerConfig } from './server/settings/config.js';
+export type { StopOptions } from './server/stopping.js';
 export type { ServerEnd } from './server/supervisor.js';

@@ -234,6 +234,8 @@ export interface ReplicaApi {
   readonly isStateFull: boolean;
   /** Whether an operator has drained this server for maintenance. A drained server still serves. */
   readonly isDrained: boolean;
+  /** Whether this server is handing over before it stops. It still serves. */
+  readonly isStopping: boolean;
   /** Whether this server has accepted a snapshot from a leader, and has not applied that far. */
   readonly isBehindSnapshot: boolean;
   /**

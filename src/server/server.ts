@@ -13,7 +13,7 @@ import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { Meters } from '../base/metrics/meters.js';
 import type { Usage } from '../base/metrics/usage.js';
-import { backgroundClock, nodeClock, waitAtMost } from '../base/node-clock.js';
+import { backgroundClock, nodeClock } from '../base/node-clock.js';
 import { Rng } from '../base/rng.js';
 import type { Signer } from '../base/signer.js';
 import { createClientDialer } from '../client/connection/client-dialer.js';
@@ -66,7 +66,9 @@ import { memoryBudget } from './settings/memory-budget.js';
 import { hasPeers, seedSources } from './settings/seed-sources.js';
 import { clusterNameDefault } from './settings/settings.js';
 import { settingsSummary } from './settings/settings-summary.js';
+import { type StopOptions, type Stopping, stoppingOf } from './stopping.js';
 import {
+  type Handover,
   type RunHints,
   type ServerEnd,
   type ServerRun,
@@ -74,9 +76,6 @@ import {
   Supervisor,
 } from './supervisor.js';
 import { tracesOf } from './traces/trace-settings.js';
-
-/** How long a stopping leader may take to transfer its leadership, milliseconds. */
-const handOverMillisMax = 600;
 
 /** Size of the random run id, which distinguishes two processes of one data directory, bytes. */
 const runIdBytes = 8;
@@ -111,8 +110,14 @@ export interface Server {
   ready(options?: ReadyOptions): Promise<void>;
   /** Connects to this server without a socket. `connect({ server })` calls it. */
   dialer(): ClientDialer;
-  /** Transfers leadership, answers waiting requests, and closes the network and the log. */
-  stop(): Promise<void>;
+  /**
+   * Hands the leadership and the vote to other servers, for at most six seconds. Then answers
+   * waiting requests, and closes the network and the log.
+   * @throws QuorateError BAD_REQUEST for wrong options; the server keeps running
+   * @example
+   * await server.stop({ leave: true });
+   */
+  stop(options?: StopOptions): Promise<void>;
   /** Resolves when the server has ended, for any reason. */
   readonly ended: Promise<ServerEnd>;
   /** Stops the server at the end of a block: `await using server = await createServer(…)`. */
@@ -120,7 +125,7 @@ export interface Server {
 }
 
 /** A server, with functions that only its own process may call. */
-export interface StartedServer extends Server {
+export interface StartedServer extends Server, Pick<Stopping, 'hurry'> {
   /** Moves the HTTP pages for metrics and health to this address; null: turns them off. Rejects if
    * the address is not allowed or not available. */
   serveMetrics(address: Address | null): Promise<void>;
@@ -195,11 +200,9 @@ export async function startServer(
   await supervisor.start(giveUp);
   backups?.start();
   security.warn();
-  const stop = async (): Promise<void> => {
-    await backups?.finish();
-    await supervisor.stop();
-  };
+  const { stop, hurry } = stoppingOf(supervisor, config.leaveOnStop, () => backups?.finish());
   return Object.assign(serverOf(supervisor, runDeps, stop), {
+    hurry,
     serveMetrics: (address: Address | null) => security.moveMetrics(fronts.http, address),
     secret,
     useSecretFile: (path: string) => {
@@ -222,7 +225,7 @@ async function openWithSecret(secret: ServerSecret, deps: DirectoryDeps): Promis
   return directory;
 }
 
-function serverOf(supervisor: Supervisor, deps: RunDeps, stop: () => Promise<void>): Server {
+function serverOf(supervisor: Supervisor, deps: RunDeps, stop: Server['stop']): Server {
   return {
     // This is a getter, because the peer id changes when a damaged server starts over with a new
     // key.
@@ -285,6 +288,7 @@ class RunningServer implements ServerRun {
   #end: (end: ServerRunEnd) => void = () => {};
   #stopping: Promise<void> | null = null;
   #isDistrusted = false;
+  #hasLeft = false;
   #founding: Promise<void> | null = null;
 
   constructor({ others, clusterName = clusterNameDefault, secret }: RunHints, deps: RunDeps) {
@@ -571,8 +575,10 @@ class RunningServer implements ServerRun {
     this.#loopDelay.stop();
   }
 
-  stop(): Promise<void> {
-    return this.#stop({ reason: 'stopped', message: 'stopped' });
+  stop(handover: Handover): Promise<void> {
+    const end = { reason: 'stopped', message: 'stopped' } as const;
+    this.#stopping ??= this.#handOver(handover).then(() => this.#stopOnce(end, []));
+    return this.#stopping;
   }
 
   /** Ends this run of the server; later calls wait for the same stop.
@@ -584,9 +590,8 @@ class RunningServer implements ServerRun {
 
   async #stopOnce(end: Omit<ServerRunEnd, 'others'>, more: readonly string[]): Promise<void> {
     this.#greeter.stop();
-    if (this.#founding !== null && end.reason === 'stopped') await this.#founding;
-    // A member with a wrong state must stop answering at once, so it does not transfer leadership.
-    if (end.reason !== 'damaged') await this.#handOver();
+    // The replica reports a removal in the middle of applying the log, and must not stop there.
+    await Promise.resolve();
     this.#upkeep.stop();
     const others = [...more, ...this.#replica.api.otherAddresses()];
     for (const front of this.#fronts.all) front.leave();
@@ -596,9 +601,13 @@ class RunningServer implements ServerRun {
     this.#end({ ...end, others });
   }
 
-  #handOver(): Promise<void> {
-    const handedOver = new Promise<void>((done) => this.#replica.handOver(done));
-    return waitAtMost(nodeClock, handOverMillisMax, handedOver);
+  async #handOver({ leave, timeUp }: Handover): Promise<void> {
+    await this.#founding;
+    await Promise.race([new Promise<void>((done) => this.#replica.handOver(leave, done)), timeUp]);
+    const { members, self } = this.status();
+    if (leave && !this.#hasLeft && self.memberId !== null && members.length > 1) {
+      this.#log.warn({}, 'this server could not leave the cluster, and stays a member');
+    }
   }
 
   /** Creates a cluster of one in the data directory, and opens its log. */
@@ -651,6 +660,9 @@ class RunningServer implements ServerRun {
   }
 
   #removed(index: number, mayRejoin: boolean): void {
+    this.#hasLeft = true;
+    if (this.#stopping !== null)
+      return this.#log.info({ index }, 'this server has left the cluster');
     if (mayRejoin) {
       const message =
         `the cluster evicted this server with log entry ${index}: it sets its log aside and ` +

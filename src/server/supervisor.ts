@@ -40,6 +40,14 @@ export interface ServerRunEnd extends RunHints {
   readonly message: string;
 }
 
+/** How a server hands over before it stops on request. */
+export interface Handover {
+  /** Whether the server also gives up its membership. */
+  readonly leave: boolean;
+  /** Resolves when the server must wait no longer. */
+  readonly timeUp: Promise<void>;
+}
+
 /** One run of a server: from opening its log and its network until closing them. */
 export interface ServerRun extends UsageSource {
   readonly addresses: readonly string[];
@@ -55,7 +63,7 @@ export interface ServerRun extends UsageSource {
   /** Releases the resources of a failed start. */
   abandon(): Promise<void>;
   /** Stops this run of the server on request, and closes its log and its network. */
-  stop(): Promise<void>;
+  stop(handover: Handover): Promise<void>;
   /** Resolves when network and log are closed. */
   readonly ended: Promise<ServerRunEnd>;
 }
@@ -94,6 +102,8 @@ export class Supervisor {
   #run: ServerRun;
   /** Aborted by `stop`, and when the server ends by itself. */
   readonly #stop = new AbortController();
+  /** Null until `stop` is called. */
+  #handover: Handover | null = null;
   #error: string | null = null;
   #end: (end: ServerEnd) => void = () => {};
 
@@ -168,9 +178,10 @@ export class Supervisor {
     this.#deps.fatal(message);
   }
 
-  async stop(): Promise<void> {
+  async stop(handover: Handover): Promise<void> {
+    this.#handover = handover;
     this.#stop.abort();
-    await this.#run.stop();
+    await this.#run.stop(handover);
     await this.ended;
   }
 
@@ -188,7 +199,7 @@ export class Supervisor {
     }
     // A call of `stop` during the restart reached only the previous run, which had already ended.
     // So the new run must be stopped here.
-    if (signal.aborted) await this.#run.stop();
+    if (this.#handover !== null) await this.#run.stop(this.#handover);
   }
 
   async #finish(end: ServerEnd): Promise<void> {

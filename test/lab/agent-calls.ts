@@ -13,6 +13,10 @@ export interface LoadOrder {
   readonly clients: number;
   /** Time between two appends of a client, milliseconds. */
   readonly everyMillis: number;
+  /** The number of the first client. Those of several loads must differ. @default 1 */
+  readonly firstClient?: number;
+  /** Whether rejected appends enter the history too, as of unknown outcome. @default false */
+  readonly keepsRejected?: boolean;
 }
 
 /** A load without pauses: each client always has `outstanding` pending appends. */
@@ -42,6 +46,8 @@ export interface FloodResult {
 export interface AgentCalls {
   /** The cluster status of one server. */
   status: { readonly ask: { readonly address: string }; readonly give: ClusterStatus };
+  /** Returns when `/ready` answers 200 at this address, `host:port`. */
+  untilReady: { readonly ask: { readonly pages: string }; readonly give: null };
   /** All records of the default stream that one server has applied. */
   recordsAt: { readonly ask: { readonly address: string }; readonly give: readonly string[] };
   /** All records, read linearizably, as operations of a history. */

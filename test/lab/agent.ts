@@ -94,12 +94,22 @@ async function roundTrip(to: string): Promise<number> {
   return Math.min(...times);
 }
 
+async function untilReady(pages: string): Promise<null> {
+  for (;;) {
+    const page = await fetch(`http://${pages}/ready`).catch(() => null);
+    await page?.text();
+    if (page?.ok) return null;
+    await new Promise((wake) => setTimeout(wake, 20));
+  }
+}
+
 const calls: {
   readonly [Call in keyof AgentCalls]: (
     ask: AgentCalls[Call]['ask'],
   ) => Promise<AgentCalls[Call]['give']>;
 } = {
   status: ({ address }) => withServer(address, 2000, (client) => client.status()),
+  untilReady: ({ pages }) => untilReady(pages),
   recordsAt: ({ address }) => withServer(address, 10_000, appliedRecords),
   readAll: ({ targets }) => withClient({ targets, timeoutMillis: 15_000 }, readAll),
   readOld: ({ address, place }) =>

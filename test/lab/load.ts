@@ -32,9 +32,15 @@ const rejectedForSure: readonly string[] = [
   'NOT_MEMBER',
 ];
 
+/** The history of a load, and `LoadOrder.keepsRejected`. */
+interface Recording {
+  readonly history: StreamOperation[];
+  readonly keepsRejected: boolean;
+}
+
 /** Runs one operation and adds it to the history. */
 async function record(
-  history: StreamOperation[],
+  { history, keepsRejected }: Recording,
   client: number,
   call: StreamCall,
   work: () => Promise<StreamReply>,
@@ -46,7 +52,7 @@ async function record(
   } catch (error) {
     const { code } = error as { readonly code?: string };
     const isSure = code !== undefined && rejectedForSure.includes(code);
-    if (isSure || call.op === 'read') return;
+    if ((isSure && !keepsRejected) || call.op === 'read') return;
     history.push({ client, stream, call, reply: null, begun, ended: null });
   }
 }
@@ -55,7 +61,7 @@ async function record(
 class Lane {
   readonly #number: number;
   readonly #client: Client;
-  readonly #history: StreamOperation[];
+  readonly #recording: Recording;
   readonly #outstanding = new Set<Promise<void>>();
   readonly #timer: NodeJS.Timeout;
   readonly #everyMillis: number;
@@ -68,10 +74,10 @@ class Lane {
   #onAcknowledged = (): void => {};
   readonly #reading: Promise<void>;
 
-  constructor(number: number, client: Client, history: StreamOperation[], everyMillis: number) {
+  constructor(number: number, client: Client, recording: Recording, everyMillis: number) {
     this.#number = number;
     this.#client = client;
-    this.#history = history;
+    this.#recording = recording;
     this.#everyMillis = everyMillis;
     this.#timer = setInterval(() => this.#appendDue(), everyMillis);
     this.#reading = this.#readOn();
@@ -103,7 +109,7 @@ class Lane {
     this.#appends += 1;
     const data = `client${this.#number}-${this.#appends}`;
     const call: StreamCall = { op: 'append', records: [data] };
-    const work = record(this.#history, this.#number, call, async () => {
+    const work = record(this.#recording, this.#number, call, async () => {
       // A caller that begins to wait later must not be told of this append.
       const onAcknowledged = this.#onAcknowledged;
       const { seq } = await this.#client.append(data);
@@ -116,7 +122,7 @@ class Lane {
   async #readOn(): Promise<void> {
     while (!this.#isClosed) {
       const fromSeq = Math.max(1, this.#end - readBehind);
-      await record(this.#history, this.#number, { op: 'read', fromSeq }, async () => {
+      await record(this.#recording, this.#number, { op: 'read', fromSeq }, async () => {
         const { records, nextSeq } = await this.#client.read({ from: fromSeq, limit: 20 });
         this.#end = nextSeq;
         return { kind: 'records', records: records.map(({ data }) => textOf(data)), nextSeq };
@@ -131,15 +137,17 @@ export class Load {
   readonly #history: StreamOperation[] = [];
   readonly #lanes: readonly Lane[];
 
-  private constructor(clients: readonly Client[], everyMillis: number) {
-    this.#lanes = clients.map((client, at) => new Lane(at + 1, client, this.#history, everyMillis));
+  private constructor(clients: readonly Client[], order: LoadOrder) {
+    const { everyMillis, firstClient = 1, keepsRejected = false } = order;
+    const recording = { history: this.#history, keepsRejected };
+    this.#lanes = clients.map((one, at) => new Lane(firstClient + at, one, recording, everyMillis));
   }
 
   /** @throws QuorateError when no server answers. */
   static async start(order: LoadOrder, connect: Connect): Promise<Load> {
-    const { targets, clients, everyMillis } = order;
+    const { targets, clients } = order;
     const connecting = Array.from({ length: clients }, () => connect({ targets, timeoutMillis }));
-    return new Load(await Promise.all(connecting), everyMillis);
+    return new Load(await Promise.all(connecting), order);
   }
 
   /** Waits until any client has begun a new append and got its acknowledgement. */

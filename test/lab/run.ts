@@ -1,8 +1,8 @@
 /**
  * The lab's command. Without a scenario it runs all tests; with a name, only that scenario.
  * `outside`, `storm`, `kills`, `powercuts`, `rot`, `calm` and `steady` run for a given time.
- * `zones`, `numbers` and `deaths` measure. If this machine does not support labs, it prints why,
- * and fails.
+ * `zones`, `deploys`, `numbers` and `deaths` measure. If this machine does not support labs, it
+ * prints why, and fails.
  *
  *   --scenario NAME
  *   --seconds N  --seed N                     `outside`, `storm`, `kills`, `powercuts`, `rot`
@@ -20,6 +20,7 @@ import { parseArgs } from 'node:util';
 import { BadWord, runTool } from '../bad-word.js';
 import { calmDefaults, calmText, measureCalm } from './calm.js';
 import { type Death, measureDeaths } from './deaths.js';
+import { deployServers, deploysText, runDeploys, serverKinds } from './deploys.js';
 import { runKills } from './kills.js';
 import { Lab } from './lab.js';
 import { whyNoLab } from './network.js';
@@ -188,6 +189,19 @@ function runSteady(seconds: number): Promise<number> {
   });
 }
 
+/** Returns 1 when a write has failed or is lost. */
+async function runAllDeploys(): Promise<number> {
+  for (const kind of serverKinds) {
+    console.log(`\ndeploys under writes: ${kind}`);
+    const code = await inNewLab('a deploy', deployServers, async (lab) => {
+      console.log(deploysText(await runDeploys(lab, kind)));
+      return true;
+    });
+    if (code !== 0) return code;
+  }
+  return 0;
+}
+
 async function runNumbers(count: number): Promise<number> {
   const runs: Assembly[] = [];
   while (runs.length < count) {
@@ -257,6 +271,7 @@ async function main(): Promise<number> {
   const work = diskTrials(values.without)[scenario];
   if (work !== undefined) return runDiskTrial(scenario, work, { ...steadyLoad, seconds, seed });
   if (scenario === 'calm') return runCalm(seconds);
+  if (scenario === 'deploys') return runAllDeploys();
   if (scenario === 'steady') return runSteady(seconds);
   if (scenario === 'zones') {
     return runZones(wholeNumber('COUNT', values.count ?? String(steadyLoad.clients)));

@@ -202,8 +202,8 @@ export const permissionMutants: readonly Mutant[] = [
   {
     name: 'member-answers-any-server',
     file: 'src/cluster/operator/control.ts',
-    from: 'serve !== undefined && members.some(({ peerId }) => peerId === peer)',
-    to: 'serve !== undefined',
+    from: 'const asker = members.find(({ peerId }) => peerId === peer);',
+    to: 'const asker = { id: 0 };',
     killer: { file: 'unit/cluster/operator/control.test.ts', test: 'only to members' },
     why: 'a server that is no member can list and disconnect the clients of a member',
   },

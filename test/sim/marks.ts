@@ -149,6 +149,8 @@ export const markNames = [
   'drained without a vote',
   'drained without a standby',
   'drain refused',
+  'stopped with its vote',
+  'stopped without a vote',
   'stop allowed',
   'stop refused',
   'lasting illness healed',

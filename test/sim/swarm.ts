@@ -106,8 +106,8 @@ export const overlapClass = 'overlap';
 /** Single links are blocked or have a longer latency (link-faults.ts). */
 export const linkClasses = ['clog', 'distance'] as const;
 
-/** Members leave gracefully, or stay down until others have replaced them (departures.ts). */
-export const departureClasses = ['leave', 'longdeath'] as const;
+/** Members leave, stop in groups, or stay down until others have replaced them (departures.ts). */
+export const departureClasses = ['leave', 'longdeath', 'stops'] as const;
 
 /** Clients can reach servers of another cluster (strangers.ts). */
 export const unknownPeersClass = 'unknownPeers';

@@ -137,7 +137,7 @@ tolerations: []
 affinity: {}
 topologySpreadConstraints: []
 updateStrategy: { type: RollingUpdate }
-# A drain takes up to 40 seconds of it.
+# Leaving the cluster and stopping take up to 50 seconds of it.
 terminationGracePeriodSeconds: 60
 # Also ready while it waits for others to create the cluster, so pods can start one by one.
 # Not ready while it catches up or is drained, so the disruption budget counts it.

@@ -36,9 +36,12 @@ export function etcdPages(context: EtcdContext): Readonly<Pages> {
       linearizable_read: () => whyNotServing(context),
       // This check always passes: Quorate's learners serve clients, unlike etcd's.
       non_learner: () => null,
-      // etcd has no such check. It reports a server that an operator has drained for maintenance as
-      // not ready.
-      not_drained: () => (replica.isDrained ? 'this server is drained' : null),
+      // etcd has no such check. It reports a server that an operator has drained for maintenance,
+      // or that is stopping, as not ready.
+      not_drained: () => {
+        if (replica.isStopping) return 'this server is stopping';
+        return replica.isDrained ? 'this server is drained' : null;
+      },
     }),
   };
 }

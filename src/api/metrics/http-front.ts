@@ -290,26 +290,31 @@ export class HttpFront implements Front {
     return plain(500, 'internal error: see the log of the server');
   };
 
-  /** The page `/ready`. A server is ready if it can serve clients now and is not drained, or if it
-   * is a bootstrap member that waits for the other bootstrap members to start. */
+  /** The page `/ready`. A server is ready if it can serve clients now and has a vote or could take
+   * one, or if it is a bootstrap member that waits for the other bootstrap members to start. */
   #ready(): Page {
+    if (this.#served.isStopping) return plain(503, 'not ready: it is stopping');
     if (this.#served.isDrained) {
       return plain(503, 'not ready: it is drained until "quorate members undrain"');
     }
     const { leader, members, self } = this.#served.status();
-    // A server with a new disk is not ready until it has replaced its former member. Otherwise an
-    // operator who replaces one disk after another would end with a majority of voters that never
-    // come back.
-    const old = members.find(({ name, memberId, health }) => {
-      return name === self.name && memberId !== self.memberId && health !== 'alive';
+    // A server with a new disk is not ready while its former member votes. Otherwise an operator
+    // who kills one server after another, and replaces its disk, would end with a majority of
+    // voters that never come back.
+    const old = members.find(({ name, memberId, role, health }) => {
+      const isFormer = name === self.name && memberId < (self.memberId ?? 0);
+      return isFormer && role === 'voter' && health !== 'alive';
     });
     if (old !== undefined) {
       return plain(503, `not ready: it has not replaced its former member ${old.memberId} yet`);
     }
     // A new member's log begins with configurations from before its admission, so it may know a
     // leader without being in the configuration yet.
-    const isIn = members.some(({ memberId }) => memberId === self.memberId);
-    if (leader !== null && isIn) {
+    const own = members.find(({ memberId }) => memberId === self.memberId);
+    if (leader !== null && own !== undefined) {
+      if (own.role === 'learner' && own.problem !== null) {
+        return plain(503, `not ready: it could not take a vote (${own.problem})`);
+      }
       // While it catches up, the server holds back gRPC handshakes, so a rolling restart must not
       // go on.
       if (this.#deps.authorizer()?.local.isCatchingUp) {

@@ -104,7 +104,8 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
 function healthMethods({ replica, local, clock }: Backend): Handlers<HealthDefinition> {
   const statusOf = (service: string): health => {
     if (service !== '' && service !== serviceName) return health.SERVICE_UNKNOWN;
-    const isReady = whyNotServing({ replica, local }) === null && !replica.isDrained;
+    const isAvoided = replica.isDrained || replica.isStopping;
+    const isReady = whyNotServing({ replica, local }) === null && !isAvoided;
     return isReady ? health.SERVING : health.NOT_SERVING;
   };
   return {

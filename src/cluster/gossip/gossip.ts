@@ -141,12 +141,15 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#compareLater();
   }
 
+  /** Tells the other members that this server has begun to stop, so that it gets no vote. */
+  announceStop(phase: 'stopping' | 'leaving'): void {
+    if (this.#running) this.#tellAll({ phase });
+  }
+
   /** Tells the other members that this server shuts down normally, and stops gossip. */
   stop(): void {
     if (!this.#running) return;
-    this.#own.update({ leaving: true });
-    this.#publish();
-    for (const peer of this.#sender.members) this.#sender.report(peer, [this.#own.signed]);
+    this.#tellAll({ leaving: true });
     this.#running = false;
     this.#sender.stop();
     this.#prober.stop();
@@ -304,6 +307,13 @@ export class Gossip implements GossipOfMembers, RecordSource {
     if (this.#running) this.#deps.transport.publish(encodeSignedRecord(this.#own.signed));
   }
 
+  /** Changes this server's record, and also sends it directly, which is faster than the
+   * broadcast. */
+  #tellAll(facts: Partial<OwnFacts>): void {
+    this.updateRecord(facts);
+    for (const peer of this.#sender.members) this.#sender.report(peer, [this.#own.signed]);
+  }
+
   #record(signed: SignedRecord, from: PeerId | null): void {
     const { record } = signed;
     const { clock, log, peers } = this.#deps;
@@ -420,6 +430,7 @@ function firstFacts(self: GossipSelf, wallMillis: number): OwnFacts {
     disk: 'well',
     standbys: null,
     stateHash: null,
+    phase: 'running',
     leaving: false,
   };
 }

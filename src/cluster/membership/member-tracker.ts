@@ -209,9 +209,10 @@ export class MemberTracker {
     if (id === this.#self) return { match: status.persisted, recentlyActive: true };
     const progress = status.progress.get(id);
     // The Raft core marks a member inactive only after an election timeout in ticks, which on a
-    // busy leader takes many seconds. A lost link and a death in gossip show it sooner.
-    const isDown =
-      !this.#deps.isLinked(peerId) && this.#deps.gossip.health(peerId).update === 'dead';
+    // busy leader takes many seconds. A lost link and a death in gossip show it sooner, and so does
+    // the member's own word that it has stopped.
+    const { update } = this.#deps.gossip.health(peerId);
+    const isDown = update === 'left' || (update === 'dead' && !this.#deps.isLinked(peerId));
     return progress && isDown ? { match: progress.match, recentlyActive: false } : progress;
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Carries out membership changes on the leader: joins, removals, drains, leadership transfers, and
- * the plans of the planner (planner/planner.ts). Every change is conditional on the configuration
- * that it was planned from, and only one change is in progress at a time.
+ * Carries out membership changes on the leader: joins, removals, drains, stops, leadership
+ * transfers, and the plans of the planner (planner/planner.ts). Every change is conditional on the
+ * configuration that it was planned from, and only one change is in progress at a time.
  *
  * Invariant: a server receives its member id only when the entry that admits it is committed and
  * applied here. So the server keeps that id, whatever happens to this leader.
@@ -29,19 +29,13 @@ import { type Answer, LeaderTransfer } from './leader-transfer.js';
 import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.js';
 import { planDrain, planUndrain, whyNotStop } from './planner/draining.js';
 import { explainPlan } from './planner/explain.js';
+import { hasRoomToJoin } from './planner/joining.js';
 import { handOver, lastingObstacleOf, successorOf } from './planner/leadership.js';
 import { type LeaveRequest, planLeave, type RequestStep } from './planner/leaving.js';
-import {
-  hasCaughtUp,
-  isDrained,
-  isNearEnd,
-  isReady,
-  isReplica,
-  nameStatus,
-  problemOf,
-} from './planner/member-health.js';
+import { isDrained, isReady, nameStatus, problemOf } from './planner/member-health.js';
 import { namesOf, type PlannerInput, rest, type WantedTransfer } from './planner/plan.js';
 import { plan } from './planner/planner.js';
+import { planStop } from './planner/stopping.js';
 import { explainMember, unknownMember } from './planner/why.js';
 
 /** How often the leader checks whether a change is needed, milliseconds. */
@@ -94,6 +88,8 @@ export class MembershipRunner {
   #current: Current | null = null;
   readonly #transfer: LeaderTransfer;
   #lastRule = '';
+  /** See `StopRequest.probeIndex`. */
+  #probeIndex: Index | null = null;
 
   constructor(self: MemberId, configuration: Configuration, deps: MembershipDeps) {
     this.#self = self;
@@ -149,6 +145,24 @@ export class MembershipRunner {
   undrain(member: MemberId, answer: Answer<string>): void {
     this.#undrains.set(member, (this.#undrains.get(member) ?? 0) + 1);
     this.#enqueue({ kind: 'drain', member, answer, step: (input) => planUndrain(input, member) });
+  }
+
+  /**
+   * Takes the next step for a member that stops in order. The member asks until the answer is true.
+   * @param waitedMillis for how long the member has been stopping
+   * @returns whether nothing more can be done for the member
+   */
+  mayExit(member: MemberId, waitedMillis: number): boolean {
+    if (!this.#leading || this.#transfer.isOpen) return false;
+    const status = this.#deps.core.status();
+    const isBusy = this.#busy(status) !== null;
+    const probeIndex = this.#probeIndex;
+    const step = planStop(this.#input(status), { member, waitedMillis, isBusy, probeIndex });
+    if (step.kind === 'change' && step.changes.length === 0)
+      this.#probeIndex = status.lastIndex + 1;
+    if (step.kind === 'change') this.#propose(status, step.changes, step.reason, null);
+    if (step.kind === 'transfer') this.#handOver(status, step);
+    return step.kind === 'release';
   }
 
   /**
@@ -219,6 +233,10 @@ export class MembershipRunner {
 
   get isLeading(): boolean {
     return this.#leading;
+  }
+
+  get isTransferring(): boolean {
+    return this.#transfer.isOpen;
   }
 
   /** Whether a membership change is in progress, or a server waits to join. */
@@ -533,25 +551,6 @@ export class MembershipRunner {
 
 /** The error that makes the caller find the new leader, and repeat the request there. */
 const handedOver: ErrorInfo = { code: 'NOT_LEADER', message: 'another member is the leader now' };
-
-/**
- * Whether few enough learners are catching up for another server to join. A learner that has died
- * or has a full disk does not count, so that it cannot keep others out. A read replica counts only
- * until it has stored its own admission, or is unhealthy.
- */
-function hasRoomToJoin(input: PlannerInput): boolean {
-  const { configuration, members, policy } = input;
-  const catchingUp = configuration.learners.filter((id) => {
-    const view = members.get(id);
-    if (view?.alive !== true || view.report?.disk === 'full') return false;
-    if (isReplica(input, id)) return view.matchIndex < id && problemOf(input, id) === null;
-    // An unhealthy learner near the end of the log copies nothing, and is not evicted there, so it
-    // would block joins for ever.
-    if (isNearEnd(input, id) && problemOf(input, id) !== null) return false;
-    return !hasCaughtUp(input, id) || view.healthyForMillis < policy.stabilisationMillis;
-  });
-  return catchingUp.length < policy.learnersCatchingUpMax;
-}
 
 /** The maximum number of membership requests that may be queued. */
 const waitingMax = 64;

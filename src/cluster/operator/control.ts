@@ -6,8 +6,9 @@
 
 import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import { membersMeantBy } from '../../proto/client/member-reference.js';
 import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-methods.js';
-import { type Index, noMember } from '../../raft/types.js';
+import { type Index, type MemberId, noMember } from '../../raft/types.js';
 import type { OperatorAnswer, Outcome, ReplicaApi } from '../../replica/api.js';
 import type { Refs } from '../../replica/consensus/driver.js';
 import type { Peers } from '../../replica/links/peers.js';
@@ -41,6 +42,10 @@ const memberMillisMax = 2000;
 const leaderMillisMax = 3000;
 const leaderPollMillis = 50;
 
+/** The question of a stopping member to the leader. It is one byte: for how many tenths of a second
+ * the member has been stopping. The answer is one byte too: 1 if the member may exit. */
+const stopMethod = 'stop';
+
 export interface ControlDeps {
   readonly clock: Clock;
   readonly transport: Transport;
@@ -71,13 +76,20 @@ export class Control {
   readonly requests: ControlRequests;
   /** The handlers of requests that other members send to this server about itself, by name
    * (`ReplicaApi.onMemberRequest`). */
-  readonly memberMethods = new Map<string, (request: Uint8Array) => Uint8Array>();
+  readonly memberMethods = new Map<string, (request: Uint8Array, from: MemberId) => Uint8Array>();
   readonly #deps: ControlDeps;
+  /** Answers with success each open request that asks for the removal of this server. */
+  readonly #ownRemovals = new Set<() => void>();
   #stopped = false;
 
   constructor(deps: ControlDeps) {
     this.#deps = deps;
     this.requests = new ControlRequests(deps.clock, deps.refs, (...args) => this.send(...args));
+    this.memberMethods.set(stopMethod, ([tenths = 0], from) => {
+      const member = deps.member();
+      const mayExit = member?.stopped === null && member.membership.mayExit(from, tenths * 100);
+      return Uint8Array.of(Number(mayExit));
+    });
   }
 
   send(peer: PeerId, message: ControlMessage): boolean {
@@ -163,9 +175,13 @@ export class Control {
    * leadership instead, the request is repeated at the next leader. */
   administer<Method extends LeaderMethod>(
     request: OperatorRequest<Method>,
-    answer: OperatorAnswer<Method>,
+    reply: OperatorAnswer<Method>,
   ): void {
     const { clock } = this.#deps;
+    const isOwn = this.#removesSelf(request as OperatorRequest);
+    const answer = (
+      isOwn ? this.#untilRemoved(reply as OperatorAnswer<'leave'>) : reply
+    ) as typeof reply;
     const endAt = clock.monotonicMillis() + answerMillisMax;
     const attempt = (giveUpAt: number, end: typeof answer): void =>
       this.#administerBy(request, giveUpAt, (outcome) => {
@@ -176,6 +192,30 @@ export class Control {
         clock.after(leaderPollMillis, () => attempt(now + leaderMillisMax, later));
       });
     attempt(clock.monotonicMillis() + leaderMillisMax, answer);
+  }
+
+  /** Called when this server has been removed. The server stops now, perhaps before the leader's
+   * answer comes, and a client that asked for the removal may reach no other server. */
+  removed(): void {
+    for (const succeed of [...this.#ownRemovals]) succeed();
+  }
+
+  #removesSelf(request: OperatorRequest): boolean {
+    if (request.type !== 'leave' && request.type !== 'removeMember') return false;
+    const member = this.#deps.member();
+    const meant = membersMeantBy(request.name, member?.core.status().configuration.members ?? []);
+    return !('code' in meant) && meant.length === 1 && meant[0]?.id === member?.identity.memberId;
+  }
+
+  /** Returns an answer that is passed on only if `removed` has not answered before. */
+  #untilRemoved(answer: OperatorAnswer<'leave'>): OperatorAnswer<'leave'> {
+    const message = `${this.#deps.peers.self.name} is not a member any more`;
+    const once: typeof answer = (outcome) => {
+      if (this.#ownRemovals.delete(succeed)) answer(outcome);
+    };
+    const succeed = (): void => once({ ok: true, value: { message } });
+    this.#ownRemovals.add(succeed);
+    return once;
   }
 
   /** Waits for a leader until `giveUpAt` (monotonic milliseconds), and has the leader execute the
@@ -244,13 +284,23 @@ export class Control {
     if (!isSent) fail(noLink);
   }
 
+  /** Asks the leader whether this stopping server may exit (`MembershipRunner.mayExit`). Any
+   * failure counts as no. */
+  askToStop(leader: MemberId, waitedMillis: number, answer: (mayExit: boolean) => void): void {
+    const tenths = Uint8Array.of(Math.min(255, waitedMillis / 100));
+    this.askMember(leader, stopMethod, tenths, (outcome) => {
+      answer(outcome.ok && outcome.value[0] === 1);
+    });
+  }
+
   /** Answers a peer's request about this server, but only if the peer is a member. Other servers
    * have links too, and must learn nothing about the clients. */
   #answerMember(peer: PeerId, { ref, name, request }: MemberRequest): void {
     const members = this.#deps.member()?.core.configuration.members ?? [];
+    const asker = members.find(({ peerId }) => peerId === peer);
     const serve = this.memberMethods.get(name);
-    if (serve !== undefined && members.some(({ peerId }) => peerId === peer)) {
-      this.send(peer, { type: 'response', ref, response: serve(request) });
+    if (serve !== undefined && asker !== undefined) {
+      this.send(peer, { type: 'response', ref, response: serve(request, asker.id) });
     } else this.send(peer, { type: 'rejected', ref, error: notServed });
   }
 

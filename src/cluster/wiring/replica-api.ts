@@ -24,6 +24,7 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
   /** The error for requests while this server is in no cluster. */
   readonly notMember: () => ErrorInfo;
   readonly isEarly: () => boolean;
+  readonly isStopping: () => boolean;
   readonly status: () => ClusterStatus;
   /** Called whenever a client's command is handed to the member. */
   readonly served: () => void;
@@ -85,6 +86,9 @@ export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
     get isDrained() {
       const { members = [] } = member()?.core.configuration ?? {};
       return members.some(({ id, drained }) => drained === true && id === peers.self.memberId);
+    },
+    get isStopping() {
+      return deps.isStopping();
     },
     get state() {
       return member()?.machine ?? null;

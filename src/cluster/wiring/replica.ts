@@ -57,6 +57,7 @@ import type { GossipPorts } from '../gossip/gossip-options.js';
 import { OtherClusters } from '../gossip/other-clusters.js';
 import { SelfReport, type SelfReportDeps } from '../gossip/self-report.js';
 import { CatchUp } from '../join/catch-up.js';
+import { OrderlyStop } from '../membership/orderly-stop.js';
 import { Control } from '../operator/control.js';
 import { Operator } from '../operator/operator.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
@@ -170,6 +171,7 @@ export class Replica {
   readonly #report: SelfReport;
   readonly #changes: ChangeNotifier;
   readonly #votes: VoteReport;
+  readonly #handover: OrderlyStop;
   /** Creates a cluster with other servers. The runner remains when this server is a member, to
    * answer bootstrap members that are late. */
   #bootstrapRunner: BootstrapRunner | null = null;
@@ -220,6 +222,7 @@ export class Replica {
     const serving = (): Outcome<Member> => this.#serving();
     this.#changes = new ChangeNotifier({ clock, serving });
     this.#votes = new VoteReport({ clock, log, status: () => this.#status() });
+    this.#handover = new OrderlyStop({ clock, transport, gossip, control: this.#control, member });
     this.api = this.#makeApi();
   }
 
@@ -232,6 +235,7 @@ export class Replica {
       status,
       serving: () => this.#serving(),
       isEarly: () => this.#formation?.isEarly === true,
+      isStopping: () => this.#handover.hasBegun,
       served: () => {
         this.#hasServed = true;
       },
@@ -262,6 +266,7 @@ export class Replica {
       this.#space,
       this.seeds,
       this.#prober,
+      this.#handover,
     ];
     return parts.filter((part) => part !== null);
   }
@@ -296,14 +301,12 @@ export class Replica {
     this.#became({ membership, opened, lastIndex: null });
   }
 
-  /** Transfers the leadership if this server leads and there is another voter. Then calls `done`,
-   * even if the transfer failed. */
-  handOver(done: () => void): void {
-    const member = this.#member;
-    const status = member?.core.status();
-    const leads = status?.role === 'leader';
-    if (!leads || member === null || status.configuration.voters.length < 2) return done();
-    member.membership.transfer(noMember, () => done());
+  /** Gives away this server's leadership and vote before it stops, as far as possible, and then
+   * calls `done`. The caller limits the time, and then calls `stop`.
+   * @param leaves whether the server also gives up its membership */
+  handOver(leaves: boolean, done: () => void): void {
+    if (this.#removedAt === null) this.#handover.begin(leaves, done);
+    else done();
   }
 
   /** Stops the replica: answers waiting requests, and closes the log and the network. */
@@ -531,7 +534,9 @@ export class Replica {
     // A halted member must keep its log, which an eviction would set aside.
     if (this.#removedAt !== null || this.#member?.halted) return;
     this.#removedAt = index;
+    this.#control.removed();
     this.#deps.removed(index, canRejoin);
+    this.#handover.stop();
   }
 
   // ---- for the API ----

@@ -8,11 +8,11 @@ import { isatty } from 'node:tty';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
+import { handOverMillisMax } from '../../cluster/membership/orderly-stop.js';
 import { parseSecret } from '../../transport/network/network-secret.js';
 import { readSecretFile } from '../../transport/network/secret-file.js';
 import { readInTime } from '../auth/watched-files.js';
-import { finishMillisMax } from '../backup/commands.js';
-import { type Server, type StartedServer, startServer } from '../server.js';
+import { type StartedServer, startServer } from '../server.js';
 import {
   type ConfigResult,
   type ConfigSources,
@@ -29,9 +29,12 @@ import { type Reloadable, Reloader } from './reload.js';
 import { notifySystemd } from './systemd.js';
 import { ask, canAsk } from './terminal.js';
 
-/** The time limit for a clean stop after the first signal, milliseconds. A server with continuous
- * backups gets `finishMillisMax` more. */
-const stopMillisUsual = 3000;
+/** The time limit for closing a server after its handover, milliseconds. */
+const closeMillisMax = 3000;
+
+/** A signal within this time after the first is taken for the same one, milliseconds. A signal for
+ * a process group arrives twice if a parent such as make passes it on. */
+const echoMillisMax = 100;
 
 /** Signals that stop a server. */
 const signals = ['SIGINT', 'SIGTERM'] as const;
@@ -83,7 +86,7 @@ export async function runServer(
     log.end();
     return 1;
   }
-  stop = stopper(server, stopMillisUsual + (config.backupTo === null ? 0 : finishMillisMax), log);
+  stop = stopper(server, log);
   // The line "listening" must come after `stop` is set, because a process that waits for the line
   // may send a signal at once.
   announce(server, config, log);
@@ -164,21 +167,27 @@ function abandonStart(log: ProcessLog): never {
   quit(log, 0);
 }
 
-/** Makes the signal handler of a running server. The first signal stops the server cleanly, within
- * a time limit. Later signals are ignored, because a signal for a process group arrives twice if a
- * parent such as make passes it on. */
-function stopper(server: Server, stopMillisMax: number, log: ProcessLog): () => void {
-  let asked = false;
-  return () => {
-    if (asked) return;
-    asked = true;
-    log.info({}, 'stopping');
+/** Makes the signal handler of a running server. The first signal stops the server in order, within
+ * a time limit. A second signal ends the handover. */
+function stopper(server: StartedServer, log: ProcessLog): () => void {
+  const exitAfter = (stopMillisMax: number): void => {
     const late = setTimeout(() => {
       log.error({ stopMillisMax }, 'the shutdown took too long; exiting now');
       quit(log, 1);
     }, stopMillisMax);
     late.unref();
-    void server.stop();
+  };
+  let firstAt: number | null = null;
+  return () => {
+    if (firstAt === null) {
+      log.info({}, 'stopping');
+      exitAfter(handOverMillisMax + closeMillisMax);
+      void server.stop();
+      firstAt = performance.now();
+    } else if (performance.now() - firstAt > echoMillisMax) {
+      exitAfter(closeMillisMax);
+      server.hurry();
+    }
   };
 }
 

@@ -139,6 +139,10 @@ const server = {
     details:
       'See [the leader](../guides/placement.md#the-leader) and [read replicas](../guides/placement.md#read-replicas)',
   }),
+  leaveOnStop: setting(yesOrNo, 'no', {
+    help: 'leave the cluster at each stop',
+    details: 'For servers whose [disks do not come back](../guides/operating.md#stop-a-server)',
+  }),
 };
 
 const network = {

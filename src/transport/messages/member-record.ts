@@ -110,7 +110,10 @@ export const memberRecord = v.object({
    * or `name=hash`, so that servers can compare them.
    * @default not reported yet */
   settings: v.optional(line(settingsBytesMax)),
-  /** True if the server is shutting down normally. */
+  /** `stopping`: the server gives its vote away before it exits. `leaving`: its membership too.
+   * @default the server is of version 0.1.0, and knows no such handover */
+  phase: v.optional(v.picklist(['running', 'stopping', 'leaving'])),
+  /** True in the last record before a normal exit. */
   leaving: v.boolean(),
 });
 

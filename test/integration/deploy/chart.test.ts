@@ -235,14 +235,12 @@ test('a wrong value is rejected by its name', () => {
 });
 
 /** A pod whose `quorate` notes its calls, and fails at the first two that change a member. */
-function fakePod(placement: Placement, drained = false, objects = usual) {
+function fakePod(placement: Placement, objects = usual) {
   const { directory } = placement;
-  const status = JSON.stringify({ members: [{ memberId: 1, drained }], self: { memberId: 1 } });
   const calls = join(directory, 'calls');
   const program = `#!/bin/sh
     case $1 in
       start) echo "zone=$QUORATE_ZONE host=$QUORATE_HOST_ID" ;;
-      status) echo '${status}' ;;
       members) echo "$2 $3" >> ${calls}; [ $(wc -l < ${calls}) -gt 2 ] ;;
     esac`;
   writeFileSync(calls, '');
@@ -259,19 +257,18 @@ function fakePod(placement: Placement, drained = false, objects = usual) {
   };
 }
 
-test('a pod undoes its own drain, also one that failed, and tries until that works', () =>
+test('a pod undoes the drain that a pod of 0.1.0 has made, and tries until that works', () =>
   withDirectory(async (directory) => {
     const pod = fakePod({ directory });
-    assert.is(pod.stop(), 1, 'Kubernetes reports it');
-    assert.is(pod.stop(), 0, 'it makes no drain while the last one is not undone');
+    writeFileSync(join(directory, 'drained'), '');
     pod.start();
-    assert.equal(pod.calls(), ['drain quorate-0', 'undrain quorate-0', 'undrain quorate-0']);
+    assert.equal(pod.calls(), Array(3).fill('undrain quorate-0'));
     assert.not.ok(existsSync(join(directory, 'drained')));
   }));
 
-test('a pod does not undo the drain of an operator', () =>
+test('a pod that restarts neither makes a drain nor undoes one', () =>
   withDirectory(async (directory) => {
-    const pod = fakePod({ directory }, true);
+    const pod = fakePod({ directory });
     assert.is(pod.stop(), 0);
     pod.start();
     assert.equal(pod.calls(), []);
@@ -287,7 +284,7 @@ test('the name of a node is the host, unless a server would reject it as too lon
 
 test('a pod needs Kubernetes to read the zone of its node, but not for a restart', () =>
   withDirectory(async (directory) => {
-    const pod = fakePod({ directory, secrets: { 'quorate-tls': {} } }, false, full);
+    const pod = fakePod({ directory, secrets: { 'quorate-tls': {} } }, full);
     const { status, stdout, stderr } = pod.start();
     assert.equal([status, stdout], [1, '']);
     assert.match(stderr, /^cannot read the zone of node1;.*\n$/);

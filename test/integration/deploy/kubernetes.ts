@@ -26,9 +26,9 @@ const startMillisMax = 120_000;
 
 /** Replicas wanted, the server that stops, and what it calls. */
 const stops = [
-  [4, 'quorate-3', 'quorate members drain quorate-3 --timeout 30\n'],
+  [4, 'quorate-3', ''],
   [3, 'quorate-3', 'quorate members leave quorate-3\n'],
-  [3, 'quorate-2', 'quorate members drain quorate-2 --timeout 30\n'],
+  [3, 'quorate-2', ''],
   [0, 'quorate-0', ''],
 ] as const;
 
@@ -57,7 +57,7 @@ try {
   checkScaling();
   checkZones();
   checkUpgrade();
-  console.log('the chart installs and upgrades, and its pods leave, drain and know their zones');
+  console.log('the chart installs and upgrades, and its pods leave and know their zones');
 } finally {
   for (const child of running.reverse()) {
     if (child.kill()) await once(child, 'exit');
@@ -65,7 +65,7 @@ try {
   fs.rmSync(directory, { recursive: true });
 }
 
-/** Servers leave when the set is scaled down, and are drained before a restart. */
+/** Servers leave when the set is scaled down, and only then. */
 function checkScaling(): void {
   const before = statefulSet().spec.template;
   for (const [replicas, name, expected] of stops) {
@@ -182,9 +182,7 @@ function inPod(
 ): string {
   const volume = fs.mkdtempSync(join(directory, 'pod-'));
   fs.mkdirSync(join(volume, 'server'));
-  const status = { members: [{ memberId: 1, drained: false }], self: { memberId: 1 } };
   const program = `#!/bin/sh
-    [ "$1" != status ] || exec echo '${JSON.stringify(status)}'
     echo quorate "$@" $QUORATE_ZONE`;
   fs.writeFileSync(join(volume, 'quorate'), program, { mode: 0o755 });
   const pod = preparePod(render(values), { ...placement, directory: volume });

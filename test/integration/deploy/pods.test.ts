@@ -136,7 +136,7 @@ soakWith(...requirements)('the pods create a cluster with zones and TLS, and one
       [
         ['quorate-0', 'zone1', 'node1', false],
         ['quorate-1', 'zone2', 'node2', false],
-        ['quorate-2', 'zone3', 'node3', true],
+        ['quorate-2', 'zone3', 'node3', false],
       ],
     );
     await last.restart();

@@ -241,8 +241,10 @@ test('a founder that waits for others to start is ready, or nobody would start t
   assert.match(answer[1], /the clusters differ/);
 });
 
-test('a new member is ready only once its old self is replaced', async () => {
-  const member = (memberId: number, health: string) => ({ name: 'a', memberId, health });
+test('a new member is ready only once its old self has no vote', async () => {
+  const member = (memberId: number, health: string, more = {}) => {
+    return { name: 'a', memberId, health, role: 'voter', problem: null, ...more };
+  };
   const self = { name: 'a', memberId: 9, waitingFor: null };
   const leader = { name: 'b', memberId: 2 };
   let members = [member(1, 'dead'), member(9, 'alive')];
@@ -254,7 +256,10 @@ test('a new member is ready only once its old self is replaced', async () => {
   const pages = pagesOf(log);
   const ready = async (): Promise<string> => (await ask(`${pages}/ready`)).join(' ').trim();
   assert.match(await ready(), /^503 not ready: it has not replaced its former member 1 yet/);
-  members = [member(9, 'alive')];
+  members = [member(9, 'alive', { role: 'learner', problem: 'crashing' })];
+  assert.is(await ready(), '503 not ready: it could not take a vote (crashing)');
+  const other = member(3, 'dead', { name: 'c' });
+  members = [member(1, 'left', { role: 'learner' }), other, member(9, 'alive')];
   assert.is(await ready(), '200 ready: b leads');
   members = [];
   assert.is(

@@ -6,7 +6,14 @@
 
 import type { Effect } from '../../../src/raft/effects.js';
 import type { Input } from '../../../src/raft/inputs.js';
-import type { Entry, Index, LogBase, MemberId, Term } from '../../../src/raft/types.js';
+import type {
+  Entry,
+  Index,
+  LogBase,
+  MemberChange,
+  MemberId,
+  Term,
+} from '../../../src/raft/types.js';
 import type { Driver } from '../../../src/replica/consensus/driver.js';
 import type { ApplyMeta, Command, Reply } from '../../../src/state/commands/commands.js';
 import type { Machine } from '../../../src/state/machine.js';
@@ -31,6 +38,7 @@ import { MaintenanceChecker } from './maintenance-checker.js';
 import { Outages } from './outages.js';
 import { QueueChecker } from './queue-checker.js';
 import { RecoveryChecker } from './recovery-checker.js';
+import { StopChecker } from './stop-checker.js';
 import { type Pending, type Persist, prefixHash, TrackedMember } from './tracked-member.js';
 import { demand, Violation } from './violation.js';
 import type { VoteChecker } from './vote-checker.js';
@@ -69,6 +77,7 @@ export class Checkers implements Watcher {
   readonly #appendTimes: AppendTimes;
   readonly #queues: QueueChecker;
   readonly #maintenance: MaintenanceChecker;
+  readonly #stops: StopChecker;
   readonly #votes: VoteChecker;
   readonly #recovery: RecoveryChecker;
   readonly #marks: Marks;
@@ -123,6 +132,7 @@ export class Checkers implements Watcher {
     this.configurations = new ConfigurationChecker(marks);
     this.configurations.committed(base.index, base.configuration);
     this.#maintenance = new MaintenanceChecker(marks, deps.placeOf);
+    this.#stops = new StopChecker(marks);
     this.#recovery = new RecoveryChecker(marks, committed);
   }
 
@@ -163,9 +173,21 @@ export class Checkers implements Watcher {
     this.check(() => this.#maintenance.mayStop(this.#current() as TrackedMember, named, zone));
   }
 
+  released(member: MemberId, isReplaceable: boolean): void {
+    const leader = this.#current();
+    if (leader !== null) this.check(() => this.#stops.released(leader, member, isReplaceable));
+  }
+
+  planned(changes: readonly MemberChange[]): void {
+    const leader = this.#current();
+    if (leader !== null) this.check(() => this.#stops.planned(leader, changes));
+  }
+
   started(driver: Driver): void {
     const tracked = this.#current();
-    if (tracked !== null) this.drivers.set(tracked.id, driver);
+    if (tracked === null) return;
+    this.drivers.set(tracked.id, driver);
+    this.#stops.started(tracked.id);
   }
 
   stepped(input: Input | null, effects: readonly Effect[]): void {

@@ -8,7 +8,7 @@ import { MembershipRunner } from '../../../src/cluster/membership/membership-run
 import { RaftCore } from '../../../src/raft/core.js';
 import type { Effect } from '../../../src/raft/effects.js';
 import type { Input } from '../../../src/raft/inputs.js';
-import type { MemberId } from '../../../src/raft/types.js';
+import type { MemberChange, MemberId } from '../../../src/raft/types.js';
 import { Checkpointer } from '../../../src/replica/checkpoints/checkpointer.js';
 import { Driver } from '../../../src/replica/consensus/driver.js';
 import { SnapshotSender } from '../../../src/replica/snapshots/snapshot-sender.js';
@@ -20,6 +20,7 @@ import { Machine } from '../../../src/state/machine.js';
 import { MachineRestoring } from '../../../src/state/restoring.js';
 import type { FrozenState } from '../../../src/state/snapshots/state-rows.js';
 import type { Mark } from '../marks.js';
+import { unplannedReason } from './maintenance-checker.js';
 
 /** Receives the events. */
 export interface Watcher {
@@ -39,6 +40,11 @@ export interface Watcher {
   drained(member: MemberId): void;
   /** A leader answers that these members, and those of a zone, can stop. */
   mayStop(named: readonly MemberId[], zone: string): void;
+  /** A leader lets a stopping member exit.
+   * @param isReplaceable whether the leader has a standby, and a majority without the member */
+  released(member: MemberId, isReplaceable: boolean): void;
+  /** A leader has planned a change of the membership. */
+  planned(changes: readonly MemberChange[]): void;
   /** A server took a rare path that it does not report. */
   reached(mark: Mark): void;
 }
@@ -58,7 +64,7 @@ export function watch(who: Watcher | null): void {
 }
 
 function installMaintenance(): void {
-  const { drain, canStop } = MembershipRunner.prototype;
+  const { drain, canStop, mayExit } = MembershipRunner.prototype;
   MembershipRunner.prototype.drain = function (this: MembershipRunner, member, answer): void {
     drain.call(this, member, (outcome) => {
       if (outcome.ok) watcher?.drained(member);
@@ -69,6 +75,17 @@ function installMaintenance(): void {
     const outcome = canStop.call(this, named, zone);
     if (outcome.ok && outcome.value.canStop) watcher?.mayStop(named, zone);
     return outcome;
+  };
+  MembershipRunner.prototype.mayExit = function (this: MembershipRunner, member, waitedMillis) {
+    if (!mayExit.call(this, member, waitedMillis)) return false;
+    const others = canStop.call(this, [member], '');
+    watcher?.released(member, others.ok && others.value.canStop && this.standbys().length > 0);
+    return true;
+  };
+  const { change } = Driver.prototype;
+  Driver.prototype.change = function (this: Driver, request): void {
+    if (request.reason !== unplannedReason) watcher?.planned(request.changes);
+    change.call(this, request);
   };
 }
 

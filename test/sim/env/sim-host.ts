@@ -202,10 +202,12 @@ export class SimHost {
     this.isSetBack = true;
   }
 
-  /** Stops the server gracefully. */
-  stop(): void {
-    this.#world.trace.event(`${this.name} is asked to stop`);
-    this.server?.stop();
+  /** Stops the server in order. @param leaves whether it also leaves its cluster */
+  stop(leaves = false): void {
+    const { trace, scheduler } = this.#world;
+    const { process, server } = this;
+    trace.event(`${this.name} is asked to stop${leaves ? ' and leave' : ''}`);
+    if (process !== null) scheduler.at(scheduler.nowMillis, process, () => server?.stop(leaves));
   }
 
   /** Loses the disk and everything on it. The next start is a new server. */

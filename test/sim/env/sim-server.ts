@@ -16,6 +16,7 @@ import type {
 } from '../../../src/cluster/bootstrap/bootstrap-runner.js';
 import { givesUpAtStart } from '../../../src/cluster/bootstrap/rules/giving-up.js';
 import { checkUnused, mayBeUnused } from '../../../src/cluster/bootstrap/unused-log.js';
+import { handOverMillisMax } from '../../../src/cluster/membership/orderly-stop.js';
 import { Replica } from '../../../src/cluster/wiring/replica.js';
 import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
@@ -61,9 +62,6 @@ import { watchedLog } from './watched-log.js';
 
 const directory = '/data';
 const logDirectory = '/data/log';
-
-/** Maximum time for the leadership transfer of a stopping leader, milliseconds (server.ts). */
-const handOverMillisMax = 600;
 
 /** Ends opening a log. `opened` is null exactly when the log cannot be opened. */
 type OpenedDone = (error: DiskError | null, opened: OpenedLog | null) => void;
@@ -153,8 +151,8 @@ export class SimServer {
     });
   }
 
-  /** Stops gracefully: transfers leadership, answers pending calls, closes. */
-  stop(): void {
+  /** Stops gracefully: hands over, answers pending calls, closes. @param leaves for good */
+  stop(leaves = false): void {
     if (this.#stopping) return;
     this.#stopping = true;
     const replica = this.#replica;
@@ -171,7 +169,13 @@ export class SimServer {
       );
     };
     const late = this.#deps.process.after(handOverMillisMax, next);
-    replica.handOver(next);
+    replica.handOver(leaves, next);
+  }
+
+  /** Hands over as for a stop, but keeps running. */
+  handOver(done: () => void): void {
+    const { process } = this.#deps;
+    process.after(0, () => this.#replica?.handOver(false, done));
   }
 
   /** As in server.ts: it ends in order, after its directory is marked. The repair needs that. */

@@ -1,7 +1,8 @@
 /**
  * Members that disappear. Some leave gracefully, the leader too, and some leaders are removed while
  * they lead. Voters die and stay down for longer than the policy waits, so that a standby replaces
- * them. Permanent losses stay a minority (nemesis.ts): nothing is lost while a member leaves.
+ * them. Groups of servers stop in order at almost the same time, some of them for good. Permanent
+ * losses stay a minority (nemesis.ts): nothing is lost while a member leaves.
  *
  * It has its own random stream. A world without these kinds is unaffected.
  */
@@ -16,6 +17,11 @@ import { changePastPlanner } from './unplanned-changes.js';
 /** Longest pauses between two leaves, and between two deaths, milliseconds. */
 const leaveMillisMax = 20_000;
 const deathMillisMax = 15_000;
+
+/** The longest pause between two groups of stops, and within a group, milliseconds. The latter is
+ * about as long as a handover. */
+const stopsMillisMax = 8000;
+const spreadMillisMax = 100;
 
 /** How long a voter stays down after it counts as dead, milliseconds. */
 const beyondMillisMin = 2000;
@@ -40,6 +46,7 @@ export class Departures {
     const { faults } = this.#world.swarm;
     if (faults.has('leave')) this.#later(leaveMillisMax, () => this.#leave());
     if (faults.has('longdeath')) this.#later(deathMillisMax, () => this.#die());
+    if (faults.has('stops')) this.#later(stopsMillisMax, () => this.#stopSome());
   }
 
   stop(): void {
@@ -77,6 +84,21 @@ export class Departures {
     }
     trace.event(`operator: member ${id} is to leave`);
     client?.leave(String(id));
+  }
+
+  #stopSome(): void {
+    const { hosts, scheduler } = this.#world;
+    const rng = this.#rng;
+    const { members = [], learners = [] } = this.#leader()?.configuration ?? {};
+    if (learners.length === 0 && this.#nemesis.hasSpace) return this.#nemesis.addServer(rng);
+    const every = rng.between(1, 3);
+    const chosen = hosts.filter(({ isUp }) => isUp && rng.below(every) === 0);
+    const leaving = rng.below(2) === 0 && this.#nemesis.mayLeave(members) ? rng.between(1, 2) : 0;
+    for (const [at, host] of chosen.entries()) {
+      scheduler.at(scheduler.nowMillis + rng.below(spreadMillisMax), null, () => {
+        if (!this.#isClosed) host.stop(at < leaving);
+      });
+    }
   }
 
   #die(): void {

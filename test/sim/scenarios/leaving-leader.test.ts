@@ -33,7 +33,9 @@ for (const request of requests) {
         const { elections } = checkers.log;
         const millis = cluster.operate(cluster.hosts[1] as SimHost, request);
         assert.is(checkers.log.elections, elections + 1);
-        assert.ok(millis < 2 * policy.stabilisationMillis, `${millis} ms`);
+        // Only a drain waits for a standby. A removal must end before a client's default timeout.
+        const millisMax = request.type === 'drain' ? 2 * policy.stabilisationMillis : 2000;
+        assert.ok(millis < millisMax, `${millis} ms`);
       }),
     ));
 }

@@ -360,6 +360,7 @@ export class MemoryCluster implements ClientDialer {
       znodes: machine.znodes,
       isStateFull: false,
       isDrained: false,
+      isStopping: false,
       isBehindSnapshot: false,
       isBehindJoin: false,
       isApplying: false,

@@ -1,7 +1,7 @@
 /**
  * Prepares a pod of the rendered chart as a kubelet would, for tests that run it without a
  * container: its volumes become directories, and its paths are changed to them. Without a
- * Kubernetes API the number of replicas is not known, so a pod that stops is drained.
+ * Kubernetes API the number of replicas is not known, so a pod that stops stays a member.
  */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -254,6 +254,7 @@ function stage(faults: readonly (string | null)[] = []): Stage {
   return { supervisor, built, story, moved: () => moved(), fatal: died };
 }
 
+const handover = { leave: false, timeUp: Promise.resolve() };
 const evicted: ServerRunEnd = { reason: 'evicted', message: 'evicted', others: ['there:1'] };
 const wrong: ServerRunEnd = { ...evicted, reason: 'damaged', message: 'its state is wrong' };
 
@@ -297,7 +298,7 @@ test('a life that was evicted is followed by another, once its log is set aside'
   moved();
   await turn();
   assert.equal(story.slice(3), ['build there:1', 'start']);
-  await supervisor.stop();
+  await supervisor.stop(handover);
   assert.equal(story.slice(5), ['stop', 'close']);
   assert.equal(await supervisor.ended, { reason: 'stopped', message: 'stopped' });
 });
@@ -309,7 +310,7 @@ test('a life whose state was wrong is followed by another, after a repair', asyn
   await turn();
   assert.equal(story.slice(2), ['build there:1', 'start', 'abandon', 'build ', 'start']);
   assert.is(supervisor.error, null);
-  await supervisor.stop();
+  await supervisor.stop(handover);
   assert.is((await supervisor.ended).reason, 'stopped');
 });
 
@@ -319,7 +320,7 @@ test('a server that waits for a leader reports it, and can be stopped', async ()
   built[0]?.end(wrong);
   await turn();
   assert.is(supervisor.error, 'there is no leader');
-  await supervisor.stop();
+  await supervisor.stop(handover);
   assert.equal(await supervisor.ended, { reason: 'stopped', message: 'stopped' });
   assert.is(built.length, 2);
   assert.is(story.at(-1), 'close');
@@ -345,7 +346,7 @@ test('a stop between two runs ends the server', async () => {
   await supervisor.start();
   built[0]?.end(evicted);
   await turn();
-  const stopped = supervisor.stop();
+  const stopped = supervisor.stop(handover);
   moved();
   await stopped;
   assert.is((await supervisor.ended).reason, 'stopped');

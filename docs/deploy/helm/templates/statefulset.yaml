@@ -51,7 +51,7 @@ spec:
       containers:
         - {{ include "quorate.container" . | indent 10 | trim }}
           # A server that left the cluster comes back as a new one. Its former data is kept once.
-          # One that before-stop.mjs has drained undoes that as soon as the cluster has a leader.
+          # A pod of version 0.1.0 drains its server as it stops. Its successor undoes that.
           # If the name of the node is too long for an id, the server detects its host itself.
           command:
             - sh

@@ -2,13 +2,13 @@
  * Maintenance: whether servers can be stopped, and the steps of a drain. A drain only marks the
  * member in the configuration. The planner then moves its leadership and its vote away.
  *
- * Invariant: every drained voter counts as stopped. The marks are changes of the configuration, so
- * they are made one at a time, and two drains cannot both count on the same majority.
+ * Invariant: every drained or stopping voter counts as stopped. The marks are changes of the
+ * configuration, so they are made one at a time, and two drains cannot count on the same majority.
  */
 
 import type { MemberId } from '../../../raft/types.js';
 import type { RequestStep } from './leaving.js';
-import { hasCaughtUp, isCatchingUp, isDrained, isUp, problemOf } from './member-health.js';
+import { isCatchingUp, isDrained, isInService, isUp } from './member-health.js';
 import { nameOf, namesOf, type PlannerInput, rest } from './plan.js';
 import { tolerated } from './tolerance.js';
 import { bestVoters } from './voters.js';
@@ -27,9 +27,7 @@ function majorityError(
   const others = voters.filter((id) => !stopping.includes(id));
   if (others.length === voters.length) return null;
   const drained = others.filter((id) => isDrained(input, id));
-  const unwell = others.filter(
-    (id) => !drained.includes(id) && (!hasCaughtUp(input, id) || problemOf(input, id) !== null),
-  );
+  const unwell = others.filter((id) => !drained.includes(id) && !isInService(input, id));
   const left = others.length - drained.length - unwell.length;
   if (tolerated(left, voters.length) >= 0) return null;
   const facts = [`only ${left} of ${voters.length} voters would be left, which is no majority`];

@@ -1,5 +1,5 @@
 /**
- * Which voter should lead. A leader that is drained or does not work well hands over at once. A
+ * Which voter should lead. A leader that is drained, stops or is unwell hands over at once. A
  * healthy leader hands over only to a stable voter that the operator prefers, or that would commit
  * clearly faster.
  *
@@ -10,7 +10,15 @@
  */
 
 import type { MemberId } from '../../../raft/types.js';
-import { isDrained, isLagging, isSlow, isStable, isUp, problemOf } from './member-health.js';
+import {
+  isDrained,
+  isLagging,
+  isSlow,
+  isStable,
+  isStopping,
+  isUp,
+  problemOf,
+} from './member-health.js';
 import { bestOf } from './placement.js';
 import { nameOf, namesOf, type Plan, type PlannerInput, rest } from './plan.js';
 
@@ -31,6 +39,7 @@ const obstacles: readonly (readonly [string, Test])[] = [
   ['is drained', isDrained],
   ['does not store entries in time', isLagging],
   ['has a full disk', (input, id) => reportOf(input, id)?.disk === 'full'],
+  ['is stopping', isStopping],
 ];
 
 function reportOf(input: PlannerInput, id: MemberId) {
@@ -152,7 +161,10 @@ export function transferTo(input: PlannerInput, among: readonly MemberId[], why:
 export function handOver(input: PlannerInput): Plan | null {
   const obstacle = obstacleOf(input, input.leader);
   if (obstacle < 0) return null;
-  const fitter = successorsOf(input).filter((id) => obstacleOf(input, id) < obstacle);
+  // A successor of version 0.1.0 reports no phase, and would not move a stopping leader's vote.
+  const goesOn = (id: MemberId): boolean =>
+    !isStopping(input, input.leader) || reportOf(input, id)?.phase === 'running';
+  const fitter = successorsOf(input).filter((id) => obstacleOf(input, id) < obstacle && goesOn(id));
   const leader = nameOf(input.configuration, input.leader);
   return transferTo(input, fitter, `${leader} ${obstacleText(input, input.leader)}`);
 }

@@ -10,7 +10,7 @@
 
 import type { MemberChange, MemberId } from '../../../raft/types.js';
 import { isFittestLeader } from './leadership.js';
-import { isCatchingUp, isDead, isDrained, isReady, isReplica, isUp } from './member-health.js';
+import { isDead, isDrained, isEligible, isReplica, isUp } from './member-health.js';
 import { nameOf, namesOf, type PlannerInput, type Rest, rest, type WantedChange } from './plan.js';
 import { defaultPolicy } from './policy.js';
 import { checked, mayStay, votersAfter, votersLeast } from './quorums.js';
@@ -53,22 +53,17 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): RequestSt
   let how = '';
   if (staying.length % 2 === 0) {
     const { learners } = configuration;
-    const sets = learners.filter((id) => isReady(input, id)).map((id) => [...staying, id]);
+    // Any learner that has caught up will do. A new leader has no standbys for the stabilisation
+    // time, which is as long as a client waits for its answer.
+    const sets = learners.filter((id) => isEligible(input, id)).map((id) => [...staying, id]);
     const standby = bestAmong(input, sets)?.at(-1);
     if (standby !== undefined) {
       changes.push({ op: 'promote', id: standby });
       how = `: ${nameOf(configuration, standby)} replaces it`;
-    } else {
-      const catchingUp = learners.find((id) => isCatchingUp(input, id));
-      if (catchingUp !== undefined && !request.force) {
-        const rule = `${nameOf(configuration, catchingUp)} will soon be ready to replace it`;
-        return { kind: 'wait', rule };
-      }
-      if (!mayStay(input, staying.length)) {
-        const back = whoStepsBack(input, staying);
-        for (const id of back) changes.push({ op: 'demote', id });
-        how = `: there is no standby, so ${namesOf(configuration, back)} becomes a learner too`;
-      }
+    } else if (!mayStay(input, staying.length)) {
+      const back = whoStepsBack(input, staying);
+      for (const id of back) changes.push({ op: 'demote', id });
+      how = `: there is no standby, so ${namesOf(configuration, back)} becomes a learner too`;
     }
   }
   const left = votersAfter(configuration, changes).length;
@@ -93,16 +88,16 @@ export function planLeave(input: PlannerInput, request: LeaveRequest): RequestSt
 
 /** Returns the change if both quorums keep a majority (`checked`), and the new majority would not
  * depend on drained voters, which may stop at any time. */
-function checkedWithDrains(
+export function checkedWithDrains(
   input: PlannerInput,
   changes: readonly MemberChange[],
   reason: string,
 ): WantedChange | Rest {
   const { configuration } = input;
   const step = checked(input, changes, reason);
-  const isInService = (id: MemberId): boolean => isUp(input, id) && !isDrained(input, id);
+  const isCounted = (id: MemberId): boolean => isUp(input, id) && !isDrained(input, id);
   const isSafe = (voters: readonly MemberId[]): boolean =>
-    tolerated(voters.filter(isInService).length, voters.length) >= 0;
+    tolerated(voters.filter(isCounted).length, voters.length) >= 0;
   const after = votersAfter(configuration, changes);
   if (step.kind !== 'change' || isSafe(after) || !isSafe(configuration.voters)) return step;
   const drained = after.filter((id) => isDrained(input, id));
@@ -141,16 +136,8 @@ function whoStepsBack(input: PlannerInput, voters: readonly MemberId[]): readonl
  * second voter. */
 function withSuccessor(input: PlannerInput, { member, force }: LeaveRequest): RequestStep {
   const { configuration } = input;
-  const next = configuration.learners.find((id) => isReady(input, id));
-  const coming = configuration.learners.find((id) => isCatchingUp(input, id));
-  if (!force || !mayStay(input, 2)) return rest('it is the only voter');
-  if (next !== undefined) {
-    const reason = `${nameOf(configuration, next)} is to replace ${nameOf(configuration, member)}`;
-    return checked(input, [{ op: 'promote', id: next }], reason);
-  }
-  if (coming === undefined) return rest('it is the only voter');
-  return {
-    kind: 'wait',
-    rule: `${nameOf(configuration, coming)} will soon be ready to replace it`,
-  };
+  const next = configuration.learners.find((id) => isEligible(input, id));
+  if (!force || !mayStay(input, 2) || next === undefined) return rest('it is the only voter');
+  const reason = `${nameOf(configuration, next)} is to replace ${nameOf(configuration, member)}`;
+  return checked(input, [{ op: 'promote', id: next }], reason);
 }

@@ -55,7 +55,14 @@ export function isCatchingUp(input: PlannerInput, id: MemberId): boolean {
  * enough. Its gossip record must have arrived, because the learner could be a read replica. */
 export function isEligible(input: PlannerInput, id: MemberId): boolean {
   if (input.members.get(id)?.report == null || isReplica(input, id)) return false;
-  return !isDrained(input, id) && hasCaughtUp(input, id) && problemOf(input, id) === null;
+  return isInService(input, id);
+}
+
+/** Whether a majority may count on a member: it is healthy and has caught up, and is neither
+ * drained nor stopping. */
+export function isInService(input: PlannerInput, id: MemberId): boolean {
+  if (isDrained(input, id) || isStopping(input, id)) return false;
+  return hasCaughtUp(input, id) && problemOf(input, id) === null;
 }
 
 /** Whether a member has been healthy for long enough to get a vote or the leadership. */
@@ -152,6 +159,11 @@ export function isReplica(input: PlannerInput, id: MemberId): boolean {
 /** Whether an operator has drained a member. */
 export function isDrained({ configuration }: PlannerInput, id: MemberId): boolean {
   return configuration.members.some((member) => member.id === id && member.drained === true);
+}
+
+/** Whether a member has begun to stop in order, and has not started again. */
+export function isStopping(input: PlannerInput, id: MemberId): boolean {
+  return (input.members.get(id)?.report?.phase ?? 'running') !== 'running';
 }
 
 /** The zone and the host of a member. A member that has reported no host counts as alone on its
@@ -270,7 +282,8 @@ function looksDead(input: PlannerInput, id: MemberId): boolean {
   return !view.alive || saysGone(view);
 }
 
-function saysGone({ update }: MemberView): boolean {
+/** Whether gossip has a member as dead, or as stopped in order. */
+export function saysGone({ update }: MemberView): boolean {
   return update === 'dead' || update === 'left';
 }
 

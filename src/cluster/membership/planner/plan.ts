@@ -25,6 +25,7 @@ export type MemberReport = Pick<
   | 'zone'
   | 'host'
   | 'role'
+  | 'phase'
   | 'disk'
   | 'freeableBytes'
   | 'writeMillis'

@@ -28,6 +28,7 @@ import {
   isReady,
   isReplica,
   isSlow,
+  isStopping,
   isUp,
   locationOf,
   problemOf,
@@ -123,15 +124,17 @@ export function keepsVote(input: PlannerInput, id: MemberId): boolean {
   return bestSet(choiceOf(input, isEligible)).some((voter) => voter.id === id);
 }
 
-/** The best of these possible sets of voters; undefined if `sets` is empty. */
+/** The best of these possible sets of voters; undefined if `sets` is empty. Among equally safe
+ * sets, a standby is preferred to a learner that has only just caught up. */
 export function bestAmong(
   input: PlannerInput,
   sets: readonly (readonly MemberId[])[],
 ): readonly MemberId[] | undefined {
-  const all = candidatesOf(input);
+  const all = candidatesOf(input, isEligible);
   return bestOf(sets, (ids) => {
     const voters = all.filter(({ id }) => ids.includes(id));
-    return [...safetyOf(voters, 'answers'), ...scoreOf(voters, ids.length)];
+    const untried = voters.filter(({ id, votes }) => !votes && !isReady(input, id)).length;
+    return [...safetyOf(voters, 'answers'), -untried, ...scoreOf(voters, ids.length)];
   });
 }
 
@@ -151,7 +154,7 @@ function candidatesOf(input: PlannerInput, mayVote = isReady): Voters {
       votes: voters.includes(id),
       leads: id === input.leader,
       works,
-      answers: works && isUp(input, id) && !isLagging(input, id),
+      answers: works && isUp(input, id) && !isLagging(input, id) && !isStopping(input, id),
       isDead: dead.includes(id),
       isGone: isReplica(input, id) || (dead.includes(id) && hasSuccessor(input, id)),
       isSlow: isSlow(input, id),

@@ -54,10 +54,10 @@ test('a read replica or a drained learner is not waited for', () => {
   assert.match(step(world([1, 2, 3], [4], {}, { drained: [4] }), 3), /start another server first/);
 });
 
-test('one that is about to be a standby is waited for, unless the operator will not wait', () => {
+test('a learner takes the vote once it has caught up, and is waited for unless forced', () => {
   const input = world([1, 2, 3], [4], { 4: young });
-  assert.is(step(input, 3), 'wait: s4 will soon be ready to replace it');
-  assert.is(step(input, 3, true), '-3');
+  assert.is(step(input, 3), '-3 +4');
+  assert.is(step(world([1, 2, 3], [4, 5], { 4: young }), 3), '-3 +5', 'a standby is preferred');
   const behind = { ...young, matchIndex: 3 };
   const late = world([1, 2, 3], [4], { 4: behind });
   assert.is(step(late, 3), 'wait: s4 is still catching up to replace it');
@@ -98,7 +98,7 @@ test('fewer voters than the least are left only by force', () => {
 test('the only voter is removed by force, after a standby has got a vote', () => {
   assert.is(step(world([1], [2]), 1, true), '+2');
   assert.is(step(world([1, 2], []), 1, true), 'hand over');
-  assert.match(step(world([1], [2], { 2: young }), 1, true), /^wait/);
+  assert.is(step(world([1], [2], { 2: young }), 1, true), '+2');
   assert.match(step(world([1], [2], { 2: silent }), 1, true), /only voter/);
 });
 

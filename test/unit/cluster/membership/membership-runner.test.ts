@@ -130,25 +130,31 @@ test('too few voters are left by force alone', () => {
   assert.equal(stage.configuration.voters, [1, 2]);
 });
 
-test('one about to be a standby is waited for, and others are not held up by it', () => {
+test('a removal waits until a new learner answers, but not until it is a standby', () => {
   const stage = new Stage([1, 2, 3], []);
   stage.pass(6000);
   const clusterJoin = { peerId: 'p9', incarnation: 'i9', name: 's9' };
-  stage.runner.join(clusterJoin, () => {});
+  let id = 0;
+  stage.runner.join(clusterJoin, (outcome) => {
+    if (outcome.ok) id = outcome.value;
+  });
   stage.pass(200);
+  stage.silent.add(id);
   const leaving = answer();
   stage.runner.remove(3, false, leaving.take);
   stage.pass(1000);
   assert.equal(leaving.reported, []);
-  stage.pass(6000);
+  stage.silent.delete(id);
+  stage.pass(500);
   assert.equal(leaving.reported, ['s3 removed by the operator: done']);
   assert.is(stage.configuration.voters.length, 3);
 });
 
-test('one that never comes to be a standby is named when the request ends', () => {
+test('a learner that never catches up is named when the request ends', () => {
   const stage = new Stage([1, 2, 3], []);
-  stage.policy = { ...defaultPolicy, stabilisationMillis: 60_000 };
-  stage.runner.join({ peerId: 'p9', incarnation: 'i9', name: 's9' }, () => {});
+  stage.runner.join({ peerId: 'p9', incarnation: 'i9', name: 's9' }, (outcome) => {
+    if (outcome.ok) stage.silent.add(outcome.value);
+  });
   stage.pass(1000);
   const reported: string[] = [];
   stage.runner.remove(3, false, (outcome) => {
@@ -158,7 +164,7 @@ test('one that never comes to be a standby is named when the request ends', () =
   assert.is(reported.length, 1);
   assert.match(
     reported[0] ?? '',
-    /could not start within 20000 ms: s9 will soon be ready to replace it/,
+    /could not start within 20000 ms: s9 is still catching up to replace it/,
   );
 });
 

@@ -17,6 +17,7 @@ export const plainReport: MemberReport = {
   zone: null,
   host: null,
   role: 'any',
+  phase: 'running',
   disk: 'well',
   writeMillis: 0,
   loopDelayMillis: 0,

@@ -41,6 +41,7 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true, parts
     },
     peers: {
       peerHandshake: () => peerHandshake,
+      self: { name: 's2' },
       peerOf: () => peer,
       addressesOfMembers: () => book,
       isOnThisHost: () => isOnThisHost,
@@ -136,7 +137,8 @@ function answerTo(
       whyNotLeader: (id: number) => (id === 3 ? 'is drained' : null),
     },
   });
-  const follower = stage('q1', 1, true, { core: { status: () => ({ leader: 1 }) } });
+  const core = { status: () => ({ ...status, role: 'follower' }) };
+  const follower = stage('q1', 1, true, { core, identity: { memberId: 8 } });
   const answers: string[] = [];
   follower.control.administer(request, (outcome) => {
     if (!outcome.ok) answers.push(`${outcome.error.code}: ${outcome.error.message}`);
@@ -235,6 +237,21 @@ test('the outcome of a drain is unknown if its leader steps down, and no other f
     clock.pass(60_000);
   }
   assert.equal(codes, ['TIMEOUT', 'NO_LEADER']);
+});
+
+test('a server answers the request for its own removal before it stops', () => {
+  const configuration = configurationOf([1, 2]);
+  const core = { status: () => ({ role: 'follower', leader: 1, configuration }) };
+  const { control } = stage('q1', 1, true, { core, identity: { memberId: 2 } });
+  const answers: string[] = [];
+  for (const name of ['1', '2']) {
+    control.administer({ type: 'leave', name }, (outcome) => {
+      answers.push(`${name}: ${outcome.ok ? outcome.value.message : outcome.error.code}`);
+    });
+  }
+  control.removed();
+  control.stop();
+  assert.equal(answers, ['2: s2 is not a member any more', '1: DISCONNECTED']);
 });
 
 test.run();

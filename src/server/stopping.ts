@@ -1,0 +1,54 @@
+/**
+ * The first part of a server's orderly stop: its last writes go into the backups, and then it hands
+ * over. Both share one time limit, so that the process ends before an orchestrator kills it.
+ */
+
+import * as v from 'valibot';
+import { flag, optionsOf } from '../base/arguments.js';
+import { nodeClock } from '../base/node-clock.js';
+import { handOverMillisMax } from '../cluster/membership/orderly-stop.js';
+import type { Supervisor } from './supervisor.js';
+
+/** Options of `server.stop()`. */
+export interface StopOptions {
+  /**
+   * Whether the server also leaves its cluster, because its directory may not come back. The last
+   * voter stays a member.
+   * @default the setting `leaveOnStop`
+   */
+  readonly leave?: boolean | undefined;
+}
+
+const stopOptions = optionsOf<StopOptions>()({ leave: v.optional(flag) });
+
+/** The functions that stop a server. */
+export interface Stopping {
+  /** Stops the server. A later call waits for the first, whatever its options are. */
+  readonly stop: (options?: StopOptions) => Promise<void>;
+  /** Makes a stop skip what is left of its backups and its handover. */
+  readonly hurry: () => void;
+}
+
+/** Makes the functions that stop a server. @param finishBackups ships the last writes */
+export function stoppingOf(
+  supervisor: Pick<Supervisor, 'stop'>,
+  leaveOnStop: boolean,
+  finishBackups: () => Promise<void> | undefined,
+): Stopping {
+  let hurry = (): void => {};
+  const timeUp = new Promise<void>((resolve) => {
+    hurry = resolve;
+  });
+  const stopOnce = async (leave: boolean): Promise<void> => {
+    const late = nodeClock.after(handOverMillisMax, hurry);
+    await Promise.race([finishBackups(), timeUp]);
+    await supervisor.stop({ leave, timeUp }).finally(() => late.cancel());
+  };
+  let stopped: Promise<void> | null = null;
+  const stop = async (options?: StopOptions): Promise<void> => {
+    const { leave = leaveOnStop } = stopOptions(options);
+    stopped ??= stopOnce(leave);
+    return stopped;
+  };
+  return { stop, hurry };
+}

@@ -1,0 +1,49 @@
+/**
+ * The promises to a server that stops in order. When a leader lets the server exit, no change of
+ * voters is open. The server has no vote then, unless no standby could take it or the others are no
+ * majority. That leader gives the server no vote until one of the two has started again.
+ */
+
+import type { MemberChange, MemberId } from '../../../src/raft/types.js';
+import type { Marks } from '../marks.js';
+import type { TrackedMember } from './tracked-member.js';
+import { demand } from './violation.js';
+
+/** Checks the ends of handovers, and the promotions after them. */
+export class StopChecker {
+  readonly #marks: Marks;
+  /** The leader that has let each member exit. */
+  readonly #releasedBy = new Map<MemberId, MemberId>();
+
+  constructor(marks: Marks) {
+    this.#marks = marks;
+  }
+
+  /** A member starts. */
+  started(id: MemberId): void {
+    for (const [member, leader] of this.#releasedBy) {
+      if (id === member || id === leader) this.#releasedBy.delete(member);
+    }
+  }
+
+  /** A leader lets a member exit.
+   * @param isReplaceable whether the leader has a standby, and a majority without the member */
+  released(leader: TrackedMember, member: MemberId, isReplaceable: boolean): void {
+    const { voters, votersOutgoing } = leader.configuration;
+    const isSettled = votersOutgoing.length === 0 && leader.commit >= leader.configurationIndex;
+    demand(isSettled, () => `member ${member} may exit during a change of the membership`);
+    const votes = voters.includes(member);
+    demand(!votes || !isReplaceable, () => `member ${member} keeps its vote beside a standby`);
+    this.#releasedBy.set(member, leader.id);
+    this.#marks.hit(votes ? 'stopped with its vote' : 'stopped without a vote');
+  }
+
+  /** A leader has planned a change of the membership. */
+  planned(leader: TrackedMember, changes: readonly MemberChange[]): void {
+    for (const change of changes) {
+      if (change.op !== 'promote') continue;
+      const hasStopped = this.#releasedBy.get(change.id) === leader.id;
+      demand(!hasStopped, () => `member ${change.id} is stopping, but gets a vote`);
+    }
+  }
+}
