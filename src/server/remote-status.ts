@@ -4,7 +4,10 @@
 
 import { type Address, formatAddress, isWildcardHost } from '../base/encoding/addresses.js';
 import { nodeClock } from '../base/node-clock.js';
-import { createClientDialer } from '../client/connection/client-dialer.js';
+import {
+  type ClientDialerOptions,
+  createClientDialer,
+} from '../client/connection/client-dialer.js';
 import {
   batchResponseOf,
   callOf,
@@ -15,7 +18,6 @@ import {
 import type { ClusterStatus } from '../proto/client/client-messages.js';
 import { BatchRequest, StatusResponse } from '../proto/generated/quorate/v1/quorate.js';
 import { encode } from '../proto/protobuf.js';
-import type { ServerConfig } from './settings/config.js';
 
 /** Time limit for the answer of one server, milliseconds. */
 const answerMillisMax = 2000;
@@ -31,12 +33,12 @@ export function localAddress({ host, port }: Address): string {
  * aborted.
  */
 export async function statusOf(
-  { secret }: Pick<ServerConfig, 'secret'>,
+  { secret, keptSecrets = 'never' }: Pick<ClientDialerOptions, 'secret' | 'keptSecrets'>,
   address: string,
   signal?: AbortSignal,
   method: 'status' | 'confirmedStatus' = 'status',
 ): Promise<ClusterStatus> {
-  const dialer = createClientDialer({ secret }, { clock: nodeClock });
+  const dialer = createClientDialer({ secret: secret ?? null, keptSecrets }, { clock: nodeClock });
   const giveUp = new AbortController();
   const end = (): void => giveUp.abort();
   const late = nodeClock.after(answerMillisMax, end);

@@ -213,7 +213,7 @@ export function startLines(restored: RestoredCluster<unknown>): readonly string[
 }
 
 const authenticationText =
-  'authentication is on: start the servers with --secret-file, or anyone can join as a server';
+  'authentication is on: start the servers without --open, or anyone can join as a server';
 
 function clientsText({ from, revision, replaces }: RestoredCluster): string {
   if ('format' in from)

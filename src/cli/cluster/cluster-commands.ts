@@ -169,7 +169,7 @@ export const clusterCommands = { status, members, 'transfer-leader': transferLea
 /** The command `console`: prints the link to the web console of a server. */
 export const consoleLink = command({
   description: 'print a link to the web console; with a secret, it works once',
-  examples: ['console', 'console -t localhost:5556 --secret-file secret.key'],
+  examples: ['console', 'console -t localhost:5556'],
   async run(_given, { connect, limits, json }) {
     const client = await connect(anyCluster);
     const url = new URL(await client.consoleLink(limits()));

@@ -82,6 +82,8 @@ async function askOthers(
         timeoutMillis,
         preferLeader: false,
         ...credentials,
+        // A server that answers without a secret is still a server that runs.
+        open: true,
       });
       return await client.status({ timeoutMillis });
     } catch (error) {

@@ -24,7 +24,6 @@ const flags = [
   'data',
   'stateBytesMax',
   'memoryBytesMax',
-  'open',
   'mdns',
 ] as const;
 

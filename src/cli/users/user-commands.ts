@@ -5,6 +5,7 @@
 
 import { CommandError, hasCode } from '../../base/errors.js';
 import { passwordBytesMax } from '../../base/limits.js';
+import { nodeClock } from '../../base/node-clock.js';
 import { printable } from '../../base/text/one-line.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { Client } from '../../client/client.js';
@@ -18,7 +19,7 @@ import {
 } from '../../state/commands/permission-names.js';
 import { kind, readSize } from '../common/arguments.js';
 import { command } from '../common/command.js';
-import { type CommandContext, credentialsOf, print, printJson } from '../common/context.js';
+import { type CommandContext, print, printJson } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
 import { kindOf, oneOf, type Values } from '../common/parameters.js';
 import { fileBytes } from '../text/input.js';
@@ -273,8 +274,10 @@ async function enable(context: CommandContext): Promise<void> {
   }
   await change(context, { $case: 'grantRole', value: { user: 'root', role: 'root' } });
   await change(context, { $case: 'enable', value: {} });
-  const { secret, tls } = await credentialsOf(context.options);
-  if (secret !== undefined || tls !== undefined) return;
+  const { address } = await context.connect();
+  const { greetAll } = await import('../../transport/network/greeting.js');
+  const [server] = await greetAll(address === null ? [] : [address], nodeClock);
+  if (server?.greeting?.isOpen !== true) return;
   process.stderr.write('without a secret, anyone can join the cluster: see quorate secret new\n');
 }
 

@@ -38,17 +38,18 @@ export async function chooseSecret(dial: Dial, clock: Clock): Promise<NetworkSec
   if (found !== undefined) return found.secret;
   const isUnreadable = keys.length > 0 && problems.length > 0;
   if (dial.allowsOpen || (isOnThisHost && !isUnreadable)) return null;
-  const why =
-    keys.length > 0
-      ? `this account lacks the server's secret: run "quorate secret show ${keys[0]}" there, and ` +
-        '"quorate secret add" here, or give --secret-file'
-      : 'the server names no secret, so anyone could answer in its place: give --secret-file, or ' +
-        'accept that with --open (library: open, or QUORATE_OPEN=1)';
-  const message = `${address}: ${[why, ...problems].join('; ')}`;
-  // A server that is only starting has no secret yet, and is worth another dial.
-  const isStarting = greeting !== null && !greeting.isOpen && keys.length === 0;
-  if (isStarting) throw new Error('it is in no cluster yet');
-  throw new QuorateError('UNAUTHENTICATED', message);
+  const noSecret =
+    'the server names no secret, so anyone could answer in its place: give --secret-file, or ' +
+    'accept that with --open (library: open, or QUORATE_OPEN=1)';
+  // These two are worth another dial: a proxy closes the connection while its servers restart, and
+  // a new server has its secret a moment later.
+  if (greeting === null) throw new Error(noSecret);
+  if (!greeting.isOpen && keys.length === 0) throw new Error('it is in no cluster yet');
+  const lacking =
+    `this account lacks the server's secret: run "quorate secret show ${keys[0]}" there, and ` +
+    '"quorate secret add" here, or give --secret-file';
+  const why = [greeting.isOpen ? noSecret : lacking, ...problems].join('; ');
+  throw new QuorateError('UNAUTHENTICATED', `${address}: ${why}`);
 }
 
 async function greetInTime(dial: Dial, clock: Clock) {

@@ -107,7 +107,7 @@ function SignIn({ needed }: { readonly needed: string }): VNode {
       ) : needed === 'link' ? (
         <>
           <p>This cluster has a secret. Run this command, and open the link that it prints:</p>
-          <pre>quorate console -t {location.host} --secret-file FILE</pre>
+          <pre>quorate console -t {location.host}</pre>
           <p class="muted">A link works once, within five minutes.</p>
         </>
       ) : (

@@ -81,7 +81,7 @@ export async function certificatesOf(config: ServerConfig, log: Log): Promise<Ce
   const { ownCertificates, unverifiableCertificates } = await import('../auth/own-certificates.js');
   if (!tls) return unverifiableCertificates(hostNamesOf(config), nodeClock);
   if (secret === null) {
-    const todo = 'create one with quorate secret new FILE, and give it with --secret-file';
+    const todo = 'omit --open, or give a file from quorate secret new with --secret-file';
     throw invalidInput(`tls needs a secret: ${todo}`);
   }
   const own = ownCertificates({ secret, hostNames: hostNamesOf(config), namesAreUsers }, nodeClock);

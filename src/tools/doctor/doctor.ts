@@ -6,6 +6,7 @@ import { formatAddress } from '../../base/encoding/addresses.js';
 import { silentLog } from '../../base/log.js';
 import { sourceMillisMax } from '../../cluster/discovery/seeds.js';
 import { localAddress, statusOf } from '../../server/remote-status.js';
+import { ServerSecret } from '../../server/secret/server-secret.js';
 import { type RawConfig, readConfig, type ServerConfig } from '../../server/settings/config.js';
 import { certificatesOf } from '../../server/settings/http-settings.js';
 import { seedSources } from '../../server/settings/seed-sources.js';
@@ -57,7 +58,8 @@ export async function* examine(
 /** Checks that a server can read its certificates and its JAAS file. */
 async function checkCredentials(config: ServerConfig): Promise<readonly Finding[]> {
   try {
-    await certificatesOf(config, silentLog);
+    // With `tls`, a server that is given no secret makes or finds one.
+    await certificatesOf(new ServerSecret(config, silentLog).config, silentLog);
     readSaslUsers(config);
     return [];
   } catch (error) {
@@ -82,7 +84,8 @@ async function* peersOf(config: ServerConfig): AsyncGenerator<Finding, readonly 
 }
 
 function ask(config: ServerConfig, address: string): Promise<Answer> {
-  return statusOf(config, address).then(
+  // A status is no secret of the asker, so an open server may be asked too.
+  return statusOf({ secret: config.secret, keptSecrets: 'orOpen' }, address).then(
     (status) => ({ address, status, reason: '' }),
     ({ message }: Error) => ({
       address,

@@ -5,10 +5,11 @@
 
 // long: it needs systemd-analyze
 
-import { spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { parse } from 'yaml';
@@ -22,6 +23,7 @@ interface ComposeFile {
 }
 
 interface ComposeService {
+  readonly entrypoint: readonly string[];
   readonly command: string;
   readonly environment: Readonly<Record<string, unknown>>;
   readonly volumes: readonly string[];
@@ -46,22 +48,54 @@ function configOf(
   return read.config;
 }
 
-test('compose.yaml starts servers that wait for one another', () => {
+test('compose.yaml starts servers that wait for one another, and make one secret', async () => {
   const text = readFileSync('compose.yaml', 'utf8');
   const { services } = parse(text, { merge: true }) as ComposeFile;
   const names = Object.keys(services);
   assert.is(names.length, 5);
-  for (const [name, { command, environment, volumes }] of Object.entries(services)) {
-    const { id, expect, advertise, peers, data } = configOf(environment, command);
-    assert.is(id, name);
-    assert.is(expect, names.length);
-    assert.equal(advertise, [`${name}:0`], '0 is that of listen');
-    assert.equal(
-      peers,
-      names.map((each) => `${each}:5555`),
-    );
-    assert.equal(volumes, [`${name}:${data}`]);
+  const shared = mkdtempSync(join(tmpdir(), 'quorate-deploy-'));
+  try {
+    // In place of the servers, the command reports the id of the secret that they would get.
+    const line = `exec "${process.execPath}" "${resolve('bin/quorate.js')}" "$@"`;
+    writeFileSync(join(shared, 'quorate'), `#!/bin/sh\n${line}\n`, { mode: 0o755 });
+    const starts = Object.entries(services).map(async ([name, service]) => {
+      const { command, environment, volumes, entrypoint } = service;
+      const file = String(environment['QUORATE_SECRET_FILE']).replace('/secret', shared);
+      const env = { PATH: `${shared}:${process.env['PATH']}`, QUORATE_SECRET_FILE: file };
+      const [shell = '', ...words] = entrypoint.map((word) => word.replaceAll('$$', '$'));
+      const asked = [...words, 'secret', 'show-id', file];
+      const { stdout } = await promisify(execFile)(shell, asked, { env });
+      const config = configOf({ ...environment, QUORATE_SECRET_FILE: file }, command);
+      assert.equal([config.id, config.expect, config.open], [name, names.length, false]);
+      assert.equal(config.advertise, [`${name}:0`], '0 is that of listen');
+      assert.equal(
+        config.peers,
+        names.map((each) => `${each}:5555`),
+      );
+      assert.equal(volumes, [`${name}:${config.data}`, 'secret:/secret']);
+      return stdout;
+    });
+    assert.is(new Set(await Promise.all(starts)).size, 1);
+  } finally {
+    rmSync(shared, { recursive: true });
   }
+});
+
+test('the image keeps a secret that it makes in its volume', () => {
+  assert.match(imageEnvironment['XDG_CONFIG_HOME'] ?? '', `${imageEnvironment['QUORATE_DATA']}/`);
+});
+
+test('make run-server opens a server only for OPEN=1, and takes a file from SECRET', () => {
+  const flags = (variables: readonly string[], env: Record<string, string> = {}): string[] => {
+    const words = ['--dry-run', '--old-file=program', 'run-server', ...variables];
+    const options = { env: { PATH: process.env['PATH'], ...env }, encoding: 'utf8' } as const;
+    return execFileSync('make', words, options).match(/--open|--secret-file \S+/g) ?? [];
+  };
+  assert.equal([flags([]), flags(['OPEN=0']), flags([], { OPEN: '1' })], [[], [], []]);
+  assert.equal(flags(['OPEN=1']), ['--open']);
+  assert.equal(flags(['SECRET=lost.key']), ["--secret-file 'lost.key'"]);
+  assert.equal(flags([], { SECRET: 'LICENSE' }), ["--secret-file 'LICENSE'"]);
+  assert.equal(flags([], { SECRET: 'the password of another program' }), []);
 });
 
 test('the configuration file of the Debian package is right, also with what it suggests', () => {

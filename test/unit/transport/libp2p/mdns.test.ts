@@ -6,6 +6,7 @@
 import { createSocket } from 'node:dgram';
 import { networkInterfaces } from 'node:os';
 import type { Libp2p, PeerInfo } from '@libp2p/interface';
+import { peerIdFromString } from '@libp2p/peer-id';
 import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { test as testAnywhere } from 'uvu';
@@ -13,14 +14,17 @@ import * as assert from 'uvu/assert';
 import { createTransport } from '../../../../src/transport/libp2p/connections/libp2p-transport.js';
 import {
   askAgain,
+  greetingIn,
   type LocalDiscoveryInit,
   localDiscovery,
   Sightings,
 } from '../../../../src/transport/libp2p/mdns.js';
 import { generatePeerKey, peerIdOfKey } from '../../../../src/transport/libp2p/peer-key.js';
 import { completeOptions } from '../../../../src/transport/libp2p/transport-options.js';
+import type { Greeting, Neighbour } from '../../../../src/transport/network/greeting.js';
 import type { Transport } from '../../../../src/transport/transport.js';
 import { testWith } from '../../../requirements.js';
+import { eventually } from '../../../support/process/eventually.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 import {
   CollectedLog,
@@ -124,6 +128,47 @@ test('three find each other by their first question, long before the second', as
     }
   } finally {
     await within(Promise.all(servers.map((server) => server.transport.stop())), 'stop');
+  }
+});
+
+testAnywhere('a server says so if another program has the port of mDNS', async () => {
+  const other = createSocket('udp4');
+  await new Promise<void>((bound) => other.bind(mdnsPort, '127.0.0.1', bound));
+  const server = await start('a', 'red');
+  try {
+    const warning = `mDNS finds nobody: UDP port ${mdnsPort} is not available`;
+    await eventually('it warns', () => JSON.stringify(server.log.lines).includes(warning));
+  } finally {
+    other.close();
+    await within(server.transport.stop(), 'stop');
+  }
+});
+
+testAnywhere('a server with another secret is heard, but not dialled', async () => {
+  const own = { name: 'a', state: 'searching', keys: ['ab'.repeat(8)], isOpen: false } as Greeting;
+  const id = peerIdFromString(peerIdOfKey(await generatePeerKey()));
+  const info = { id, multiaddrs: [multiaddr('/ip4/10.0.0.9/tcp/5555')] };
+  const rows: [announced: string, isHeard: boolean, isDialled: boolean][] = [
+    [JSON.stringify(own), true, true],
+    [JSON.stringify({ ...own, keys: ['cd'.repeat(8)] }), true, false],
+    [JSON.stringify({ ...own, keys: [], isOpen: true }), true, false],
+    [JSON.stringify({ ...own, name: '\u001b[2J' }), false, true],
+    ['{"name":', false, true],
+  ];
+  for (const [announced, isHeard, isDialled] of rows) {
+    const seen = { isHeard: false, isDialled: false };
+    const heard = ({ greeting }: Neighbour) => Object.assign(seen, { isHeard: greeting !== null });
+    new Sightings({
+      self: 'me',
+      addresses: () => ['10.0.0.4:5555'],
+      discovered: () => Object.assign(seen, { isDialled: true }),
+      greetings: { own: () => own, heard, hasSecret: Promise.resolve() },
+    }).saw(
+      info,
+      '10.0.0.9',
+      greetingIn([{ name: '', type: 'TXT', data: [`quorate=${announced}`] }]),
+    );
+    assert.equal(seen, { isHeard, isDialled }, announced);
   }
 });
 
