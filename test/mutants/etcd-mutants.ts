@@ -94,12 +94,28 @@ export const etcdMutants: readonly Mutant[] = [
     why: 'a snapshot lacks a write that its server has answered',
   },
   {
+    name: 'etcd-watch-repeats-a-revision',
+    file: 'src/api/etcd/watch-service.ts',
+    from: 'counter(request.start_revision) || revision + 1',
+    to: 'counter(request.start_revision) || revision',
+    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    why: 'a watch from now on gets a change that its client has read already',
+  },
+  {
     name: 'etcd-watch-skips-a-revision',
     file: 'src/api/etcd/watch-service.ts',
     from: 'counter(request.start_revision) || revision + 1',
     to: '(counter(request.start_revision) || revision) + 1',
     killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
     why: 'a resumed watch loses an event',
+  },
+  {
+    name: 'etcd-event-promises-the-newest-revision',
+    file: 'src/api/etcd/watch-service.ts',
+    from: 'const events = watch.changes;',
+    to: 'const events = watch.changes; revision = this.#context.replica.revision;',
+    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    why: 'a client resumes behind events that it has not received',
   },
   {
     name: 'etcd-progress-passes-a-slow-watch',

@@ -97,6 +97,14 @@ export const keyMutants: readonly Mutant[] = [
     why: 'a backup or a long read loses its values to a compaction',
   },
   {
+    name: 'scan-outlasts-its-hold',
+    file: 'src/state/keys/key-scan.ts',
+    from: 'this.#revision + 1 < keys.sweptRevision',
+    to: 'false',
+    killer: { file: 'unit/replica/reads/read-holds.test.ts', test: 'within an hour' },
+    why: 'a range lacks keys that a compaction removed while it was read',
+  },
+  {
     name: 'range-before-own-writes',
     file: 'src/state/keys/key-scan.ts',
     from: 'local?.changes && revision === keys.revision',

@@ -14,6 +14,7 @@ import type { Mutant } from './mutant.js';
 import { permissionMutants } from './permission-mutants.js';
 import { replicationMutants } from './replication-mutants.js';
 import { requestMutants } from './request-mutants.js';
+import { secretMutants } from './secret-mutants.js';
 import { snapshotMutants } from './snapshot-mutants.js';
 import { storageMutants } from './storage-mutants.js';
 import { streamMutants } from './stream-mutants.js';
@@ -35,4 +36,5 @@ export const mutants: readonly Mutant[] = [
   ...etcdMutants,
   ...zooKeeperMutants,
   ...permissionMutants,
+  ...secretMutants,
 ];

@@ -234,12 +234,36 @@ export const permissionMutants: readonly Mutant[] = [
     why: 'a range without an end shows keys beyond the permission of its user',
   },
   {
+    name: 'auth-gap-joined',
+    file: 'src/state/keys/key-span.ts',
+    from: ' && (before.end === null || from <= before.end)',
+    to: '',
+    killer: { file: 'unit/state/auth/auth.test.ts', test: 'exactly if each key' },
+    why: 'a user gets the keys between two permissions',
+  },
+  {
     name: 'auth-else-unchecked',
     file: 'src/state/commands/built-commands.ts',
     from: '[...op.success, ...op.failure].every',
     to: 'op.success.every',
     killer: { file: 'unit/state/auth/auth.test.ts', test: 'every part of a command' },
     why: 'a transaction writes any key in its failure branch',
+  },
+  {
+    name: 'auth-compare-unchecked',
+    file: 'src/state/commands/built-commands.ts',
+    from: 'all.push(toRead(compare))',
+    to: 'void compare',
+    killer: { file: 'unit/state/auth/auth.test.ts', test: 'every part of a command' },
+    why: 'comparisons in transactions reveal a value that the user may not read',
+  },
+  {
+    name: 'auth-foreign-lease-revoked',
+    file: 'src/state/commands/built-commands.ts',
+    from: '      all.push(toUseLease(op.lease));\n      return true;',
+    to: '      return true;',
+    killer: { file: 'unit/state/auth/auth.test.ts', test: 'every part of a command' },
+    why: 'a user deletes the keys of others by revoking their lease',
   },
   {
     name: 'auth-spaces-mixed',
@@ -280,6 +304,14 @@ export const permissionMutants: readonly Mutant[] = [
     to: 'if (this.denial(need) !== null) return false;',
     killer: { file: 'unit/api/auth/gate.test.ts', test: 'has just started' },
     why: 'a restarted server shows anyone the keys from before authentication was on',
+  },
+  {
+    name: 'auth-read-checked-once',
+    file: 'src/api/auth/guarded-calls.ts',
+    from: 'if (this.#mayAnswer()) this.#call.reply(message);',
+    to: 'this.#call.reply(message);',
+    killer: { file: 'unit/api/auth/gate.test.ts', test: 'its barrier brings' },
+    why: 'a follower answers a linearizable read after its permission was revoked',
   },
   {
     name: 'auth-root-method-allowed',
@@ -465,6 +497,14 @@ export const permissionMutants: readonly Mutant[] = [
     killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'that it may not read' },
     why: 'anyone can read a znode, whatever its ACL says',
   },
+  {
+    name: 'zk-events-without-acl',
+    file: 'src/api/zookeeper/watches.ts',
+    from: 'isInAcl && ',
+    to: '',
+    killer: { file: 'unit/api/zookeeper/front.test.ts', test: 'that it may not read' },
+    why: 'a recursive watch shows the names of protected nodes (CVE-2024-23944)',
+  },
 
   // The console
   {
@@ -485,6 +525,14 @@ export const permissionMutants: readonly Mutant[] = [
     to: 'if (false)',
     killer: { file: 'integration/console/access.test.ts', test: 'which works once' },
     why: 'the console of a closed cluster needs no link',
+  },
+  {
+    name: 'console-link-without-secret',
+    file: 'src/console/backend/console-front.ts',
+    from: 'const token = hasSecret && hasToken ?',
+    to: 'const token = true ?',
+    killer: { file: 'integration/console/access.test.ts', test: 'only root gets in' },
+    why: 'anyone gets a session that needs no login',
   },
   {
     name: 'console-always-writes',

@@ -310,6 +310,14 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'an installation never ends if the new store cannot read what it has just written',
   },
   {
+    name: 'damage-before-first-checkpoint-unreported',
+    file: 'src/replica/checkpoints/open-state.ts',
+    from: 'return fail(storeDamage(damage.message));',
+    to: 'return;',
+    killer: { file: 'unit/replica/checkpoints/open-state.test.ts', test: 'damage at any read' },
+    why: 'an installation never ends if the new store is unreadable for its first checkpoint',
+  },
+  {
     name: 'restore-ignores-damage-of-its-store',
     file: 'src/storage/snapshots/snapshot-files.ts',
     from: "next({ code: 'STORE_DAMAGED', message: error.message })",

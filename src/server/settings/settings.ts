@@ -172,9 +172,11 @@ const network = {
 const security = {
   secretFile: setting(file, null, {
     help: 'file with the [secret](../guides/security.md#the-secret) of the cluster',
+    byDefault:
+      '[made or found](access.md#which-secret-a-server-uses), if other machines can connect',
   }),
   open: setting(yesOrNo, 'no', {
-    help: '[allow other machines](access.md#open-servers) to connect without a secret',
+    help: 'use no secret, and [let anyone in](access.md#open-servers)',
   }),
   localAccounts: setting(accounts, [], {
     help: 'more [accounts of this machine](access.md#accounts-of-the-machine) that need no credentials',

@@ -78,7 +78,7 @@ test('a running server is healthy; wrong settings are told like those of start',
   has(lines, /^ok port: 127\.0\.0\.1:\d+ is used by a, a Quorate server/);
   has(lines, /^ok server: a answers at/);
   has(lines, /^ok versions: all servers run this version/);
-  has(await examined({ listen: '0.0.0.0:5555' }), /^problem settings: listen: .*--secret-file/);
+  has(await examined({ voters: '4' }), /^problem settings: voters \(4\) should be odd/);
 });
 
 test('a target that does not answer is a problem, also at the own address', async () => {

@@ -81,6 +81,14 @@ test('each cluster makes a secret of its own, which only its account finds', asy
   assert.equal([byVariable[0], await count(byVariable[1], { secret }), files()], ['4', '5', []]);
 });
 
+test('a new cluster in the place of an old one does not take over its secret', async () => {
+  await (await start('a')).stop();
+  const secret = fs.readFileSync(files()[0] as string, 'utf8');
+  fs.rmSync(join(directory, 'a'), { recursive: true });
+  const next = await start('a');
+  assert.equal([await count(next), await count(next, { secret })], ['1', 'UNAUTHENTICATED']);
+});
+
 test('further servers of the account join, also from loopback and before the first', async () => {
   const port = await freePort();
   const peers = [`127.0.0.1:${port}`];

@@ -40,8 +40,8 @@ const clusterSecret = { 'secret.key': newSecretText() };
 
 /** The variables that the Dockerfile sets. */
 export const imageEnvironment: Texts = Object.fromEntries(
-  (/^ENV (.*)$/m.exec(readFileSync('Dockerfile', 'utf8'))?.[1] ?? '')
-    .split(' ')
+  [...readFileSync('Dockerfile', 'utf8').matchAll(/^ENV (.*)$/gm)]
+    .flatMap(([, line = '']) => line.split(' '))
     .map((each) => each.split('=')),
 );
 

@@ -1,0 +1,51 @@
+/**
+ * Mutants of the rules by which a server that was given no secret makes or finds one.
+ */
+
+import type { Mutant } from './mutant.js';
+
+const servers = 'integration/server/own-secret.test.ts';
+const neighbours = 'unit/server/neighbours.test.ts';
+
+export const secretMutants: readonly Mutant[] = [
+  {
+    name: 'secret-each-machine-creates',
+    file: 'src/server/secret/neighbours.ts',
+    from: 'restored ?? inState(self.state).find(precedes)',
+    to: 'restored',
+    killer: { file: neighbours, test: 'one creates' },
+    why: 'machines that start together become one cluster each',
+  },
+  {
+    name: 'secret-locked-out-server-creates',
+    file: 'src/cluster/bootstrap/cluster-formation.ts',
+    from: ' && !strangers?.objection',
+    to: '',
+    killer: { file: servers, test: 'invents nothing' },
+    why: 'a server that lacks the secret of its peers creates a second cluster',
+  },
+  {
+    name: 'secret-forgotten-opens-data',
+    file: 'src/server/secret/server-secret.ts',
+    from: 'if (mark !== null) return this.use(this.#recorded(mark));',
+    to: '',
+    killer: { file: servers, test: 'never starts open' },
+    why: 'a restart without the secret serves closed data without it',
+  },
+  {
+    name: 'secret-for-each-member',
+    file: 'src/server/secret/server-secret.ts',
+    from: 'if (!(await isOnlyMember(data, directory))) throw noCommonSecret(data);',
+    to: '',
+    killer: { file: servers, test: 'with other members' },
+    why: 'an upgrade gives each member another secret, and the cluster falls apart',
+  },
+  {
+    name: 'secret-opens-the-next-cluster',
+    file: 'src/server/secret/server-secret.ts',
+    from: 'this.isAutomatic && this.#secret !== null',
+    to: 'this.#isStandIn',
+    killer: { file: servers, test: 'in the place of an old one' },
+    why: 'whoever had the secret of a deleted cluster gets into the next',
+  },
+];
