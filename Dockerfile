@@ -13,7 +13,7 @@ COPY --from=build /installed /usr/local
 RUN install --directory --owner=node --group=node --mode=700 /data /secret
 USER node
 VOLUME /data
-ENV QUORATE_DATA=/data QUORATE_LISTEN=0.0.0.0:5555 QUORATE_METRICS_LISTEN=127.0.0.1:9464
+ENV QUORATE_DATA=/data QUORATE_LISTEN=[::]:5555 QUORATE_METRICS_LISTEN=127.0.0.1:9464
 # A secret that the server makes must outlast the container.
 ENV XDG_CONFIG_HOME=/data/.config
 EXPOSE 5555

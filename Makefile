@@ -57,6 +57,13 @@ server_flags = \
   $(call flag,--max-missed-heartbeats,$(MAX_MISSED_HEARTBEATS)) \
   $(call flag,--log-level,$(LOG_LEVEL))
 
+# The variables that were given, but are no option of run-server: those of the command line, and the
+# usual slips in the environment. A make that runs the tests passes on its own EXCEPT.
+given = $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(name)))
+unknown = $(filter-out $(if $(filter 0,$(MAKELEVEL)),,EXCEPT),$(sort \
+  $(foreach name,$(given),$(if $(findstring $$($(name)),$(value server_flags)),,$(name))) \
+  $(filter PEER peer peers,$(.VARIABLES))))
+
 # $(call prepare,TARGET): makes TARGET, one make at a time, so that servers started together on a
 # fresh clone do not install and build over each other. npm inherits the lock, because it still
 # deletes files for a while after Ctrl-C. Where flock is missing, a directory is the lock; one left
@@ -102,6 +109,7 @@ help:
 ## Run
 
 run-server: program ## Start one server; PEERS=HOST:PORT,… joins the cluster they are in
+	@$(if $(unknown),$(NODE_TS) bin/check-variables.js $(call quote,$(unknown)) $(call quote,$(value server_flags)))
 	@exec node bin/quorate.js start $(server_flags)
 
 cluster: program ## Start a cluster of N=3 servers on this machine; Ctrl-C ends it

@@ -2,7 +2,8 @@
  * Fails if a variable that was given to make is a near miss of one that its target knows. Make
  * itself ignores such a variable, and a server without its PEERS creates a second cluster.
  *
- * Usage: node --import tsx bin/check-variables.js 'GIVEN …' 'KNOWN …'
+ * Usage: node --import tsx bin/check-variables.js 'NAME …' TEXT
+ * TEXT is the part of the Makefile that uses the known variables.
  */
 
 import { nearName } from '../src/base/text/near-name.js';
@@ -10,8 +11,9 @@ import { nearName } from '../src/base/text/near-name.js';
 /** Variables that make only passes on to the program. */
 const passedOn = /^(QUORATE|XDG|AWS|OTEL|NODE)_/;
 
-const [given, known] = process.argv.slice(2).map((words) => words.trim().split(/\s+/));
-for (const name of given) {
+const [names, text] = process.argv.slice(2);
+const known = text.match(/(?<=\$\()[A-Z_]+(?=\))/g);
+for (const name of names.split(' ')) {
   const meant = passedOn.test(name) ? null : nearName(name, known);
   if (meant === null) continue;
   console.error(`there is no variable ${name}; did you mean ${meant}?`);

@@ -22,6 +22,7 @@ import type { Usage } from '../../base/metrics/usage.js';
 import type { ClientPath } from '../../proto/client/client-path.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { action, toRead } from '../../state/commands/auth-commands.js';
+import { listenAt } from '../../transport/network/listen.js';
 import { staysOnThisHost } from '../../transport/network/socket-path.js';
 import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.js';
 import { type HostRules, validateHost } from '../auth/foreign-page.js';
@@ -337,7 +338,7 @@ async function listening(server: Server, { host, port }: Address): Promise<strin
       reject(invalidInput(`metrics-listen: cannot listen at ${where}: ${why}`));
     };
     server.once('error', failed);
-    server.listen({ host, port, exclusive: true }, () => {
+    listenAt(server, { host, port }, () => {
       server.off('error', failed);
       resolve();
     });

@@ -19,6 +19,7 @@ import { batchProtocol } from '../../proto/client/client-path.js';
 import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.js';
 import { accountErrors } from '../network/dial-error.js';
 import type { Greetings } from '../network/greeting.js';
+import { listenAt } from '../network/listen.js';
 import { listenError } from '../network/listen-error.js';
 import type { NetworkSecret } from '../network/network-secret.js';
 import { isOnThisHost, plainHost, remoteAddressOf } from '../network/socket-path.js';
@@ -176,7 +177,7 @@ export class ClientAcceptor {
     this.#listeners.push(listener);
     return new Promise((resolve, reject) => {
       listener.on('error', (error) => reject(listenError(error, host, port)));
-      listener.listen({ host, port, exclusive: true }, resolve);
+      listenAt(listener, { host, port }, resolve);
     });
   }
 

@@ -26,6 +26,7 @@ import { addressesForRemote } from '../../../proto/client/remote-view.js';
 import { fromMultiaddr, resolveAddresses, resolveHost } from '../../network/addresses.js';
 import { asDialError, dialError, probeCode } from '../../network/dial-error.js';
 import type { Greetings } from '../../network/greeting.js';
+import { listenHost } from '../../network/listen.js';
 import { hiddenListener, listenError } from '../../network/listen-error.js';
 import { OwnAddresses, routedHosts } from '../../network/own-addresses.js';
 import { isOnThisHost, ownHostOf } from '../../network/socket-path.js';
@@ -174,7 +175,7 @@ class LibP2pTransport implements Transport, UsageSource {
     if (this.#node !== null) throw invalidInput('the transport is started');
     this.#handlers = handlers;
     const { host, port } = this.#options;
-    const hosts = await resolveHost(host);
+    const hosts = await resolveHost(await listenHost(host));
     const numericHost = hosts.find((each) => !isLoopbackHost(each)) ?? (hosts[0] as string);
     const parts = { acceptor: this.#acceptor, gate: this.#gate, log: this.#log };
     const services = { gossip: this.#gossipInit(), discovery: await this.#discovery() };
