@@ -218,7 +218,7 @@ export class SecretSearch {
     this.step = verdict.kind === 'share' && !isDue ? null : this.#stepFor(verdict);
     if (this.step !== null) {
       this.#listensSince = this.#rounds + 2;
-      this.#warnOnce(this.step, 'this server is not let in yet');
+      this.#warnOnce(this.step);
     }
     if (wantsSecret && this.#asking === null) {
       this.#asking = new AbortController();
@@ -283,8 +283,7 @@ export class SecretSearch {
     try {
       this.#offered(parseSecret(readSecretFile(file)));
     } catch (error) {
-      const waitingFor = `another secret in ${file}: ${(error as Error).message}`;
-      this.#warnOnce(waitingFor, 'the saved secret cannot be used');
+      this.#warnOnce(`the right secret in ${file}: ${(error as Error).message}`);
     }
   }
 
@@ -299,10 +298,10 @@ export class SecretSearch {
     this.#take(keepSecret(secret, this.#options.clusterName));
   }
 
-  #warnOnce(waitingFor: string, event: string): void {
+  #warnOnce(waitingFor: string): void {
     if (this.#logged.has(waitingFor) || this.#logged.size >= announcedMax) return;
     this.#logged.add(waitingFor);
-    this.#deps.log.warn({ waitingFor }, event);
+    this.#deps.log.warn({ waitingFor }, 'this server is not let in yet');
   }
 }
 
