@@ -133,13 +133,13 @@ test('some of these writes came just after the cluster was given up', () => {
   assert.ok(raced >= seeds, `${raced} writes`);
 });
 
-simulate('of two servers with one name and PEERS, only one joins', seeds, (local) => {
+simulate('of two servers with one name and PEERS, only one joins', 4 * seeds, (local) => {
   const [first] = apart(local, ['a']) as [UncheckedServer];
   const others = ['b', 'b', 'a'].map((name, at) => {
     const address = `192.168.1.${at + 2}:5555`;
     return local.add({ name, address, seeds: [first.address], hasMdns: false });
   });
-  for (const server of others) local.soon(300, () => server.start());
+  for (const server of others) local.soon(100, () => server.start());
   local.pass(15_000);
   assert.equal(
     first.status?.members.map(({ name }) => name),
