@@ -113,7 +113,8 @@ const server = {
   }),
   expect: setting(serverCount, null, {
     help: 'number of servers that [create the cluster](../guides/operating.md#create-a-cluster) together',
-    details: '`srv`: as many as `peers-srv` has records',
+    details: '`srv`: as many as `peers-srv` has records. With 1, a server with peers only joins',
+    byDefault: 'the server and its `peers`, if all make the same set',
   }),
   leader: setting(yesOrNo, 'no', {
     short: 'l',
@@ -280,7 +281,7 @@ const etcd = {
   }),
   historyMib: setting(size(keyHistorySetting.least, keyHistorySetting.most, mebibyte), null, {
     help: '[limit of the history](etcd.md#history) of keys, if the policy sets none',
-    details: 'The leader puts it into the policy',
+    details: 'The leader puts it into the policy once the cluster is used',
     byDefault: `the policy's ${keyHistorySetting.initial}`,
   }),
 };
