@@ -15,7 +15,10 @@ import type { ServerConfig } from './settings/config.js';
  * are milliseconds, and sizes are bytes. */
 export interface ServerOptions
   extends Partial<
-    Omit<ServerConfig, 'host' | 'port' | 'secret' | 'secretFile' | 'metricsListen' | 'asEtcd'>
+    Omit<
+      ServerConfig,
+      'host' | 'port' | 'secret' | 'secretFile' | 'metricsListen' | 'asEtcd' | 'isOpenImplied'
+    >
   > {
   /** The name of this server. @default the name in the data directory, or else a new, unique one */
   readonly id?: string;

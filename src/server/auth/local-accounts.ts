@@ -11,11 +11,12 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { promisify } from 'node:util';
-import { portOf } from '../../base/encoding/addresses.js';
+import { isLoopbackHost, portOf } from '../../base/encoding/addresses.js';
 import { invalidInput } from '../../base/errors.js';
 import { type Log, silentLog } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
 import { type Owner, SocketOwners } from '../../transport/network/socket-owners.js';
+import { ownHostOf } from '../../transport/network/socket-path.js';
 import {
   type Admission,
   anyAccount,
@@ -46,7 +47,7 @@ export interface AccountSystem {
 
 type Settings = Pick<
   ServerConfig,
-  'secret' | 'open' | 'localAccounts' | 'asEtcd' | 'etcdListen' | 'port'
+  'secret' | 'open' | 'localAccounts' | 'asEtcd' | 'isOpenImplied' | 'etcdListen' | 'host' | 'port'
 >;
 
 /** Builds the rule for whom a server serves without credentials.
@@ -56,15 +57,23 @@ export async function admissionOf(
   log: Log,
   system = thisSystem(),
 ): Promise<Admission> {
-  const isOpen = () => config.open && config.secret === null;
+  const isOpenAt = (host: string): boolean => {
+    // A client URL for other machines is no reason to let other accounts join at a loopback port
+    // for peers, where they would get around all logins.
+    const staysClosed = config.isOpenImplied && [config.host, host].every(isLoopbackHost);
+    return config.open && config.secret === null && !staysClosed;
+  };
   // The warnings about accounts would be wrong for a server that serves everybody.
-  const usual = thisMachine(await accountsOf(config, isOpen() ? silentLog : log, system));
+  const usual = thisMachine(
+    await accountsOf(config, isOpenAt(config.host) ? silentLog : log, system),
+  );
   // etcd's client URLs serve every account. Its peer port, which is our main port, does not.
   const etcdUrls = config.asEtcd && config.localAccounts.length === 0 ? config.etcdListen : [];
   const etcdPorts = etcdUrls.map(portOf).filter((port) => port !== config.port);
   return (socket, answer) => {
     // The secret is read for each connection, because an empty server may get one later.
-    const isForAll = isOpen() || etcdPorts.includes(socket.localPort ?? 0);
+    const isForAll =
+      isOpenAt(ownHostOf(socket) ?? config.host) || etcdPorts.includes(socket.localPort ?? 0);
     (isForAll ? anyAccount(config.secret !== null) : usual)(socket, answer);
   };
 }

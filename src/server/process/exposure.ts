@@ -68,6 +68,9 @@ export function openness(config: Exposed): string | null {
     const despite = config.trustedCaFile === null ? '' : ' without a certificate';
     return `anyone who can reach ${host} (${setting}) can ${dangers[setting]}${despite}`;
   }
+  if (config.open && config.secret === null) {
+    return `every account of this machine can ${dangers.listen}`;
+  }
   if (!config.zookeeperOpen) return null;
   return "anyone who can reach this server can use ZooKeeper's protocol: only ACLs protect znodes";
 }
@@ -78,7 +81,7 @@ export function exposureWarning(config: Exposed): string | null {
   const open = openness(config);
   if (open !== null) return `this server is open: ${open}`;
   if (config.secret !== null || config.trustedCaFile === null) return null;
-  return 'without a secret, programs on this machine can use the library without a certificate';
+  return 'without a secret, admitted accounts can use the library without a certificate';
 }
 
 /** Warns whenever a server without a secret learns that authentication is on. */
@@ -87,8 +90,8 @@ export function warnOfOpenPeers(replica: ReplicaApi, log: Log): void {
   replica.onAuthChanged(() => {
     const isOn = replica.auth?.state.tokenKey != null;
     const message =
-      'authentication is on, but the cluster has no secret: anyone who can reach this port can ' +
-      'join as a server and get all data; give all servers a secret (--secret-file FILE)';
+      'authentication is on, but the cluster has no secret: anyone whom this server admits ' +
+      'can join as a server and get all data; give all servers a secret (--secret-file FILE)';
     if (isOn && !wasOn) log.warn({}, message);
     wasOn = isOn;
   });

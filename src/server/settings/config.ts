@@ -29,6 +29,8 @@ export interface ServerConfig extends Omit<SettingValues, 'listen'> {
   readonly secret: NetworkSecret | null;
   /** True if `quorate etcd` has started the server. Its client URLs then keep etcd's rules. */
   readonly asEtcd: boolean;
+  /** True if `quorate etcd` has set `open` by itself, because other machines can reach a URL. */
+  readonly isOpenImplied: boolean;
 }
 
 /** Unchecked settings: strings from flags and environment, any YAML value from a file. */
@@ -76,7 +78,8 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   const data = rest.data ?? `data/${rest.id}`;
   const secret = secretOf(rest.secretFile, sources.secret, errors);
   const asEtcd = sources.flags['asEtcd'] === true;
-  const config = { ...rest, host: listen.host, port: listen.port, data, secret, asEtcd };
+  const etcd = { asEtcd, isOpenImplied: asEtcd && sources.flags['open'] === true };
+  const config = { ...rest, host: listen.host, port: listen.port, data, secret, ...etcd };
   errors.push(...validateCombinations(config));
   if (errors.length > 0) return { ok: false, errors: errors, readable: config };
   return { ok: true, config: Object.freeze(withMissedHeartbeats(config)) };

@@ -158,6 +158,7 @@ test('an address that others reach gets a secret unless it is open; loopback nee
       ['127.evil.example:0', {}, false],
       ['host.example:0', {}, false],
       ['0.0.0.0:0', { open: true }, true],
+      ['127.0.0.1:0', { open: true }, true],
       ['0.0.0.0:0', { open: 'no' }, false],
       ['0.0.0.0:0', { secretFile }, true],
       ['0.0.0.0:0', { secretFile, open: true }, true],

@@ -33,12 +33,14 @@ const secret = newSecretText();
 
 interface Setup extends Partial<AccountSystem> {
   readonly secret?: string;
+  readonly environment?: Record<string, string>;
   readonly localPort?: number;
   readonly log?: CollectedLog;
 }
 
-function admission(flags: RawConfig, { secret, log = new CollectedLog(), ...system }: Setup) {
-  const read = readConfig({ flags, environment: {}, secret });
+function admission(flags: RawConfig, setup: Setup) {
+  const { secret, environment = {}, log = new CollectedLog(), ...system } = setup;
+  const read = readConfig({ flags, environment, secret });
   if (!read.ok) throw new Error(read.errors.join());
   return admissionOf(read.config, log, {
     owners: { find: ({ remotePort = 0 }, answer) => answer(clients[remotePort]?.[1] ?? null) },
@@ -92,6 +94,15 @@ test('the client URLs of quorate etcd admit all accounts, unless told otherwise'
   assert.is(await admitted(flags), 'root own');
   assert.is(await admitted({ ...flags, localAccounts: 'none' }, atUrl), '');
   assert.is(await admitted({ etcdListen: ':2379' }, atUrl), 'root own');
+});
+
+test('a client URL that opens quorate etcd does not open its peer port on loopback', async () => {
+  const flags = { etcdListen: '0.0.0.0:2379', asEtcd: true, open: true };
+  assert.is(await admitted(flags, { localPort: 2379 }), everyone);
+  assert.is(await admitted(flags), 'root own');
+  assert.is(await admitted({ ...flags, listen: '0.0.0.0:5555' }), everyone);
+  const environment = { QUORATE_OPEN: '1' };
+  assert.is(await admitted({ ...flags, open: undefined }, { environment }), everyone);
 });
 
 test('the overflow uid is never admitted where it stands for other accounts', async () => {
