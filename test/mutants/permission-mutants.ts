@@ -91,7 +91,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/common/local-state.ts',
     from: 'this.#replica.longOutages > this.#outagesSeen',
     to: 'false',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'cut off for long' },
+    killer: { file: 'sim/scenarios/cut-off-guest.test.ts', test: 'cut off for long' },
     why: 'a deleted user reads for ever at a server that is cut off',
   },
   {
