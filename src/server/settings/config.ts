@@ -13,6 +13,7 @@ import { unknownOption } from '../../base/arguments.js';
 import { fileErrorText } from '../../transport/network/file-errors.js';
 import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
 import { readSecretFile } from '../../transport/network/secret-file.js';
+import { nearVariables, variableOf } from './near-variables.js';
 import { hasPeers } from './seed-sources.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';
 
@@ -73,7 +74,7 @@ export function readConfig(sources: ConfigSources): ConfigResult {
     if (read.success) values[name] = read.output;
     else errors.push(`${given.source}: ${read.issues[0].message}`);
   }
-  errors.push(...validateNames(file, sources.options ?? {}));
+  errors.push(...validateNames(file, sources.options ?? {}), ...nearVariables(sources.environment));
   const { listen, ...rest } = values as SettingValues;
   const data = rest.data ?? `data/${rest.id}`;
   const secret = secretOf(rest.secretFile, sources.secret, errors);
@@ -144,7 +145,7 @@ function findValue(
   }
   const flag = flags[name];
   if (flag !== undefined) return { value: flag, source: `--${settingName(name)}` };
-  const variable = `QUORATE_${settingName(name).replaceAll('-', '_').toUpperCase()}`;
+  const variable = variableOf(name);
   const value = environment[variable];
   // An empty variable counts as unset: make passes on unset variables as empty ones.
   if (value !== undefined && value !== '') return { value, source: variable };

@@ -18,7 +18,7 @@ export function variableOf(name: string): string {
 
 /** One error for each near miss. Without it, `QUORATE_PEER` would create a second cluster. */
 export function nearVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
-  const known = Object.keys(settings).map(variableOf);
+  const known = [...Object.keys(settings), 'config'].map(variableOf);
   const long = known.filter((variable) => variable.length >= prefix.length + nameCharsMin);
   return Object.entries(environment).flatMap(([name, value]) => {
     if (!value || !name.toUpperCase().startsWith(prefix) || known.includes(name)) return [];
