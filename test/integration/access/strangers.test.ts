@@ -19,6 +19,7 @@ import {
 } from '../../support/access/doors.js';
 import { password, Stage, secret } from '../../support/access/stage.js';
 import { ConsoleStage } from '../../support/console/console-stage.js';
+import { eventually } from '../../support/process/eventually.js';
 import { freePort } from '../../support/process/free-port.js';
 import { rejection } from '../../support/transport/contract-world.js';
 import { ZkClient } from '../../support/zookeeper/zk-client.js';
@@ -101,5 +102,19 @@ test('zookeeper-open serves a stranger, but shows no paths that ACLs may protect
   assert.equal(await openDoors(stage.address), ['zookeeper']);
   assert.is(await sendWord(stage.address, 'ruok'), 'imok');
 });
+
+for (const [side, ofFirst, ofSecond, reason] of [
+  ['dials it', nobody, {}, 'the server does not admit this account'],
+  ['it has dialled', {}, nobody, 'an account that this server does not admit'],
+] as const) {
+  test(`a server without a secret does not talk to a stranger that ${side}`, async () => {
+    await using first = await ConsoleStage.start(ofFirst);
+    await using second = await ConsoleStage.start({ ...ofSecond, peers: [first.address] });
+    const saysWhy = () => String(second.server.status().self.waitingFor).includes(reason);
+    const members = () => first.server.status().members.length;
+    await eventually('it joins, or says why not', () => saysWhy() || members() > 1);
+    assert.is(members(), 1);
+  });
+}
 
 test.run();
