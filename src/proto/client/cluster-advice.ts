@@ -20,10 +20,7 @@ export function describeCluster({ clusterId, server, address }: ClusterContact):
 /** Tells an operator what to add to the command of a server with an empty data directory, so that
  * it joins a cluster.
  * @param needsNewName whether a member of that cluster may have the name of the server */
-export function joinOptions(
-  { address = 'ADDRESS' }: Pick<ClusterContact, 'address'>,
-  needsNewName = false,
-): string {
+export function joinOptions({ address = 'ADDRESS' }: ClusterContact, needsNewName = false): string {
   const [flag, variable] = needsNewName ? ['--id NEW_NAME ', 'SERVER_ID=NEW_NAME '] : ['', ''];
   return `add ${flag}--peers ${address} to the command (make: ${variable}PEERS=${address})`;
 }

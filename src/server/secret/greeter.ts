@@ -5,7 +5,6 @@
  * Invariant: a server greets as a member from the moment at which it decides to create a cluster.
  */
 
-import { joinOptions } from '../../proto/client/cluster-advice.js';
 import {
   canConnect,
   type Greeting,
@@ -81,8 +80,9 @@ export class Greeter implements Greetings {
     const [key = 'open'] = greeting.keys;
     if (this.#reported.has(key) || this.#reported.size >= reportedMax) return;
     this.#reported.add(key);
-    const options = joinOptions({ address }, greeting.name === own.name);
-    const todo = `if you meant one cluster, move the data directory away, and ${options}`;
+    const todo =
+      'if you meant one cluster, keep the one with the data; give each server of the other an ' +
+      'empty data directory, an unused --id, and --peers (make: SERVER_ID, PEERS)';
     const event = 'a cluster with another secret has the name of this one; they stay apart';
     this.#deps.log.warn({ address, todo }, event);
   }

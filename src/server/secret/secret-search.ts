@@ -1,34 +1,26 @@
 /**
  * Looks for the secret of a server that is in no cluster, and was given none. It collects the
  * greetings of the servers in PEERS, or without PEERS of those that mDNS finds, and carries out
- * what neighbours.ts decides. If the operator has to bring a secret, it says how.
+ * what neighbours.ts decides. secret-request.ts speaks to the operator.
  *
  * Invariant: a cluster that mDNS has announced is never forgotten, so a cluster that restarts is no
  * reason to create a second one.
  */
 
-import { existsSync } from 'node:fs';
 import type { Clock, Timer } from '../../base/clock.js';
 import { invalidInput } from '../../base/errors.js';
-import type { Log } from '../../base/log.js';
 import { createInsteadAdvice, listenMillis } from '../../cluster/discovery/cluster-discovery.js';
 import type { Seeds } from '../../cluster/discovery/seeds.js';
 import { type Greeting, greetAll, type Neighbour } from '../../transport/network/greeting.js';
 import {
-  freeSecretFile,
   type KeptSecret,
   keepSecret,
   keptSecrets,
   withKey,
 } from '../../transport/network/kept-secrets.js';
-import {
-  type NetworkSecret,
-  newSecret,
-  parseSecret,
-} from '../../transport/network/network-secret.js';
-import { readSecretFile } from '../../transport/network/secret-file.js';
-import type { Ask } from '../process/terminal.js';
+import { type NetworkSecret, newSecret } from '../../transport/network/network-secret.js';
 import { keysOf, type SecretView, type Verdict, verdictOn } from './neighbours.js';
+import { type Need, SecretRequest, type SecretRequestDeps } from './secret-request.js';
 
 /** The pause between two rounds of greetings, milliseconds. mDNS asks twice in this time. */
 const roundMillis = 400;
@@ -36,9 +28,9 @@ const roundMillis = 400;
 /** The rounds for which a server listens before it starts a cluster. */
 const listenRounds = listenMillis / roundMillis;
 
-/** The rounds before `quorate secret new` is named. Servers that start together on one machine
- * need no step, and have met by then. */
-const gatherRounds = 8;
+/** The time before `quorate secret new` is named, milliseconds. Servers that start together on one
+ * machine need no step, and have met by then. */
+const gatherMillis = 3000;
 
 /** How long an mDNS announcement of a server without a cluster counts, milliseconds. mDNS asks
  * again every ten seconds. */
@@ -57,28 +49,25 @@ export interface SecretSearchOptions {
   readonly expect: number | 'srv' | null;
 }
 
-export interface SecretSearchDeps {
+export interface SecretSearchDeps extends Omit<SecretRequestDeps, 'offer'> {
   readonly clock: Clock;
-  readonly log: Log;
   /** The addresses in PEERS, which may come from DNS or a command. */
   readonly seeds: () => Pick<Seeds, 'areGiven' | 'addresses'>;
   /** The server's present secret, as its greeting describes it. */
   readonly own: () => Pick<Greeting, 'keys' | 'isOpen'>;
-  /** Called with the file in which the operator is to save the secret of a new cluster. */
-  readonly awaits: (file: string) => void;
   /** Whether the server has got into a cluster. */
   readonly isOver: () => boolean;
   /** Called at most once: the server must open its network again, with this secret. */
   readonly found: (secret: KeptSecret) => void;
   readonly fatal: (reason: string) => void;
-  /** @default the secret can only arrive as a file */
-  readonly ask?: Ask | undefined;
 }
 
 /** Looks for a server's secret, during one run of that server. */
 export class SecretSearch {
   readonly #options: SecretSearchOptions;
   readonly #deps: SecretSearchDeps;
+  readonly #request: SecretRequest;
+  readonly #startMillis: number;
   readonly #announced = new Map<string, Neighbour & { readonly atMillis: number }>();
   #peers: readonly Neighbour[] = [];
   #kept: readonly KeptSecret[] = keptSecrets().kept;
@@ -87,18 +76,19 @@ export class SecretSearch {
    * waiting server, so it must listen anew before it creates a cluster. */
   #listensSince = 0;
   #timer: Timer | null = null;
-  /** The file in which the operator is asked to save the secret; null: nobody was asked yet. */
-  #awaited: string | null = null;
-  /** Withdraws the question at the terminal; null: none is open. */
-  #asking: AbortController | null = null;
-  readonly #logged = new Set<string>();
   #isStopped = false;
-  /** What the operator must do before this server can get in, in one line; null: nothing. */
-  step: string | null = null;
 
   constructor(options: SecretSearchOptions, deps: SecretSearchDeps) {
     this.#options = options;
     this.#deps = deps;
+    const offer = (secret: NetworkSecret): void => this.#offered(secret);
+    this.#request = new SecretRequest(options.clusterName, { ...deps, offer });
+    this.#startMillis = deps.clock.monotonicMillis();
+  }
+
+  /** What the operator must do before this server can get in, in one line; null: nothing. */
+  get step(): string | null {
+    return this.#request.step;
   }
 
   start(): void {
@@ -107,9 +97,8 @@ export class SecretSearch {
 
   stop(): void {
     this.#isStopped = true;
-    this.step = null;
     this.#timer?.cancel();
-    this.#asking?.abort();
+    this.#request.withdraw();
   }
 
   /** Notes a server that mDNS has announced. */
@@ -189,8 +178,6 @@ export class SecretSearch {
 
   #decide(): void {
     this.#kept = keptSecrets().kept;
-    this.#readAwaited();
-    if (this.#isStopped) return;
     const view = this.#view;
     const verdict = verdictOn(view);
     const isRestoredAlone = view.self.state === 'restored' && verdict.kind === 'free';
@@ -198,7 +185,12 @@ export class SecretSearch {
       this.#take(withKey(this.#kept, keysOf(verdict.neighbour)) as KeptSecret);
     } else if (verdict.kind === 'make' || (isRestoredAlone && this.#hasListened)) {
       this.#take(keepSecret(newSecret(), this.#options.clusterName));
-    } else this.#report(verdict);
+    } else if (this.#needsOperator(verdict)) {
+      // The request may be withdrawn in the next round, and the server listens from the one after.
+      this.#listensSince = this.#rounds + 2;
+      const { way } = this.#options;
+      this.#request.make(verdict, (way === 'alone' || way === 'restored') && !view.hasPeers);
+    } else this.#request.withdraw();
   }
 
   #take(secret: KeptSecret): void {
@@ -206,85 +198,12 @@ export class SecretSearch {
     this.#deps.found(secret);
   }
 
-  /** Tells the operator what to do, if anything, and asks for the secret where that helps. */
-  #report(verdict: Verdict): void {
+  #needsOperator(verdict: Verdict): verdict is Need {
+    if (verdict.kind !== 'share') return ['ask', 'open', 'choose'].includes(verdict.kind);
     // Without `expect`, a peer that is not gathering waits for a cluster that exists elsewhere.
     const isGathered =
       this.#options.expect !== null || this.#peers.every(({ greeting }) => isGathering(greeting));
-    const isDue = verdict.kind === 'share' && isGathered && this.#rounds >= gatherRounds;
-    const wantsSecret = verdict.kind === 'ask' || isDue;
-    if (wantsSecret) this.#awaited ??= freeSecretFile(this.#options.clusterName);
-    if (isDue) this.#deps.awaits(this.#awaited as string);
-    this.step = verdict.kind === 'share' && !isDue ? null : this.#stepFor(verdict);
-    if (this.step !== null) {
-      this.#listensSince = this.#rounds + 2;
-      this.#warnOnce(this.step);
-    }
-    if (wantsSecret && this.#asking === null) {
-      this.#asking = new AbortController();
-      if (this.#deps.ask !== undefined) void this.#ask(this.#deps.ask, this.#asking.signal);
-    } else if (!wantsSecret) {
-      this.#asking?.abort();
-      this.#asking = null;
-    }
-  }
-
-  #stepFor(verdict: Verdict): string | null {
-    const { way } = this.#options;
-    const mayCreate = (way === 'alone' || way === 'restored') && !this.#deps.seeds().areGiven;
-    const orCreate = mayCreate ? `; ${createInsteadAdvice}` : '';
-    if (verdict.kind === 'share') {
-      return (
-        'the other servers. If they run on other machines, all need one secret: run "quorate ' +
-        `secret new" once, and on each machine save that file as ${this.#awaited}`
-      );
-    }
-    if (!('neighbour' in verdict) || verdict.kind === 'wait' || verdict.kind === 'use') return null;
-    const { address, greeting } = verdict.neighbour;
-    if (verdict.kind === 'ask') {
-      return (
-        `the secret of the server at ${address}: on that machine, run "npx quorate secret show ` +
-        `${greeting?.keys[0]}" (if Quorate is installed, without npx), and save the result ` +
-        `here as ${this.#awaited}${orCreate}`
-      );
-    }
-    if (verdict.kind === 'choose') {
-      const example = `--peers ${address} (make: PEERS)`;
-      return `a decision: it may join several clusters; name one, as in ${example}${orCreate}`;
-    }
-    const open = 'add --open (make: OPEN=1), which lets anyone in';
-    return greeting === null
-      ? `a decision: the server at ${address} is of version 0.1.0, or is another program. Give ` +
-          `its secret with --secret-file (make: SECRET); if it has none, ${open}${orCreate}`
-      : `a decision: the server at ${address} has no secret. To join it, listen only on ` +
-          `127.0.0.1 (make: HOST), or ${open}${orCreate}`;
-  }
-
-  /** Asks at the terminal, without echo, until an answer is the secret. */
-  async #ask(ask: Ask, signal: AbortSignal): Promise<void> {
-    let problem = '';
-    while (!signal.aborted) {
-      const question = `${problem}Or paste the secret here, and press Enter (it is not shown): `;
-      const answer = await ask(question, { isHidden: true, signal });
-      if (answer === null) return;
-      try {
-        problem = '';
-        if (answer.trim() !== '') this.#offered(parseSecret(answer));
-      } catch (error) {
-        problem = `${(error as Error).message}\n`;
-      }
-    }
-  }
-
-  /** Takes the secret from the awaited file, once the operator has saved it. */
-  #readAwaited(): void {
-    const file = this.#awaited;
-    if (file === null || this.#asking === null || !existsSync(file)) return;
-    try {
-      this.#offered(parseSecret(readSecretFile(file)));
-    } catch (error) {
-      this.#warnOnce(`the right secret in ${file}: ${(error as Error).message}`);
-    }
+    return isGathered && this.#deps.clock.monotonicMillis() - this.#startMillis >= gatherMillis;
   }
 
   /** Keeps and uses a secret from the operator. @throws QuorateError if it opens no neighbour */
@@ -296,12 +215,6 @@ export class SecretSearch {
       throw invalidInput(`this is not the secret of the server at ${verdict.neighbour.address}`);
     }
     this.#take(keepSecret(secret, this.#options.clusterName));
-  }
-
-  #warnOnce(waitingFor: string): void {
-    if (this.#logged.has(waitingFor) || this.#logged.size >= announcedMax) return;
-    this.#logged.add(waitingFor);
-    this.#deps.log.warn({ waitingFor }, 'this server is not let in yet');
   }
 }
 

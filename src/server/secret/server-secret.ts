@@ -122,9 +122,10 @@ export class ServerSecret {
   make(clusterName: string): void {
     this.use(keepSecret(newSecret(), clusterName));
     const [id] = this.greeting.keys;
+    const peer = `THIS_HOST:${this.#given.port || 'PORT'}`;
     const toAddMachine =
-      'start a server there with another --id and with --peers THIS_HOST:PORT (make: SERVER_ID, ' +
-      `PEERS); it asks once for what "npx quorate secret show ${id}" prints here`;
+      `run there: make run-server SERVER_ID=NAME PEERS=${peer} (or quorate start with --id, ` +
+      `--listen and --peers); it asks once for what "npx quorate secret show ${id}" prints here`;
     this.#log.info(
       { file: this.#file, toAddMachine },
       'this server has made a secret for its cluster',

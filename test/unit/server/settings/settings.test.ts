@@ -51,7 +51,7 @@ test('the help of start shows each setting under its heading, without Markdown',
   const sections = help.split('\n\n');
   for (const [heading, group] of Object.entries(settingGroups)) {
     for (const name of Object.keys(group)) {
-      const title = name === 'secretFile' ? 'Global Options' : heading;
+      const title = name === 'secretFile' || name === 'open' ? 'Global Options' : heading;
       const section = sections.find((each) => each.startsWith(`${title}:`)) ?? '';
       assert.match(section, new RegExp(`^  (?:-\\w, )?--(?:no-)?${settingName(name)}\\s`, 'm'));
     }
