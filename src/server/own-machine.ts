@@ -3,18 +3,16 @@
  * name that does not resolve leads elsewhere, and so does a port that another host forwards here.
  */
 
-import { networkInterfaces } from 'node:os';
-import { hostOf, isLoopbackHost, isWildcardHost, portOf } from '../base/encoding/addresses.js';
+import { hostOf, isWildcardHost, portOf } from '../base/encoding/addresses.js';
 import { resolveHost } from '../transport/network/addresses.js';
+import { isOwnHost } from '../transport/network/socket-path.js';
 import type { ServerConfig } from './settings/config.js';
 import { seedSources } from './settings/seed-sources.js';
 
 /** Whether all IP addresses of the host in `host:port` belong to this machine. */
 export async function isOnThisMachine(address: string): Promise<boolean> {
-  const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
-  const isOwn = (ip: string) => isLoopbackHost(ip) || own.some((entry) => entry.address === ip);
   const ips = await ipsOf(hostOf(address));
-  return ips.length > 0 && ips.every(isOwn);
+  return ips.length > 0 && ips.every(isOwnHost);
 }
 
 /** Whether the peers of a server may lead to another server than itself. */

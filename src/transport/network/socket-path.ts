@@ -4,6 +4,7 @@
  */
 
 import type { Socket } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { formatAddress, isLoopbackHost } from '../../base/encoding/addresses.js';
 
 /** Converts an IPv4 host as a listener on `::` reports it (`::ffff:10.0.0.1`) to its usual form. */
@@ -35,4 +36,11 @@ export function staysOnThisHost(socket: Socket): boolean {
 /** Whether both ends are on this machine. @param remoteHost the host of the other end */
 export function isOnThisHost(socket: Socket | null, remoteHost: string): boolean {
   return isLoopbackHost(remoteHost) || remoteHost === ownHostOf(socket);
+}
+
+/** Whether an IP address belongs to this machine. It asks the system at each call. */
+export function isOwnHost(host: string): boolean {
+  if (isLoopbackHost(host)) return true;
+  const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
+  return own.some(({ address }) => address === host);
 }

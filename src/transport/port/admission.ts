@@ -6,9 +6,8 @@
  */
 
 import type { Socket } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import { isLoopbackHost } from '../../base/encoding/addresses.js';
-import { isOnThisHost, ownHostOf, plainHost } from '../network/socket-path.js';
+import { isOnThisHost, isOwnHost, ownHostOf, plainHost } from '../network/socket-path.js';
 
 /** Finds out whether the other end of a connection is served without credentials. It calls `answer`
  * once, perhaps at once. If it cannot find out, it destroys the socket first. */
@@ -34,9 +33,7 @@ export function anyAccount(hasSecret: boolean): Admission {
 /** Whether a server without a secret may talk to the server that it has dialled. A server on
  * another machine is the operator's choice, and its account is unknown. */
 export async function admitsDialled(admission: Admission, socket: Socket): Promise<boolean> {
-  const host = plainHost(socket.remoteAddress ?? '');
-  const own = () => Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
-  const isHere = staysHere(socket) || own().some(({ address }) => address === host);
+  const isHere = staysHere(socket) || isOwnHost(plainHost(socket.remoteAddress ?? ''));
   return !isHere || new Promise((answer) => admission(socket, answer));
 }
 

@@ -104,10 +104,10 @@ test('zookeeper-open serves a stranger, but shows no paths that ACLs may protect
 });
 
 for (const [side, ofFirst, ofSecond, reason] of [
-  ['dials it', nobody, {}, 'the server does not admit this account'],
-  ['it has dialled', {}, nobody, 'an account that this server does not admit'],
+  ['a stranger that dials it', nobody, {}, 'the server does not admit this account'],
+  ['a stranger that it has dialled', {}, nobody, 'an account that this server does not admit'],
 ] as const) {
-  test(`a server without a secret does not talk to a stranger that ${side}`, async () => {
+  test(`a server without a secret does not talk to ${side}`, async () => {
     await using first = await ConsoleStage.start(ofFirst);
     await using second = await ConsoleStage.start({ ...ofSecond, peers: [first.address] });
     const saysWhy = () => String(second.server.status().self.waitingFor).includes(reason);
