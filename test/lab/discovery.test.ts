@@ -1,6 +1,7 @@
 /**
  * Servers on one network find each other without configured addresses: by mDNS, with real packets.
  */
+// time limit: 300 s
 
 import * as assert from 'uvu/assert';
 import { testWith } from '../requirements.js';
