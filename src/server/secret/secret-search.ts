@@ -3,8 +3,8 @@
  * greetings of the servers in PEERS, or without PEERS of those that mDNS finds, and carries out
  * what neighbours.ts decides. secret-request.ts speaks to the operator.
  *
- * Invariant: a cluster that mDNS has announced is never forgotten, so a cluster that restarts is no
- * reason to create a second one.
+ * Invariant: a cluster that has greeted is never forgotten, so a cluster that restarts is no reason
+ * to create a second one.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
@@ -32,12 +32,12 @@ const listenRounds = listenMillis / roundMillis;
  * machine need no step, and have met by then. */
 const gatherMillis = 3000;
 
-/** How long an mDNS announcement of a server without a cluster counts, milliseconds. mDNS asks
- * again every ten seconds. */
-const announcedMillis = 12_000;
+/** How long the greeting of a server without a cluster counts, milliseconds. mDNS asks again every
+ * ten seconds, and a server is silent for a moment when it takes a secret. */
+const greetingMillis = 12_000;
 
-/** The most announced servers that are remembered. Anyone on the network can announce servers. */
-const announcedMax = 256;
+/** The most servers that are remembered. Anyone on the network can announce servers. */
+const neighboursMax = 256;
 
 /** How a server gets into a cluster, by its settings. */
 export interface SecretSearchOptions {
@@ -68,8 +68,7 @@ export class SecretSearch {
   readonly #deps: SecretSearchDeps;
   readonly #request: SecretRequest;
   readonly #startMillis: number;
-  readonly #announced = new Map<string, Neighbour & { readonly atMillis: number }>();
-  #peers: readonly Neighbour[] = [];
+  readonly #neighbours = new Map<string, Neighbour & { readonly atMillis: number }>();
   #kept: readonly KeptSecret[] = keptSecrets().kept;
   #rounds = 0;
   /** The round from which the server has listened without greeting as `waiting`. Others pass a
@@ -103,9 +102,17 @@ export class SecretSearch {
 
   /** Notes a server that mDNS has announced. */
   heard(neighbour: Neighbour): void {
-    if (this.#announced.size >= announcedMax && !this.#announced.has(neighbour.address)) return;
+    if (!this.#deps.seeds().areGiven) this.#note(neighbour);
+  }
+
+  #note(neighbour: Neighbour): void {
+    const before = this.#neighbours.get(neighbour.address);
+    if (before === undefined && this.#neighbours.size >= neighboursMax) return;
     const atMillis = this.#deps.clock.monotonicMillis();
-    this.#announced.set(neighbour.address, { ...neighbour, atMillis });
+    // A server that is closing its port sends no greeting, and is still the same server.
+    const isFresh = before?.greeting != null && atMillis - before.atMillis < greetingMillis;
+    if (neighbour.greeting === null && isFresh) return;
+    this.#neighbours.set(neighbour.address, { ...neighbour, atMillis });
   }
 
   /** The state that this server's greeting reports. */
@@ -138,16 +145,18 @@ export class SecretSearch {
     const { name, way, expect } = this.#options;
     const { own, clock } = this.#deps;
     const seeds = this.#deps.seeds();
-    const sinceMillis = clock.monotonicMillis() - announcedMillis;
-    for (const [address, { greeting, atMillis }] of this.#announced) {
+    const sinceMillis = clock.monotonicMillis() - greetingMillis;
+    for (const [address, { greeting, atMillis }] of this.#neighbours) {
       const isCluster = greeting === null || greeting.state === 'member';
-      if (!isCluster && atMillis < sinceMillis) this.#announced.delete(address);
+      const isUnlisted = seeds.areGiven && !seeds.addresses.includes(address);
+      if (isUnlisted || (!isCluster && atMillis < sinceMillis)) this.#neighbours.delete(address);
     }
+    const all = [...this.#neighbours.values()];
     // PEERS may name this server too.
-    const peers = this.#peers.filter((peer) => !peer.isOnThisHost || peer.greeting?.name !== name);
+    const peers = all.filter((peer) => !peer.isOnThisHost || peer.greeting?.name !== name);
     const hasAllPeers =
       peers.length > 0 &&
-      this.#peers.length === seeds.addresses.length &&
+      all.length === seeds.addresses.length &&
       peers.every(({ greeting }) => greeting?.state === 'waiting' || isGathering(greeting));
     const count = expect === 'srv' ? seeds.addresses.length : peers.length + 1;
     const states = {
@@ -160,7 +169,7 @@ export class SecretSearch {
       self: { name, state: states[way], ...own() },
       hasPeers: seeds.areGiven,
       othersNeeded: Math.max(1, (typeof expect === 'number' ? expect : count) - 1),
-      neighbours: seeds.areGiven ? peers : [...this.#announced.values()],
+      neighbours: seeds.areGiven ? peers : all,
       keptKeys: this.#kept.flatMap(({ secret }) => secret.ids),
     };
   }
@@ -168,7 +177,7 @@ export class SecretSearch {
   async #round(): Promise<void> {
     const { clock, isOver } = this.#deps;
     const seeds = this.#deps.seeds();
-    this.#peers = await greetAll(seeds.addresses, clock);
+    for (const peer of await greetAll(seeds.addresses, clock)) this.#note(peer);
     if (this.#isStopped || isOver()) return this.stop();
     // Before mDNS has answered, the first of several clusters would look like the only one.
     if (seeds.areGiven || this.#rounds > 0) this.#decide();
@@ -202,7 +211,8 @@ export class SecretSearch {
     if (verdict.kind !== 'share') return ['ask', 'open', 'choose'].includes(verdict.kind);
     // Without `expect`, a peer that is not gathering waits for a cluster that exists elsewhere.
     const isGathered =
-      this.#options.expect !== null || this.#peers.every(({ greeting }) => isGathering(greeting));
+      this.#options.expect !== null ||
+      this.#view.neighbours.every(({ greeting }) => isGathering(greeting));
     return isGathered && this.#deps.clock.monotonicMillis() - this.#startMillis >= gatherMillis;
   }
 

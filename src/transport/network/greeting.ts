@@ -115,7 +115,7 @@ export async function greetAll(addresses: readonly string[], clock: Clock) {
     // Whoever dials it afterwards reports why an address does not answer.
     const neighbour = await greet(parsed.address, giveUp.signal).catch(() => null);
     late.cancel();
-    return neighbour === null ? [] : [neighbour];
+    return neighbour === null ? [] : [{ ...neighbour, address }];
   });
   return (await Promise.all(answers)).flat();
 }
