@@ -85,7 +85,7 @@ const table = [
     files: ['base/', 'proto/'],
     // fs and path: both ends of a connection read the account's secrets.
     node: ['crypto', 'dgram', 'dns', 'dns/promises', 'fs', 'net', 'os', 'path', 'tls'],
-    packages: ['@multiformats/multiaddr'],
+    packages: ['@multiformats/multiaddr', 'valibot'],
   },
   {
     name: 'transport-libp2p',
