@@ -117,7 +117,7 @@ test('without a standby the vote stays, and a second drain is refused', async ()
   await at(first, `members can-stop ${leader.name}`);
 });
 
-testWith(helm)('the scripts of a pod drain its server, and undo that at its start', async () => {
+testWith(helm)('a pod undoes the drain that a pod of 0.1.0 has left', async () => {
   const [leader, first] = await roles();
   const { directory } = servers;
   // The test starts the server itself.
@@ -133,7 +133,8 @@ testWith(helm)('the scripts of a pod drain its server, and undo that at its star
     QUORATE_TARGETS: leader.address,
   };
   const inPod = ([file, ...words]: Command) => promisify(execFile)(file, words, { env });
-  await inPod(pod.beforeStop);
+  await at(first, `members drain ${leader.name}`);
+  writeFileSync(join(directory, 'drained'), '');
   assert.is.not(await servers.leader(), leader);
   await Promise.all([leader.stop(), first.stop()]);
   const started = inPod(pod.start);
