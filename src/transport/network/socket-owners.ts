@@ -17,7 +17,7 @@ import type { Clock } from '../../base/clock.js';
 import { plainHost } from './socket-path.js';
 
 /** The tables for IPv4 and IPv6. A unit with `ProcSubset=pid` has no /proc/net, but has these. */
-const tables = ['/proc/self/net/tcp', '/proc/self/net/tcp6'];
+const tablePaths = ['/proc/self/net/tcp', '/proc/self/net/tcp6'];
 
 /** The states of TCP, as the tables write them. A half-closed socket has sent its last byte and
  * waits for the answer, as in `echo ruok | ncat`. */
@@ -30,8 +30,9 @@ const readingsMax = 3;
 /** How long a reading may keep the event loop busy, milliseconds: a tenth of a heartbeat. */
 const sliceMillis = 5;
 
-/** The longest rest after a reading, as a multiple of its time. So a crowd of new connections
- * takes at most a fifth of the event loop for readings. */
+/** The longest rest after a reading, as a multiple of its CPU time. So readings for a crowd of new
+ * connections take at most a fifth of a core. The time on the clock would make clients wait
+ * longest when the machine is already slow. */
 const restFactorMax = 4;
 
 /** The two ends of a connection. A `Socket` has them. */
@@ -41,8 +42,13 @@ export type Ends = Pick<Socket, 'localAddress' | 'localPort' | 'remoteAddress' |
  * could not be read. */
 export type Owner = number | null | Error;
 
-/** Reads the text of both tables, in pieces that consist of whole lines. */
-export type TableReader = () => Generator<string, void>;
+/** What the look-up needs of the system. */
+export interface SocketTables {
+  /** Reads the text of both tables, in pieces that consist of whole lines. */
+  read(): Generator<string, void>;
+  /** The CPU time that this process has used, milliseconds. */
+  cpuMillis(): number;
+}
 
 interface Question {
   /** The columns of the other end's two addresses, in each form that they can have. */
@@ -65,14 +71,14 @@ interface Reading {
 /** Answers who owns the other ends of connections. */
 export class SocketOwners {
   readonly #clock: Clock;
-  readonly #read: TableReader;
+  readonly #tables: SocketTables;
   #waiting: Question[] = [];
   /** True from the scheduling of a reading until the end of the rest after it. */
   #isBusy = false;
 
-  constructor(clock: Clock, read: TableReader = readTables) {
+  constructor(clock: Clock, tables: SocketTables = { read: readTables, cpuMillis }) {
     this.#clock = clock;
-    this.#read = read;
+    this.#tables = tables;
   }
 
   /** Calls `answer` once, in a later turn of the event loop. */
@@ -92,17 +98,18 @@ export class SocketOwners {
     for (const question of open) {
       for (const key of question.keys) byKey.set(key, [...(byKey.get(key) ?? []), question]);
     }
-    this.#continue({ pieces: this.#read(), open, byKey, size: open.size, busyMillis: 0 });
+    this.#continue({ pieces: this.#tables.read(), open, byKey, size: open.size, busyMillis: 0 });
   }
 
   #continue(reading: Reading): void {
     const clock = this.#clock;
     const begunMillis = clock.monotonicMillis();
+    const cpuBeforeMillis = this.#tables.cpuMillis();
     const answers: (readonly [Question, Owner])[] = [];
     while (reading.open.size > 0 && clock.monotonicMillis() - begunMillis < sliceMillis) {
       this.#readPiece(reading, answers);
     }
-    reading.busyMillis += clock.monotonicMillis() - begunMillis;
+    reading.busyMillis += this.#tables.cpuMillis() - cpuBeforeMillis;
     if (reading.open.size > 0) clock.afterTurn(() => this.#continue(reading));
     else {
       reading.pieces.return();
@@ -183,7 +190,7 @@ function ipv6Bytes(host: string): Buffer {
  * of the event loop for every 27 rows, and would wait behind a disk that hangs. */
 function* readTables(): Generator<string, void> {
   const buffer = Buffer.allocUnsafe(64 * 1024);
-  for (const path of tables) {
+  for (const path of tablePaths) {
     const file = openTable(path);
     if (file === null) continue;
     try {
@@ -198,6 +205,11 @@ function* readTables(): Generator<string, void> {
       closeSync(file);
     }
   }
+}
+
+function cpuMillis(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
 }
 
 /** Opens a table; null: this system has none, as without IPv6, or hides it, as Android does. */

@@ -27,14 +27,16 @@ function stage(tables: (string | Error)[], millisPerRow = 0) {
   const clock = new HandClock();
   const answers: Owner[] = [];
   const counts = { readings: 0 };
-  const owners = new SocketOwners(clock, function* () {
+  function* read() {
     const table = tables[counts.readings++] ?? '';
     if (table instanceof Error) throw table;
     for (const line of table.split(/(?<=\n)/)) {
       clock.block(millisPerRow);
       yield line;
     }
-  });
+  }
+  // Half of the time goes to other processes.
+  const owners = new SocketOwners(clock, { read, cpuMillis: () => clock.monotonicMillis() / 2 });
   const hosts = { localAddress: '127.0.0.1', remoteAddress: '127.0.0.1' };
   const ask = (remotePort: number, then = () => {}): void =>
     owners.find({ ...hosts, localPort: 5555, remotePort }, (owner) => {
@@ -93,7 +95,7 @@ test('thousands of connections share one reading, which gives way and then rests
   clock.settle();
   assert.equal([answers, counts.readings, answeredInFirstTurn], [ports, 1, 5 * 128]);
   ask(1);
-  clock.pass(4 * 32 - 1);
+  clock.pass(4 * 16 - 1);
   assert.is(counts.readings, 1);
   clock.pass(1);
   assert.equal([counts.readings, answers.at(-1)], [2, 1]);
