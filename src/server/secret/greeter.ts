@@ -18,7 +18,7 @@ import { isUndecided, type ServerSecret } from './server-secret.js';
 /** The most clusters of the same name that are reported. Anyone on the network can announce some. */
 const reportedMax = 8;
 
-export interface GreeterDeps extends Omit<SecretSearchDeps, 'own' | 'awaits' | 'isOver'> {
+export interface GreeterDeps extends Omit<SecretSearchDeps, 'own' | 'awaits' | 'make' | 'isOver'> {
   readonly secret: ServerSecret;
   readonly directory: OpenDirectory;
 }
@@ -42,6 +42,7 @@ export class Greeter implements Greetings {
       ...deps,
       own: () => secret.greeting,
       awaits: (file) => secret.awaits(file),
+      make: () => secret.make(options.clusterName),
       isOver: () => this.#hasCluster,
     });
   }

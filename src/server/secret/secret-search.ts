@@ -18,7 +18,7 @@ import {
   keptSecrets,
   withKey,
 } from '../../transport/network/kept-secrets.js';
-import { type NetworkSecret, newSecret } from '../../transport/network/network-secret.js';
+import type { NetworkSecret } from '../../transport/network/network-secret.js';
 import { keysOf, type SecretView, type Verdict, verdictOn } from './neighbours.js';
 import { type Need, SecretRequest, type SecretRequestDeps } from './secret-request.js';
 
@@ -55,6 +55,8 @@ export interface SecretSearchDeps extends Omit<SecretRequestDeps, 'offer'> {
   readonly seeds: () => Pick<Seeds, 'areGiven' | 'addresses'>;
   /** The server's present secret, as its greeting describes it. */
   readonly own: () => Pick<Greeting, 'keys' | 'isOpen'>;
+  /** Makes a new secret, and keeps it for the account. */
+  readonly make: () => KeptSecret;
   /** Whether the server has got into a cluster. */
   readonly isOver: () => boolean;
   /** Called at most once: the server must open its network again, with this secret. */
@@ -193,7 +195,7 @@ export class SecretSearch {
     if (verdict.kind === 'use') {
       this.#take(withKey(this.#kept, keysOf(verdict.neighbour)) as KeptSecret);
     } else if (verdict.kind === 'make' || (isRestoredAlone && this.#hasListened)) {
-      this.#take(keepSecret(newSecret(), this.#options.clusterName));
+      this.#take(this.#deps.make());
     } else if (this.#needsOperator(verdict)) {
       // The request may be withdrawn in the next round, and the server listens from the one after.
       this.#listensSince = this.#rounds + 2;

@@ -104,7 +104,7 @@ export class ServerSecret {
     if (!this.#isStandIn || (isUndecided(directory) && looksForOthers(this.#given, directory)))
       return;
     if (!(await isOnlyMember(data, directory))) throw noCommonSecret(data);
-    this.make(clusterName);
+    this.use(this.make(clusterName));
   }
 
   /** Takes a secret of the account from now on. */
@@ -119,23 +119,22 @@ export class ServerSecret {
   }
 
   /** Makes a new secret, and keeps it for the account. @throws QuorateError if that fails */
-  make(clusterName: string): void {
-    this.use(keepSecret(newSecret(), clusterName));
-    const [id] = this.greeting.keys;
+  make(clusterName: string): KeptSecret {
+    const kept = keepSecret(newSecret(), clusterName);
+    const [id] = kept.secret.ids;
     const peer = `THIS_HOST:${this.#given.port || 'PORT'}`;
     const toAddMachine =
       `run there: make run-server SERVER_ID=NAME PEERS=${peer} (or quorate start with --id, ` +
       `--listen and --peers); it asks once for what "npx quorate secret show ${id}" prints here`;
-    this.#log.info(
-      { file: this.#file, toAddMachine },
-      'this server has made a secret for its cluster',
-    );
+    const fields = { file: kept.file, toAddMachine };
+    this.#log.info(fields, 'this server has made a secret for its cluster');
+    return kept;
   }
 
   /** Called before the server creates a cluster alone. A secret that it has found so far belongs
    * to another cluster. @throws QuorateError if a new one cannot be kept */
   beforeCreating(clusterName: string): void {
-    if (this.isAutomatic && this.#secret !== null) this.make(clusterName);
+    if (this.isAutomatic && this.#secret !== null) this.use(this.make(clusterName));
   }
 
   /** Changes the keys of a running server, after its secret file was read again. */
