@@ -22,6 +22,7 @@ import type { PageFile } from '../console/backend/responses.js';
 import type { Timeline } from '../console/backend/timeline.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import { streamsFitting } from '../transport/libp2p/transport-options.js';
+import { staysOnThisHost } from '../transport/network/socket-path.js';
 import { nodeLogins } from './auth/node-logins.js';
 import type { Security } from './auth/security.js';
 import type { ServerConfig } from './settings/config.js';
@@ -82,6 +83,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
   const http = new HttpFront({
     ...shared,
     admission: deps.security.admission,
+    staysOnThisHost,
     ...(config.metricsTls && certificates && { tls: metricsTlsOf(certificates) }),
     usages: () => [...usages(), ...memoryUsages(config.memoryBytesMax)],
     healthPage: (path, query) => {

@@ -23,7 +23,6 @@ import type { ClientPath } from '../../proto/client/client-path.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { action, toRead } from '../../state/commands/auth-commands.js';
 import { listenAt } from '../../transport/network/listen.js';
-import { staysOnThisHost } from '../../transport/network/socket-path.js';
 import { type Authorizer, type Credentials, Principal } from '../auth/authorizer.js';
 import { type HostRules, validateHost } from '../auth/foreign-page.js';
 import { type Page as ApiPage, statusFor } from '../common/api.js';
@@ -78,6 +77,8 @@ export interface HttpFrontDeps extends HostRules {
   readonly tls?: MetricsTls;
   /** Finds out whether a client is served without credentials. */
   readonly admission: (socket: Socket, answer: (isAdmitted: boolean) => void) => void;
+  /** Whether a socket leads to a program of this machine. */
+  readonly staysOnThisHost: (socket: Socket) => boolean;
   readonly clock: Clock;
   readonly log: Log;
   readonly meters: Meters;
@@ -165,7 +166,7 @@ export class HttpFront implements Front {
       response.once('finish', () => open.delete(response));
       void this.#answer(request, response, {
         host: request.socket.remoteAddress?.replace(/^::ffff:/, ''),
-        isOnThisHost: staysOnThisHost(request.socket),
+        isOnThisHost: this.#deps.staysOnThisHost(request.socket),
         ...tlsClients.get(request.socket),
         isOnOwnPort: true,
       });

@@ -43,6 +43,7 @@ function frontFor(log: CollectedLog): HttpFront {
     healthPage: () => undefined,
     hostNames: [],
     admission: (_, answer) => answer(true),
+    staysOnThisHost: () => true,
     authorizer: () => null,
   });
 }
