@@ -165,6 +165,14 @@ export const bootstrapMutants: readonly Mutant[] = [
     why: 'servers that name others create a cluster without those, which may have one',
   },
   {
+    name: 'noted-members-are-ignored',
+    file: 'src/server/cluster-note/lost-data.ts',
+    from: 'return { config: { ...config, peers }, note, hasLostData: true };',
+    to: 'return asGiven;',
+    killer: { file: 'unit/server/cluster-note.test.ts', test: 'heeds the note' },
+    why: 'a first server without its volume creates a second cluster while the others are down',
+  },
+  {
     name: 'restored-cluster-is-unused',
     file: 'src/state/new-cluster.ts',
     from: "      case 'unused':\n",
