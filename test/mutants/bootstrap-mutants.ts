@@ -169,7 +169,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/server/cluster-note/lost-data.ts',
     from: 'return { config: { ...config, peers }, note, hasLostData: true };',
     to: 'return asGiven;',
-    killer: { file: 'unit/server/cluster-note.test.ts', test: 'heeds the note' },
+    killer: { file: 'unit/server/cluster-note.test.ts', test: 'the note if it' },
     why: 'a first server without its volume creates a second cluster while the others are down',
   },
   {
