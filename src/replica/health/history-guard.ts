@@ -64,6 +64,8 @@ export class HistoryGuard {
   #askAt = 0;
   /** The leader whose terms fit those of this member; `noMember`: none has answered yet. */
   #compared: MemberId = noMember;
+  /** Whether that leader had applied enough of its own term to compare this term too. */
+  #isSettled = false;
   #isStopped = false;
 
   /** @param applied the index of the last entry that the state machine has applied
@@ -153,7 +155,8 @@ export class HistoryGuard {
 
   #askLeader(): void {
     const { clock, core, self } = this.#deps;
-    if (core.leader === noMember || core.leader === self || this.trustsLeader) return;
+    if (core.leader === noMember || core.leader === self) return;
+    if (this.trustsLeader && this.#isSettled) return;
     if (clock.monotonicMillis() < this.#askAt) return;
     this.#askAt = clock.monotonicMillis() + askAgainMillis;
     this.#ask(core.leader);
@@ -166,7 +169,7 @@ export class HistoryGuard {
       if (this.#isStopped || core.leader === self) return;
       if (!outcome.ok) {
         // A leader of version 0.1.0 rejects the request.
-        if (outcome.error.code === 'NOT_MEMBER') this.#compared = member;
+        if (outcome.error.code === 'NOT_MEMBER') this.#fits(member, true);
         return;
       }
       const read = v.safeParse(answerSchema, decodeUtf8(outcome.value));
@@ -175,8 +178,15 @@ export class HistoryGuard {
       const own = { committed: this.#committed, termStarts: this.#termStarts };
       const isShort = term >= asked.term && lastIndex < asked.index;
       if (isShort || hasForked(own, others)) lost(lossText(own.committed.index));
-      else if (this.#isConclusive(others.at(-1))) this.#compared = member;
+      else this.#fits(member, this.#isConclusive(others.at(-1)));
     });
+  }
+
+  /** A snapshot must not wait for a settled comparison: a new leader may need this member to
+   * commit its first entry. The terms that it has applied cover all that its snapshot has. */
+  #fits(member: MemberId, isSettled: boolean): void {
+    this.#compared = member;
+    this.#isSettled = isSettled;
   }
 
   /** Whether the leader has applied as much of the current term as is needed to compare it. */

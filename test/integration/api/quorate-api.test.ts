@@ -44,6 +44,7 @@ let library: Client;
 
 test.before(async () => {
   server = await createTestServer({
+    id: 'server1',
     data: join(directory, 'data'),
   });
   address = server.addresses[0] as string;

@@ -262,6 +262,7 @@ for (const freeBytes of [0, mebibyte]) {
       await within(10_000, 'setting aside', directory.setAside(membership));
       assert.is(fs.existsSync(`${data}/store`), freeBytes > 0, 'the state goes only if it must');
       // The server begins to join, and is restarted.
+      await promised((done) => directory.keepIdentity(done));
       fs.mkdirSync(`${data}/log`);
       await directory.close();
       directory = await open();

@@ -95,6 +95,15 @@ test('a leader is trusted only if it has the committed entries', () => {
   }
 });
 
+test('a new leader is trusted before it has applied an entry of its term', () => {
+  const [own, leader] = [new Stage(2, [1, 1]), new Stage(1, [1, 1, 1])];
+  for (const stage of [own, leader]) stage.terms = [...stage.terms, 2];
+  const guard = own.restart();
+  guard.ticked();
+  own.answer({ ok: true, value: leader.restart().answer() });
+  assert.ok(guard.trustsLeader, 'it may need this member, and a snapshot, for its majority');
+});
+
 test('a leader of version 0.1.0 is trusted, and a silent one is not', () => {
   for (const code of ['NOT_MEMBER', 'TIMEOUT'] as const) {
     const own = new Stage(2, [1, 1]);
