@@ -134,7 +134,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'restored-mark-stays',
-    file: 'src/server/server.ts',
+    file: 'src/server/running-server.ts',
     from: 'if (this.#directory.identity.restored !== undefined) {',
     to: 'if (this.#directory.identity.restored === null) {',
     killer: {

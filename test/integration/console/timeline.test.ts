@@ -51,7 +51,7 @@ const madeElsewhere = {
   'server/process/logger.ts': 1,
   'server/process/run.ts': 1,
   'server/auth/security.ts': 1,
-  'server/server.ts': 1,
+  'server/running-server.ts': 1,
 };
 
 /** Events that are logged at the level `debug` or by way of a table, and their files. */

@@ -1,0 +1,514 @@
+/**
+ * One run of a server: its replica and its network, from opening the log until closing it. It
+ * contains no rules of the cluster, only the order of starts and stops, and the reactions to a
+ * removal, a wrong state and a copied data directory. supervisor.ts may start several runs in one
+ * process.
+ */
+
+import { randomInt } from 'node:crypto';
+import { EtcdUpkeep } from '../api/etcd/etcd-upkeep.js';
+import { serveStream } from '../api/quorate/stream-call.js';
+import { type Address, hostOf, portOf } from '../base/encoding/addresses.js';
+import type { Log } from '../base/log.js';
+import type { Usage } from '../base/metrics/usage.js';
+import { backgroundClock, nodeClock } from '../base/node-clock.js';
+import { Rng } from '../base/rng.js';
+import type { Signer } from '../base/signer.js';
+import type { BootstrapPlan } from '../cluster/bootstrap/bootstrap-runner.js';
+import { Replica, type ReplicaDeps, type ReplicaOptions } from '../cluster/wiring/replica.js';
+import type { ClusterStatus } from '../proto/client/client-messages.js';
+import type { Membership } from '../raft/types.js';
+import { guardedClock } from '../replica/checkpoints/guarded-store.js';
+import type { OpenedLog } from '../replica/data-directory.js';
+import { promised } from '../storage/disk/disk-errors.js';
+import { createTransport } from '../transport/libp2p/connections/libp2p-transport.js';
+import { peerIdOfKey } from '../transport/libp2p/peer-key.js';
+import { createSigner } from '../transport/libp2p/signer.js';
+import type { ClientStream } from '../transport/transport.js';
+import type { Security } from './auth/security.js';
+import type { NotedStart } from './cluster-note/lost-data.js';
+import { bootstrapAlone, randomHex, sha256 } from './data-directory/bootstrap.js';
+import { CopyAlarm } from './data-directory/copy-alarm.js';
+import { markCopied } from './data-directory/copy-mark.js';
+import type { OpenDirectory } from './data-directory/data-directory.js';
+import { DiskUse } from './data-directory/disk-use.js';
+import { seedsOf } from './data-directory/repair.js';
+import { RestoredDirectory } from './data-directory/restored-directory.js';
+import { openLogAtStart } from './data-directory/start-log.js';
+import type { Fronts } from './fronts.js';
+import { detectHostId } from './host-id.js';
+import { warnOfOpenPeers } from './process/exposure.js';
+import { LoopDelay } from './process/loop-delay.js';
+import { checkPort } from './process/port-check.js';
+import type { Ask } from './process/terminal.js';
+import { programVersion } from './program-version.js';
+import { isReady } from './readiness.js';
+import { statusOf } from './remote-status.js';
+import { Greeter } from './secret/greeter.js';
+import { isUndecided, type ServerSecret } from './secret/server-secret.js';
+import type { ServerConfig } from './settings/config.js';
+import { hashText, usesTls } from './settings/http-settings.js';
+import { memberOptions } from './settings/member-options.js';
+import { memoryBudget } from './settings/memory-budget.js';
+import { hasPeers, seedSources } from './settings/seed-sources.js';
+import { clusterNameDefault } from './settings/settings.js';
+import type { Handover, RunHints, ServerRun, ServerRunEnd } from './supervisor.js';
+
+/** Size of the random run id, which distinguishes two processes of one data directory, bytes. */
+const runIdBytes = 8;
+
+/** What each `RunningServer` gets. All of it stays when the server restarts within its process. */
+export interface RunDeps {
+  readonly log: Log;
+  /** Ends the process at once. */
+  readonly fatal: (reason: string) => void;
+  readonly ask: Ask | undefined;
+  readonly config: ServerConfig;
+  readonly secret: ServerSecret;
+  /** The port to listen on. If any free port will do, later runs keep that of the first, which
+   * clients know. */
+  port: number;
+  readonly directory: OpenDirectory;
+  readonly noted: Omit<NotedStart, 'config'>;
+  readonly sockets: number;
+  readonly security: Security;
+  /** The parts that serve client protocols. They stay when the server restarts within its
+   * process. */
+  readonly fronts: Fronts;
+  /** The sources of what the status reports about repairs, backups, security and settings. */
+  readonly reports: Pick<ReplicaDeps, 'error' | 'backups' | 'security' | 'settings'>;
+}
+
+/** Connects the parts of one run of a server. */
+export class RunningServer implements ServerRun {
+  readonly ended: Promise<ServerRunEnd>;
+  readonly #config: ServerConfig;
+  readonly #deps: RunDeps;
+  readonly #greeter: Greeter;
+  readonly #clusterName: string;
+  readonly #directory: OpenDirectory;
+  readonly #log: Log;
+  readonly #fatal: (reason: string) => void;
+  readonly #transport: ReturnType<typeof createTransport>;
+  readonly #replica: Replica;
+  readonly #upkeep: EtcdUpkeep;
+  readonly #fronts: Fronts;
+  /** The number of connected clients in this process. They have no socket, so no other part counts
+   * them. */
+  #localClients = 0;
+  /** The number of in-process connections so far, including those that have ended. It gives each a
+   * unique address. */
+  #localConnections = 0;
+  readonly #loopDelay = new LoopDelay();
+  readonly #restored: RestoredDirectory | null;
+  #end: (end: ServerRunEnd) => void = () => {};
+  #stopping: Promise<void> | null = null;
+  #isDistrusted = false;
+  #hasLeft = false;
+  #founding: Promise<void> | null = null;
+
+  constructor({ others, clusterName = clusterNameDefault, secret }: RunHints, deps: RunDeps) {
+    const { config, directory } = deps;
+    // A server that has joined meanwhile must keep the secret with which it got in.
+    if (secret !== undefined && isUndecided(directory)) deps.secret.use(secret);
+    this.#deps = deps;
+    this.#config = config;
+    this.#clusterName = config.cluster ?? directory.clusterName ?? clusterName;
+    this.#directory = directory;
+    this.#log = deps.log;
+    this.#fatal = deps.fatal;
+    this.#fronts = deps.fronts;
+    this.ended = new Promise((resolve) => {
+      this.#end = resolve;
+    });
+    const rng = new Rng(randomInt(2 ** 47));
+    const signer = createSigner(directory.identity.privateKey);
+    const gossipRng = new Rng(randomInt(2 ** 47));
+    const loopDelayMillis = (): number => this.#loopDelay.millis();
+    const run = randomHex(runIdBytes);
+    this.#greeter = this.#makeGreeter(others);
+    this.#transport = this.#network(deps, { seed: rng.uint32(), run });
+    const copies = this.#copyAlarm();
+    const disk = new DiskUse(config.data);
+    this.#restored = this.#restoredDirectory();
+    this.#replica = new Replica(
+      { ...this.#replicaOptions(others, signer, deps.noted.hasLostData), run },
+      {
+        clock: guardedClock(nodeClock, this.#log),
+        rng,
+        log: this.#log,
+        meters: this.#fronts.meters,
+        transport: this.#transport,
+        directory,
+        gossip: { signer, rng: gossipRng, loopDelayMillis, diskPercent: () => disk.percent() },
+        diskSpace: () => disk.space(),
+        clients: () =>
+          this.#fronts.all.reduce((sum, { clients = 0 }) => sum + clients, this.#localClients),
+        ...deps.reports,
+        strangers: this.#greeter,
+        create: () => this.#create(),
+        takeClusterName: (clusterName) => {
+          void this.#stop({ reason: 'adopted', message: 'stopped', clusterName });
+        },
+        gaveUp: (addresses) => void this.#stop({ reason: 'gaveUp', message: 'stopped' }, addresses),
+        removed: (index, mayRejoin) => this.#removed(index, mayRejoin),
+        otherMembers: (members) => deps.noted.note.update(this.#clusterName, members),
+        copyDetected: (peer, notice) => copies.reported(peer, notice),
+        ownKeyAt: (address) => copies.ownKeyAt(address),
+        distrusted: (reason) => this.#distrusted(reason),
+        fatal: this.#fatal,
+      },
+    );
+    this.#fronts.memory.replica = this.#replica.api;
+    for (const front of this.#fronts.all) front.serve(this.#replica.api);
+    if (config.secret === null) warnOfOpenPeers(this.#replica.api, this.#log);
+    const upkeep = { ...config, usesTls: usesTls(config), hash: hashText };
+    this.#upkeep = new EtcdUpkeep(upkeep, this.#replica.api, backgroundClock);
+    this.#upkeep.start();
+  }
+
+  #replicaOptions(others: readonly string[], signer: Signer, hasLostData: boolean): ReplicaOptions {
+    const config = this.#config;
+    const directory = this.#directory;
+    const bootstrap = {
+      expect: expectOf(config, hasLostData),
+      signed: directory.signed,
+      signer,
+      hash: sha256,
+      store: directory,
+      randomHex,
+    };
+    // `former` is set if a cluster has evicted this server. Such a server must create no cluster
+    // and join no other one, whatever its settings are.
+    const { former } = directory.identity;
+    // If the cluster name is not bound, an empty server may adopt that of its peers.
+    const isNameBound =
+      config.cluster !== null || former !== undefined || directory.signed !== null;
+    return {
+      member: memberOptions(config, directory),
+      self: {
+        clusterName: this.#clusterName,
+        incarnation: directory.identity.incarnation,
+        name: config.id,
+        version: programVersion(),
+        ...(former === undefined ? {} : { formerClusterId: former.clusterId }),
+        ...(hasPeers(config) && !isNameBound && { takesClusterName: true }),
+        ...this.#restored?.self,
+      },
+      zone: config.zone,
+      host: config.hostId ?? detectHostId(),
+      role: config.role,
+      seeds: former === undefined ? config.peers : seedsOf(config, directory, others),
+      seedSources: seedSources(config),
+      addressBook: directory.addresses,
+      ...(this.#restored?.options ?? (former === undefined ? { bootstrap } : {})),
+      createsAlone: this.#createsAlone,
+      createsWithoutPeers: config.leader && former === undefined && config.restoreFrom === null,
+      mayGiveUp: !config.leader,
+      foundBefore: others,
+      hasLostData: hasLostData && former === undefined,
+      awaitsRestore: config.restoreFrom !== null,
+      usesMdns: config.mdns,
+    };
+  }
+
+  #makeGreeter(others: readonly string[]): Greeter {
+    const { config, directory, noted } = this.#deps;
+    const expect = expectOf(config, noted.hasLostData);
+    const isAlone = this.#createsAlone || (config.leader && config.restoreFrom === null);
+    const together = expect === null ? 'join' : 'together';
+    const unrestored = isAlone ? 'alone' : together;
+    const way = directory.identity.restored === undefined ? unrestored : 'restored';
+    const clusterName = this.#clusterName;
+    return new Greeter(
+      { name: config.id, clusterName, way, expect: expect === 'peers' ? null : expect },
+      {
+        ...this.#deps,
+        clock: nodeClock,
+        seeds: () => this.#replica.seeds,
+        found: (secret) => {
+          void this.#stop({ reason: 'adopted', message: 'stopped', clusterName, secret }, others);
+        },
+      },
+    );
+  }
+
+  #network(
+    { port, sockets: socketsMax, security: { admission, certificates, expiry } }: RunDeps,
+    randomValues: { readonly seed: number; readonly run: string },
+  ) {
+    const { host, advertise, mdns, secret } = this.#config;
+    const clusterName = this.#clusterName;
+    const { privateKey } = this.#directory.identity;
+    const http = { admission, certificates, httpListen: this.#httpListen };
+    const { peerQueue } = memoryBudget(this.#config.memoryBytesMax);
+    const limits = {
+      socketsMax,
+      electionTimeoutMillis: this.#config.electionTimeoutMin,
+      queuedBytesMax: { consensus: peerQueue, entries: peerQueue, forward: peerQueue },
+    };
+    return createTransport(
+      { privateKey, host, port, advertise, mdns, clusterName, secret, ...limits, ...http },
+      {
+        clock: nodeClock,
+        log: this.#log,
+        meters: this.#fronts.meters,
+        http: (socket, client) => {
+          if (client.isCertified) expiry?.connected(socket);
+          this.#fronts.grpc.accept(socket, client);
+        },
+        greetings: this.#greeter,
+        hasUsers: () => this.#fronts.grpc.authorizer?.mayHaveUsers ?? true,
+        zooKeeper: {
+          isOpen: this.#config.zookeeperOpen,
+          accept: (socket, client) => {
+            expiry?.connected(socket);
+            this.#fronts.zooKeeper.accept(socket, client);
+          },
+        },
+        ...randomValues,
+      },
+    );
+  }
+
+  get #httpListen(): readonly Address[] {
+    const { etcdListen, zookeeperListen } = this.#config;
+    return [...etcdListen, ...zookeeperListen].map((one) => ({
+      host: hostOf(one),
+      port: portOf(one),
+    }));
+  }
+
+  #restoredDirectory(): RestoredDirectory | null {
+    return RestoredDirectory.of(this.#config, {
+      directory: this.#directory,
+      log: this.#log,
+      mayStart: () => !this.#deps.secret.isMissing,
+      started: (membership, opened) => this.#replica.found(membership, opened),
+      setAside: (addresses) => {
+        void this.#stop({ reason: 'evicted', message: 'stopped' }, addresses);
+      },
+      fatal: this.#fatal,
+    });
+  }
+
+  #copyAlarm(): CopyAlarm {
+    return new CopyAlarm({
+      clock: nodeClock,
+      log: this.#log,
+      status: () => this.#replica.api.status(),
+      ask: (address) => statusOf(this.#config, address),
+      stop: (reason) => this.#stopAsCopy(reason),
+    });
+  }
+
+  get addresses(): readonly string[] {
+    return this.#transport.addresses();
+  }
+
+  /** Whether this server may create a cluster by itself. It may not if its settings say to join
+   * others, if it has signed a bootstrap record with others, or if it was evicted and must join
+   * again. */
+  get #createsAlone(): boolean {
+    const { identity, signed } = this.#directory;
+    if (this.#config.role === 'replica' || this.#config.restoreFrom !== null) return false;
+    const looksForOthers = hasPeers(this.#config) || bootstrapsTogether(this.#config);
+    return !looksForOthers && identity.former === undefined && signed === null;
+  }
+
+  status(): ClusterStatus {
+    return this.#replica.api.status();
+  }
+
+  isReady(): Promise<boolean> {
+    return isReady(this.#replica.api);
+  }
+
+  usages(): readonly Usage[] {
+    const parts = [...this.#fronts.all, this.#replica.api, this.#transport];
+    return parts.flatMap((part) => part.usages?.() ?? []);
+  }
+
+  accept(stream: ClientStream): void {
+    const address = `in-process:${++this.#localConnections}`;
+    const meter = this.#fronts.meters.activity.open({ address, disconnect: () => stream.close() });
+    // An in-process client is root, because a program that runs the server can read its data
+    // directory anyway.
+    const isRootOnlyHere = this.#config.secret === null;
+    const client = { isOnThisHost: true, usesTls: false, isRoot: true, isRootOnlyHere, meter };
+    this.#localClients += 1;
+    const account = this.#fronts.memory.open(() => stream.close());
+    serveStream(this.#fronts.grpc.apis, stream, { client, account }, () => {
+      this.#localClients -= 1;
+      meter.close();
+    });
+  }
+
+  async start(giveUp: AbortSignal): Promise<'started' | 'gaveUp'> {
+    const { membership } = this.#directory;
+    const opened =
+      membership && (await openLogAtStart(this.#directory, membership, this.#config, giveUp));
+    if (membership !== null && opened === null) {
+      this.#log.info({}, 'giving up the unused cluster, because this server has peers');
+      return 'gaveUp';
+    }
+    await this.#startReplica(membership && opened && { membership, opened });
+    const [address] = this.#config.advertise.length === 0 ? this.addresses : [];
+    if (address !== undefined) this.#deps.port ||= portOf(address);
+    this.#greeter.start();
+    return 'started';
+  }
+
+  async #startReplica(member: Parameters<Replica['start']>[0]): Promise<void> {
+    if (member !== null) {
+      const { membership, opened } = member;
+      if (this.#restored !== null) {
+        this.#restored.hold(opened);
+        return this.#replica.start(null);
+      }
+      if (this.#directory.identity.restored !== undefined) {
+        await promised((done) => this.#directory.saveMembership(membership, done));
+      }
+      return this.#replica.start({ membership, opened });
+    }
+    const { leader, mdns, host, port } = this.#config;
+    // No cluster can find a server whose port changes at each start, unless mDNS announces it. So
+    // such a server need not search, and creates its cluster at once.
+    const isUnknown = port === 0 && !mdns;
+    if (this.#createsAlone && (leader || isUnknown)) {
+      for (const one of [{ host, port }, ...this.#httpListen]) await checkPort(one.host, one.port);
+      return this.#replica.start(await this.#found());
+    }
+    return this.#replica.start(null);
+  }
+
+  /** Releases the resources of a failed start. */
+  async abandon(): Promise<void> {
+    this.#greeter.stop();
+    for (const front of this.#fronts.all) front.leave();
+    this.#upkeep.stop();
+    await Promise.all([this.#restored?.close(), this.#replica.stop().catch(() => {})]);
+    this.#loopDelay.stop();
+  }
+
+  stop(handover: Handover): Promise<void> {
+    const end = { reason: 'stopped', message: 'stopped' } as const;
+    this.#stopping ??= this.#handOver(handover).then(() => this.#stopOnce(end, []));
+    return this.#stopping;
+  }
+
+  /** Ends this run of the server; later calls wait for the same stop.
+   * @param more addresses at which the next run looks for a cluster, besides those of members */
+  #stop(end: Omit<ServerRunEnd, 'others'>, more: readonly string[] = []): Promise<void> {
+    this.#stopping ??= this.#stopOnce(end, more);
+    return this.#stopping;
+  }
+
+  async #stopOnce(end: Omit<ServerRunEnd, 'others'>, more: readonly string[]): Promise<void> {
+    this.#greeter.stop();
+    // The replica reports a removal in the middle of applying the log, and must not stop there.
+    await Promise.resolve();
+    this.#upkeep.stop();
+    const others = [...more, ...this.#replica.api.otherAddresses()];
+    for (const front of this.#fronts.all) front.leave();
+    await Promise.all([this.#restored?.close(), this.#replica.stop()]);
+    this.#loopDelay.stop();
+    if (end.reason === 'stopped') this.#log.info({}, end.message);
+    this.#end({ ...end, others });
+  }
+
+  async #handOver({ leave, timeUp }: Handover): Promise<void> {
+    await this.#founding;
+    await Promise.race([new Promise<void>((done) => this.#replica.handOver(leave, done)), timeUp]);
+    const { members, self } = this.status();
+    if (leave && !this.#hasLeft && self.memberId !== null && members.length > 1) {
+      this.#log.warn({}, 'this server could not leave the cluster, and stays a member');
+    }
+  }
+
+  /** Creates a cluster of one in the data directory, and opens its log. */
+  async #found(): Promise<{ readonly membership: Membership; readonly opened: OpenedLog }> {
+    this.#greeter.creates();
+    const { incarnation, privateKey } = this.#directory.identity;
+    const self = { peerId: peerIdOfKey(privateKey), incarnation, name: this.#config.id };
+    const { membership: own, base } = bootstrapAlone(this.#clusterName, self);
+    const opened = await this.#directory.initializeLog(own, base);
+    this.#log.info({ clusterId: own.clusterId.slice(0, 12) }, 'created a new, empty cluster');
+    return { membership: own, opened };
+  }
+
+  /** Called when there is no cluster to join, and this server may create one. */
+  #create(): void {
+    if (this.#stopping !== null) return;
+    this.#founding = this.#found().then(
+      ({ membership, opened }) => this.#replica.found(membership, opened),
+      (error: unknown) =>
+        this.#fatal(`the cluster could not be created: ${(error as Error).message}`),
+    );
+  }
+
+  #stopAsCopy(reason: string): void {
+    const { incarnation } = this.#directory.identity;
+    const time = new Date(nodeClock.wallMillis()).toISOString();
+    markCopied(this.#config.data, { incarnation, time, reason }, this.#log);
+    const todo = `move ${this.#config.data} away before you start this server again`;
+    this.#fatal(`${reason}; unless this is the copy to keep, ${todo}`);
+  }
+
+  /** Stops a member whose state was found to be wrong. It marks the data directory first, so that
+   * no later process continues from that state, whatever happens to this process. */
+  #distrusted(reason: string): void {
+    if (this.#isDistrusted) return;
+    this.#isDistrusted = true;
+    this.#log.error({ reason }, 'the state of this member is wrong; it stops serving');
+    // Serving stops in a microtask and not at once, because a client's request may be in the middle
+    // of the read that has found the damage.
+    queueMicrotask(() => {
+      for (const front of this.#fronts.all) front.leave();
+    });
+    this.#directory.distrust(reason).then(
+      () => void this.#stop({ reason: 'damaged', message: reason }),
+      (error: Error) => {
+        const todo = `move ${this.#config.data} away before you start this server again`;
+        this.#fatal(`${reason}; its data directory cannot be marked (${error.message}): ${todo}`);
+      },
+    );
+  }
+
+  #removed(index: number, mayRejoin: boolean): void {
+    this.#hasLeft = true;
+    if (this.#stopping !== null)
+      return this.#log.info({ index }, 'this server has left the cluster');
+    if (mayRejoin) {
+      const message =
+        `the cluster evicted this server with log entry ${index}: it sets its log aside and ` +
+        'asks to join again';
+      this.#log.warn({ index }, message);
+      void this.#stop({ reason: 'evicted', message });
+      return;
+    }
+    const message =
+      `this server was removed from the cluster by log entry ${index}; to come back as a ` +
+      `new member, ` +
+      `move ${this.#config.data} away and start it again`;
+    this.#log.warn({ index }, message);
+    void this.#stop({ reason: 'removed', message });
+  }
+}
+
+/** How many servers create the cluster together with this one. */
+function expectOf(config: ServerConfig, hasLostData: boolean): BootstrapPlan['expect'] {
+  const { expect, peers, leader, role, restoreFrom } = config;
+  if (expect !== null) return bootstrapsTogether(config) ? expect : null;
+  // A list from DNS or a command may be incomplete, and then two groups could each agree on one.
+  const isFixed = peers.length > 0 && seedSources(config).length === 0;
+  const mayCreate = role !== 'replica' && restoreFrom === null && !hasLostData;
+  return isFixed && mayCreate && !leader ? 'peers' : null;
+}
+
+function bootstrapsTogether({ expect, leader, restoreFrom }: ServerConfig): boolean {
+  // With `restore-from`, servers never create a cluster together, because an empty cluster could
+  // take the place of the restored one.
+  if (restoreFrom !== null) return false;
+  return expect === 'srv' ? !leader : (expect ?? 1) > 1;
+}
