@@ -129,7 +129,8 @@ const table = [
   {
     name: 'api-system',
     from: systemApi,
-    files: front,
+    // listen.ts: the port for metrics is opened like all others.
+    files: [...front, 'transport/network/listen\\.ts'],
     node: ['crypto', 'fs', 'http', 'http2', 'net', 'stream', 'zlib'],
     packages: [protobuf, 'prom-client'],
   },
@@ -163,7 +164,12 @@ const table = [
   {
     name: 'server',
     from: 'server/',
-    files: ['(?!client/|tools/|cli/|index\\.ts)', 'client/connection/client-dialer\\.ts'],
+    // abort.ts: `server.ready()` takes a signal as the library's calls do.
+    files: [
+      '(?!client/|tools/|cli/|index\\.ts)',
+      'client/connection/client-dialer\\.ts',
+      'client/support/abort\\.ts',
+    ],
     node: anyNode,
     // peculiar: Node cannot write certificates. opentelemetry: docs/adr/0033.
     packages: [

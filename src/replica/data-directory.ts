@@ -6,7 +6,7 @@
 
 import type { PeerAddresses } from '../base/encoding/address-list.js';
 import type { LogBase, Membership } from '../raft/types.js';
-import type { NotesFile } from '../storage/directory/member-notes.js';
+import type { NotesStore } from '../storage/codecs/notes-codec.js';
 import type { DiskError } from '../storage/disk/disk.js';
 import type { LogStore, RecoveredLog, Scrub } from '../storage/log/log-store.js';
 import type {
@@ -27,7 +27,7 @@ export interface OpenedLog {
   /** The background check of the log's files for damage. @default the files are not checked */
   readonly scrub?: Scrub;
   /** What the member knows beside its log. @default it knows only what its store has */
-  readonly notes?: NotesFile | undefined;
+  readonly notes?: NotesStore | undefined;
 }
 
 /**

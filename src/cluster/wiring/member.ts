@@ -68,7 +68,7 @@ import type { Reply } from '../../state/commands/commands.js';
 import type { Machine } from '../../state/machine.js';
 import { sessionsMax } from '../../state/sessions/sessions.js';
 import type { MachineVersions } from '../../state/versions.js';
-import type { Halt } from '../../storage/directory/member-notes.js';
+import type { Halt } from '../../storage/codecs/notes-codec.js';
 import {
   type LogStore,
   segmentBytesMaxDefault,

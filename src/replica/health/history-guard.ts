@@ -7,9 +7,6 @@
  * as long as the leader remembers the term after it.
  */
 
-import * as v from 'valibot';
-import { counter } from '../../base/encoding/schemas.js';
-import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Message } from '../../raft/messages.js';
 import {
@@ -20,11 +17,12 @@ import {
 } from '../../raft/replication/lost-entries.js';
 import { type Entry, type Index, type MemberId, noMember, type Term } from '../../raft/types.js';
 import {
-  type NotesFile,
+  decodeHistory,
+  encodeHistory,
+  type NotesStore,
   noNotes,
-  termStarts,
   termStartsMax,
-} from '../../storage/directory/member-notes.js';
+} from '../../storage/codecs/notes-codec.js';
 import type { ReplicaApi } from '../api.js';
 import type { PartDeps } from '../part-deps.js';
 
@@ -37,18 +35,11 @@ const noteEveryMillis = 1000;
 /** The pause before a leader that could not tell its terms is asked again, milliseconds. */
 const askAgainMillis = 200;
 
-/** A leader's answer to `termStartsRequest`. */
-const answerSchema = v.pipe(
-  v.string(),
-  v.parseJson(),
-  v.object({ term: counter, lastIndex: counter, termStarts }),
-);
-
 export interface HistoryGuardDeps extends PartDeps<'clock'>, Pick<ReplicaApi, 'askMember'> {
   readonly self: MemberId;
   readonly core: Pick<RaftCore, 'term' | 'leader' | 'lastIndex' | 'termAt'>;
   readonly durableTerm: () => Term;
-  readonly file: NotesFile | undefined;
+  readonly file: NotesStore | undefined;
   /** Called when the leader lacks committed entries of this member. @param reason one line */
   readonly lost: (reason: string) => void;
 }
@@ -115,8 +106,8 @@ export class HistoryGuard {
    * the one that leads must continue. */
   answer(): Uint8Array {
     const { leader, term, lastIndex } = this.#deps.core;
-    const answer = { term, lastIndex, termStarts: this.#termStarts };
-    return utf8Bytes(JSON.stringify(leader === this.#deps.self ? answer : null));
+    const answer = { term, lastIndex, termStarts: [...this.#termStarts] };
+    return encodeHistory(leader === this.#deps.self ? answer : null);
   }
 
   /** Asks a member that may lead. If this member has the higher term, it would depose that leader
@@ -172,9 +163,9 @@ export class HistoryGuard {
         if (outcome.error.code === 'NOT_MEMBER') this.#fits(member, true);
         return;
       }
-      const read = v.safeParse(answerSchema, decodeUtf8(outcome.value));
-      if (!read.success) return;
-      const { term, lastIndex, termStarts: others } = read.output;
+      const history = decodeHistory(outcome.value);
+      if (history === null) return;
+      const { term, lastIndex, termStarts: others } = history;
       const own = { committed: this.#committed, termStarts: this.#termStarts };
       const isShort = term >= asked.term && lastIndex < asked.index;
       if (isShort || hasForked(own, others)) lost(lossText(own.committed.index));

@@ -8,48 +8,16 @@
  */
 
 import * as v from 'valibot';
-import { counter, line, list } from '../../base/encoding/schemas.js';
+import { counter } from '../../base/encoding/schemas.js';
 import type { Log } from '../../base/log.js';
 import type { Membership } from '../../raft/types.js';
+import { type MemberNotes, type NotesStore, noNotes, notesSchema } from '../codecs/notes-codec.js';
 import { type CheckedDirectory, readChecked, writeChecked } from '../disk/checked-file.js';
 
-/** The name of the file in the data directory. */
-export const memberNotesName = 'member-notes.json';
+const memberNotesName = 'member-notes.json';
 const format = 1;
 
-/** The most terms whose start is remembered. That many fill about one block of the disk. */
-export const termStartsMax = 48;
-
-/** The first entries of the newest committed terms, oldest first. `previousTerm` is the term of the
- * entry before. */
-export const termStarts = list(
-  v.object({ term: counter, index: counter, previousTerm: counter, timeMillis: v.number() }),
-  termStartsMax,
-);
-
-const notesSchema = v.object({
-  /** An entry that is known to be committed. */
-  committed: v.object({ index: counter, term: counter }),
-  termStarts,
-  /** Set if the member must not take part in its cluster any more. `lost`: the cluster lacks
-   * entries that were committed. `replaced`: another cluster has taken its place. */
-  halt: v.nullable(v.object({ kind: v.picklist(['lost', 'replaced']), reason: line(4096) })),
-});
-
 const fileSchema = v.object({ clusterId: v.string(), memberId: counter, notes: notesSchema });
-
-/** The notes of a member. */
-export type MemberNotes = Readonly<v.InferOutput<typeof notesSchema>>;
-
-/** Why a member has halted. */
-export type Halt = NonNullable<MemberNotes['halt']>;
-
-/** The notes of a member that knows nothing yet. */
-export const noNotes: MemberNotes = {
-  committed: { index: 0, term: 0 },
-  termStarts: [],
-  halt: null,
-};
 
 type Owner = Pick<Membership, 'clusterId' | 'memberId'>;
 
@@ -69,7 +37,7 @@ export function openNotes(
 }
 
 /** The notes of a member whose log is open. */
-export class NotesFile {
+export class NotesFile implements NotesStore {
   readonly #directory: CheckedDirectory;
   readonly #owner: Owner;
   readonly #log: Log;
@@ -88,13 +56,11 @@ export class NotesFile {
     return this.#notes;
   }
 
-  /** Changes the notes, and writes them in the background. */
   change(change: Partial<MemberNotes>): void {
     this.#notes = { ...this.#notes, ...change };
     if (!this.#isWriting && this.#closed === null) this.#write();
   }
 
-  /** Calls `done` when the last change is written. Later changes are not. */
   close(done: () => void): void {
     this.#closed = done;
     if (!this.#isWriting) done();

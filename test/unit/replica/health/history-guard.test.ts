@@ -11,9 +11,9 @@ import type { Outcome } from '../../../../src/replica/api.js';
 import { HistoryGuard } from '../../../../src/replica/health/history-guard.js';
 import {
   type MemberNotes,
-  type NotesFile,
+  type NotesStore,
   noNotes,
-} from '../../../../src/storage/directory/member-notes.js';
+} from '../../../../src/storage/codecs/notes-codec.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 
 /** A member whose log has entries of these terms, from index 1 on. Member 1 leads. */
@@ -50,7 +50,7 @@ class Stage {
       self: this.#self,
       core: { term, leader: 1, lastIndex: this.terms.length, termAt },
       durableTerm: () => term,
-      file: this.file as unknown as NotesFile,
+      file: this.file as unknown as NotesStore,
       askMember: (...[, , , answer]) => {
         this.answer = answer;
       },
