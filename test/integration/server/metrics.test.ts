@@ -213,6 +213,8 @@ test('a founder that waits for others to start is ready, or nobody would start t
     metricsListen: ':0',
   });
   const pages = pagesOf(log);
+  // A server is not ready before it has looked for a cluster at all of its peers.
+  await eventually('it is ready', async () => (await ask(`${pages}/ready`))[0] === 200);
   const [code, line] = await ask(`${pages}/ready`);
   assert.is(code, 200, line);
   assert.match(line, /^ready to be found by others: waits for 1 of 3 bootstrap members found/);
@@ -235,11 +237,11 @@ test('a founder that waits for others to start is ready, or nobody would start t
     log: log2,
     metricsListen: ':0',
   });
-  const giveUpAt = Date.now() + 20_000;
-  let answer = await ask(`${pagesOf(log2)}/ready`);
-  while (answer[0] === 200 && Date.now() < giveUpAt) answer = await ask(`${pagesOf(log2)}/ready`);
-  assert.is(answer[0], 503);
-  assert.match(answer[1], /the clusters differ/);
+  await eventually('it has met the other cluster', async () => {
+    const [status, text] = await ask(`${pagesOf(log2)}/ready`);
+    assert.is(status, 503, text);
+    return text.includes('the clusters differ');
+  });
 });
 
 test('a new member is ready only once its old self has no vote', async () => {
