@@ -8,6 +8,7 @@ import { toHex } from '../../base/text/hex.js';
 import { kind } from '../common/arguments.js';
 import { secretOfCluster } from '../common/cluster-secret.js';
 import { command } from '../common/command.js';
+import { warn } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
 
 const create = command({
@@ -83,9 +84,18 @@ async function givenText(file: string | undefined): Promise<string> {
   // `process.stdin` would make a pipe non-blocking, and the read would fail while it is empty.
   if (!isatty(0)) return readBounded('standard input', 0);
   const { ask } = await import('../../server/process/terminal.js');
-  const answer = await ask('result of "quorate secret show" on a member: ', { isHidden: true });
-  if (answer === null) throw new UsageError('no secret was given');
-  return answer;
+  const { parseSecret } = await import('../../transport/network/network-secret.js');
+  // A wrong paste must not end the command, or the next one would go to the shell, and be shown.
+  for (;;) {
+    const answer = await ask('result of "quorate secret show" on a member: ', { isHidden: true });
+    if (answer === null) throw new UsageError('no secret was given');
+    try {
+      parseSecret(answer);
+      return answer;
+    } catch (error) {
+      warn((error as Error).message);
+    }
+  }
 }
 
 export const secret = command({

@@ -12,7 +12,7 @@ import { freeSecretFile } from '../../transport/network/kept-secrets.js';
 import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
 import { readSecretFile } from '../../transport/network/secret-file.js';
 import type { Ask } from '../process/terminal.js';
-import type { Verdict } from './neighbours.js';
+import { keysOf, type Verdict } from './neighbours.js';
 
 /** The most steps that are logged. False announcements could give a new one each time. */
 const loggedMax = 64;
@@ -38,8 +38,8 @@ export class SecretRequest {
   readonly #deps: SecretRequestDeps;
   /** The file in which the operator is asked to save the secret; null: nobody was asked yet. */
   #file: string | null = null;
-  /** Withdraws the question at the terminal; null: no secret is wanted now. */
-  #asking: AbortController | null = null;
+  /** The open question at the terminal, which `over` withdraws; null: no secret is wanted now. */
+  #asking: { readonly kind: Need['kind']; readonly over: AbortController } | null = null;
   readonly #logged = new Set<string>();
 
   constructor(clusterName: string, deps: SecretRequestDeps) {
@@ -61,9 +61,11 @@ export class SecretRequest {
     this.step = stepFor(need, file) + (mayCreate ? `; ${createInsteadAdvice}` : '');
     this.#warnOnce(this.step);
     if (!wantsSecret) return;
-    if (this.#asking === null) {
-      this.#asking = new AbortController();
-      if (this.#deps.ask !== undefined) void this.#ask(this.#deps.ask, this.#asking.signal);
+    if (this.#asking?.kind !== need.kind) {
+      this.#asking?.over.abort();
+      this.#asking = { kind: need.kind, over: new AbortController() };
+      const { ask } = this.#deps;
+      if (ask !== undefined) void this.#ask(ask, instructionFor(need), this.#asking.over.signal);
     }
     const problem = existsSync(file) ? this.#offer(() => readSecretFile(file)) : null;
     if (problem !== null) this.#warnOnce(`the right secret in ${file}: ${problem}`);
@@ -72,14 +74,14 @@ export class SecretRequest {
   /** Ends the request, and its question at the terminal. */
   withdraw(): void {
     this.step = null;
-    this.#asking?.abort();
+    this.#asking?.over.abort();
     this.#asking = null;
   }
 
   /** Asks at the terminal, without echo, until an answer is the secret. */
-  async #ask(ask: Ask, signal: AbortSignal): Promise<void> {
-    const question = 'Or paste the secret here, and press Enter (it is not shown): ';
-    let problem: string | null = null;
+  async #ask(ask: Ask, instruction: string, signal: AbortSignal): Promise<void> {
+    const question = 'Paste the secret here, and press Enter (it is not shown): ';
+    let problem: string | null = instruction;
     while (!signal.aborted) {
       const before = problem === null ? '' : `${problem}\n`;
       const answer = await ask(before + question, { isHidden: true, signal });
@@ -103,6 +105,15 @@ export class SecretRequest {
     this.#logged.add(waitingFor);
     this.#deps.log.warn({ waitingFor }, 'this server is not let in yet');
   }
+}
+
+/** The step for a person at the terminal, with the command on a line of its own. */
+function instructionFor(need: Need): string {
+  const [where, command] =
+    need.kind === 'share'
+      ? ['once, for all servers. The secret is the last line of its file', 'new']
+      : [`on the machine of ${need.neighbour.address}`, `show ${keysOf(need.neighbour)[0]}`];
+  return `\nTo let this server in, run this ${where}:\n\n    npx quorate secret ${command}\n`;
 }
 
 /** What a server waits for, and what the operator does about it. */

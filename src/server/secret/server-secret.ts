@@ -186,8 +186,8 @@ export class ServerSecret {
     const ways = [
       `give it${file === null ? '' : ` (it was in ${file})`} with --secret-file (make: SECRET)`,
       `or copy it from a member: "quorate secret show" there, and "quorate secret add" here`,
-      'if it is lost, stop all servers, and give them one new file from "quorate secret new": ' +
-        'the data stays',
+      'if it is lost, stop all servers, and start them with --secret-file and one new file from ' +
+        '"quorate secret new": the data stays',
       `to let anyone in, ${asEtcd ? `delete ${data}/${closedMarkName}` : 'add --open (make: OPEN=1)'}`,
     ];
     const what = `data directory ${data} is closed, and this account does not have its secret`;

@@ -94,8 +94,8 @@ export function parseSecret(text: string): NetworkSecret {
     at += 1;
     if (wanted === null) keys.push(readKey(trimmed, index + 1));
     else if (trimmed !== wanted) {
-      const key = wanted === formatLine ? ', or 64 hexadecimal digits' : '';
-      throw error(`line ${index + 1} should be ${wanted}${key}`);
+      const key = wanted === formatLine ? '64 hexadecimal digits, or ' : '';
+      throw error(`line ${index + 1} should be ${key}${wanted}`);
     }
   });
   if (at === 0) throw error('it is empty');

@@ -94,7 +94,8 @@ export class UnknownPeerError extends Error {
   /** @param isPlain true: the dialler began libp2p's negotiation directly, as a peer without any
    * secret does */
   constructor(isPlain: boolean) {
-    super(isPlain ? 'it speaks without a secret' : 'it has another secret, or is no libp2p node');
+    const another = 'it has another secret, waits to be let in, or is no libp2p node';
+    super(isPlain ? 'it speaks without a secret' : another);
   }
 }
 

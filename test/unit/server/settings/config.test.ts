@@ -117,6 +117,7 @@ test('nothing said gives the defaults', () => {
     stateBytesMax: null,
     memoryBytesMax: null,
     oldEtcdClients: false,
+    leaveOnStop: false,
   });
 });
 

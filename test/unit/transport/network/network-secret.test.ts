@@ -30,11 +30,19 @@ test('the first key is spoken, all are understood, and each has an id of its own
   assert.equal(secret.ids, [...parseSecret(key('a')).ids, ...parseSecret(key('b')).ids]);
 });
 
+test('the digits of a key alone are that key, also as an editor saves them', () => {
+  const digits = 'a'.repeat(64);
+  for (const text of [digits, `\ufeff ${digits.toUpperCase()}\r\n`]) {
+    assert.equal(parseSecret(text).ids, parseSecret(key('a')).ids);
+  }
+  assert.equal(parseSecret(`${digits}\n${key('b')}`).ids, parseSecret(key('a') + key('b')).ids);
+});
+
 const secretDigits = 'c0ffee'.repeat(11);
 const wrong: [string, string, RegExp][] = [
   ['nothing', '', /it is empty/],
   ['white space', ' \n\n', /it is empty/],
-  ['a key alone', secretDigits.slice(0, 64), /line 1 should be \/key\/swarm/],
+  ['too few digits', secretDigits.slice(0, 63), /line 1 should be 64 hex.*\/key\/swarm/],
   ['another base', key('a').replace('16', '64'), /line 2 should be \/base16\//],
   ['a short key', key('a').replace('aa\n', '\n'), /line 3 should be a key: 64 hex/],
   ['what is no hexadecimal', key('g'), /line 3 should be a key/],
