@@ -6,6 +6,7 @@
 
 import * as fs from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { buildSync } from 'esbuild';
 import type { StreamOperation } from '../sim/checkers/stream-history.js';
 import { nowMicros } from './agent-calls.js';
 import { validate } from './history.js';
@@ -36,22 +37,35 @@ export interface Deploy {
 const metricsPort = 9464;
 /** Only three servers catch up at a time, and seven start at once on few cores. */
 const readyMillisMax = 90_000;
-const embedded = {
-  program: fileURLToPath(new URL('./embedded-quorate.js', import.meta.url)),
-  nodeFlags: ['--import', import.meta.resolve('tsx')],
-};
+
+/** Builds the program that embeds a server. Under tsx it would take several times as long to start.
+ * @returns the program's file */
+function buildEmbedded({ directory }: Lab): string {
+  const outfile = `${directory}/embedded-quorate.js`;
+  buildSync({
+    entryPoints: [fileURLToPath(new URL('./embedded-quorate.js', import.meta.url))],
+    define: { 'import.meta.url': JSON.stringify(import.meta.url) },
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    outfile,
+  });
+  fs.writeFileSync(`${directory}/package.json`, '{ "type": "module" }');
+  return outfile;
+}
 
 /** Starts and stops the servers of a lab. */
 class Orchestrator {
   readonly #lab: Lab;
-  readonly #kind: ServerKind;
+  /** The program that embeds a server; null: servers run by `quorate start`. */
+  readonly #program: string | null;
   readonly #unused: LabServer[];
   /** How long each stop took, milliseconds. */
   readonly stops: number[] = [];
 
   constructor(lab: Lab, kind: ServerKind) {
     this.#lab = lab;
-    this.#kind = kind;
+    this.#program = kind === 'embedded' ? buildEmbedded(lab) : null;
     this.#unused = [...lab.servers];
   }
 
@@ -73,8 +87,8 @@ class Orchestrator {
     const addresses = peers.map(({ address }) => address);
     const flags = leaves ? ['--leave-on-stop'] : [];
     const common = { peers: addresses, expect: 3, flags, millis: readyMillisMax };
-    if (this.#kind === 'embedded') {
-      await server.start({ ...common, ...embedded });
+    if (this.#program !== null) {
+      await server.start({ ...common, program: this.#program });
       await server.says('ready', { from, millis: readyMillisMax });
       return;
     }

@@ -6,8 +6,11 @@
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { connect, createServer } from '../../dist/index.js';
 import { Load } from './load.js';
+
+const { connect, createServer } = await import(
+  new URL('../../dist/index.js', import.meta.url).href
+);
 
 const [text, flag] = [{ type: 'string' }, { type: 'boolean' }];
 const named = { id: text, listen: text, data: text, peers: text, expect: text };
