@@ -231,7 +231,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/cluster/discovery/replacement.ts',
     from: 'if (!isInPlace) return;',
     to: 'if (isInPlace) return;',
-    killer: { file: 'integration/process/halting.test.ts', test: 'old members halt' },
+    killer: { file: 'unit/cluster/discovery/replacement.test.ts', test: 'old members halt' },
     why: 'the old members acknowledge writes beside the cluster that has replaced theirs',
   },
 ];

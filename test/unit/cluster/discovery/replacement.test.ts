@@ -1,0 +1,35 @@
+/**
+ * Which server counts as the replacement of a cluster. Real servers:
+ * test/integration/process/halting.test.ts.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { ProbedServer } from '../../../../src/cluster/discovery/address-prober.js';
+import { haltIfReplaced } from '../../../../src/cluster/discovery/replacement.js';
+import type { Member } from '../../../../src/cluster/wiring/member.js';
+
+function halts(address: string, replaced: string, silentMillis: number): boolean {
+  let isHalted = false;
+  const member = {
+    identity: { clusterId: 'old' },
+    core: { configuration: { members: [{ peerId: 'p' }] } },
+    halt: () => {
+      isHalted = true;
+    },
+  } as unknown as Member;
+  const handshake = { clusterId: 'new', name: 'a', replaces: { clusterIds: [replaced] } };
+  const server = { address, peer: 'p', handshake } as unknown as ProbedServer;
+  const peers = { addressesOf: () => ['a:1'], silentForMillis: () => silentMillis };
+  haltIfReplaced(member, server, peers);
+  return isHalted;
+}
+
+test('old members halt only for their replacement at the address of a lost member', () => {
+  assert.ok(halts('a:1', 'old', 100));
+  assert.not(halts('b:1', 'old', 100), 'elsewhere');
+  assert.not(halts('a:1', 'other', 100), 'it replaces another cluster');
+  assert.not(halts('a:1', 'old', 0), 'the member is alive');
+});
+
+test.run();
