@@ -3,6 +3,7 @@
  * over. Both share one time limit, so that the process ends before an orchestrator kills it.
  */
 
+import { constants } from 'node:os';
 import * as v from 'valibot';
 import { flag, optionsOf } from '../base/arguments.js';
 import { nodeClock } from '../base/node-clock.js';
@@ -46,7 +47,9 @@ export function stoppingOf(
   };
   let stopped: Promise<void> | null = null;
   const stop = async (options?: StopOptions): Promise<void> => {
-    const { leave = leaveOnStop } = stopOptions(options);
+    // As the listener of a signal, `stop` gets that signal's name.
+    const isSignal = typeof options === 'string' && options in constants.signals;
+    const { leave = leaveOnStop } = stopOptions(isSignal ? undefined : options);
     stopped ??= stopOnce(leave);
     return stopped;
   };

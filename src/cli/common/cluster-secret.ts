@@ -27,7 +27,7 @@ export async function secretOfCluster(options: GlobalOptions, id?: string): Prom
   if (found) return secretText(found.secret);
   if (ids === undefined && kept.length > 1) {
     const files = kept.map(({ file }) => file).join(', ');
-    throw missing(`no server answers: name one with -t, or one of ${files} with --secret-file`);
+    throw missing(`no server names its secret: name one with -t, or one of ${files} with --secret-file`);
   }
   throw missing(
     `this account has no ${ids === undefined ? '' : 'such '}secret: use the account that runs ` +
@@ -39,5 +39,6 @@ async function firstServer(options: GlobalOptions) {
   const { greetAll } = await import('../../transport/network/greeting.js');
   const { nodeClock } = await import('../../base/node-clock.js');
   const answers = await greetAll(await checkedTargets(targetsOf(options)), nodeClock);
-  return answers.find(({ greeting }) => greeting !== null);
+  // A server that still looks for its secret cannot name one.
+  return answers.find(({ greeting }) => greeting?.isOpen || greeting?.keys.length);
 }

@@ -50,6 +50,8 @@ test('embedded servers leave down to the last, which keeps the data, and all joi
       const wrong = await first.stop({ leave: 'yes' } as never).catch((error) => error.code);
       assert.is(wrong, 'BAD_REQUEST');
       for (const id of 'abcd') await leave(id);
+      // The listener of a signal gets the signal's name.
+      await first.stop('SIGTERM' as never);
       const last = await start('d');
       assert.equal(names(last), ['d']);
       for (const id of 'ab') await start(id);
