@@ -40,7 +40,7 @@ function promtool(words: readonly string[], input = ''): string {
 let page = '';
 test.before(async () => {
   const place = { listen: '127.0.0.1:0', mdns: false, data: path.join(directory, 'data') };
-  await using server = await createTestServer({ ...place, zone: 'a' });
+  await using server = await createTestServer({ ...place, id: 'server1', zone: 'a' });
   const [address = ''] = server.addresses;
   await using client = await connect({ server });
   await client.put('a', '1');

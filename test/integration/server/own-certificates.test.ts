@@ -119,7 +119,8 @@ test('the log, the status and the metrics show what is open, and when certificat
 testWithEtcd('with tls, etcdctl needs only the files of a user', () =>
   withDirectory(async (directory) => {
     const options = { listen: '127.0.0.1:0', data: `${directory}/data`, mdns: false, tls: true };
-    assert.match(await createTestServer(options).then(String, String), /tls needs a secret/);
+    const open = createTestServer({ ...options, open: true });
+    assert.match(await open.then(String, String), /tls needs a secret/);
     await using server = await createTestServer({ ...options, secret: first });
     const as = (name: string, secret: string) => {
       const { ca, cert, key } = writeClientFiles(secret, { name, directory, days: 1 });

@@ -81,6 +81,14 @@ test('each cluster makes a secret of its own, which only its account finds', asy
   assert.equal([byVariable[0], await count(byVariable[1], { secret }), files()], ['4', '5', []]);
 });
 
+test('a server on loopback makes a secret too if a further port is reachable', async () => {
+  const etcdListen = [`0.0.0.0:${await freePort()}`];
+  const server = await start('a', { listen: '127.0.0.1:0', etcdListen });
+  assert.is(await count(server), '1');
+  become('bob');
+  assert.is(await count(server), 'UNAUTHENTICATED');
+});
+
 test('a new cluster in the place of an old one does not take over its secret', async () => {
   await (await start('a')).stop();
   const secret = fs.readFileSync(files()[0] as string, 'utf8');

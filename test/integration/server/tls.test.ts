@@ -178,7 +178,7 @@ test('a client that has proved nothing to a server with a secret must log in', (
   assert.equal(all, [true, false, false]);
 });
 
-test('wrong files and unprotected ports stop the start', async () => {
+test('wrong files and a port in use stop the start', async () => {
   writeFileSync(path('empty'), '');
   const { privateKey } = generateKeyPairSync('ed25519');
   writeFileSync(path('ed25519.key'), privateKey.export({ type: 'pkcs8', format: 'pem' }));
@@ -189,7 +189,6 @@ test('wrong files and unprotected ports stop the start', async () => {
     [{ certFile: path('missing') }, /cert-file: ENOENT/],
     [{ trustedCaFile: path('empty') }, /trusted-ca-file: .* has no PEM certificate/],
     [{ keyFile: null }, /needs both cert-file and key-file/],
-    [{ etcdListen: ['0.0.0.0:2379'] }, /etcd-listen: other machines can reach/],
     [{ etcdListen: running.addresses }, /is in use/],
   ];
   for (const [options, error] of rows) {
