@@ -97,6 +97,16 @@ class Orchestrator {
     await this.#lab.agent().call('untilReady', { pages }, readyMillisMax);
   }
 
+  /** Ends the writes of the running programs. They would fail once a majority has stopped. */
+  async endWrites(): Promise<void> {
+    if (this.#program === null) return;
+    for (const server of this.#lab.running) {
+      const ended = server.says('writes ended', { from: server.lines.length });
+      await server.hangUp();
+      await ended;
+    }
+  }
+
   /** Stops servers in turn. */
   async stop(servers: readonly LabServer[]): Promise<void> {
     for (const server of servers) {
@@ -163,8 +173,7 @@ export async function runDeploys(lab: Lab, kind: ServerKind): Promise<readonly D
   });
 }
 
-/** Ends all writes, and checks them. Embedded servers give their histories only as they stop. So
- * the whole cluster stops, and starts again as processes, which write nothing. */
+/** Ends all writes, stops the whole cluster, and checks the writes after it has started again. */
 async function checkedAppends(
   lab: Lab,
   orchestrator: Orchestrator,
@@ -172,6 +181,7 @@ async function checkedAppends(
   const agent = lab.agent();
   const outside = await agent.call('stopLoad', null, 60_000);
   const last = lab.running;
+  await orchestrator.endWrites();
   await orchestrator.stop(last);
   await Promise.all(last.map((server) => lab.start(server)));
   const read = await agent.call('readAll', { targets: last.map(({ address }) => address) });

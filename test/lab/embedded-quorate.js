@@ -1,6 +1,7 @@
 /**
  * A program that embeds a server, and appends through it until SIGTERM. It takes the flags with
  * which the lab starts `quorate start`, logs `ready`, and leaves its history beside its data.
+ * SIGHUP ends only its writes.
  */
 
 import { once } from 'node:events';
@@ -30,8 +31,11 @@ const order = { targets: [], clients: 1, everyMillis: 50, keepsRejected: true };
 const load = await Load.start({ ...order, firstClient: process.pid }, ({ timeoutMillis }) =>
   connect({ server, timeoutMillis }),
 );
-const signalled = once(process, 'SIGTERM');
+const stopped = once(process, 'SIGTERM');
+const hungUp = once(process, 'SIGHUP');
 line({}, 'ready');
-await signalled;
+await Promise.race([stopped, hungUp]);
 appendFileSync(`${data}.history`, `${JSON.stringify(await load.stop())}\n`);
+line({}, 'writes ended');
+await stopped;
 await server.stop({ leave: values['leave-on-stop'] === true });

@@ -209,6 +209,10 @@ export class LabServer {
     while (!pids.every(isStopped)) await new Promise((wake) => setTimeout(wake, 1));
   }
 
+  async hangUp(): Promise<void> {
+    await this.#signal('SIGHUP');
+  }
+
   async resume(): Promise<void> {
     await this.#signal('SIGCONT');
     this.#isPaused = false;
