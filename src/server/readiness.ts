@@ -27,7 +27,7 @@ const readyOptions = optionsOf<ReadyOptions>()({
 });
 
 /** Checks once whether a replica is ready. A linearizable read proves both the leader and the
- * state, whereas the status may still name a leader that has died. */
+ * state, whereas the status may still name a leader that has died. @internal */
 export async function isReady(replica: ReplicaApi): Promise<boolean> {
   const isCurrent = await new Promise<boolean>((answer) => {
     replica.readKeys(noKeys, 'linearizable', ({ ok }) => answer(ok));
@@ -36,7 +36,8 @@ export async function isReady(replica: ReplicaApi): Promise<boolean> {
 }
 
 /** Resolves when the server is ready, also if it restarts within its process on the way.
- * @throws QuorateError STOPPING if the server ends first; the signal's reason if it is aborted */
+ * @throws QuorateError STOPPING if the server ends first; the signal's reason if it is aborted
+ * @internal */
 export async function whenReady(server: Supervisor, options: ReadyOptions = {}): Promise<void> {
   const { signal = new AbortController().signal } = readyOptions(options);
   for (;;) {

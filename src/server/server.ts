@@ -39,7 +39,7 @@ import { type StopOptions, type Stopping, stoppingOf } from './stopping.js';
 import { type ServerEnd, Supervisor } from './supervisor.js';
 import { tracesOf } from './traces/trace-settings.js';
 
-/** What the program around a server provides. */
+/** What the program around a server provides. @internal */
 export interface ServerSurroundings {
   /** Asks the person at the terminal. @default nobody is asked */
   readonly ask?: Ask | undefined;
@@ -83,7 +83,7 @@ export interface Server {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** A server, with functions that only its own process may call. */
+/** A server, with functions that only its own process may call. @internal */
 export interface StartedServer extends Server, Pick<Stopping, 'hurry'> {
   /** Moves the HTTP pages for metrics and health to this address; null: turns them off. Rejects if
    * the address is not allowed or not available. */
@@ -97,6 +97,7 @@ export interface StartedServer extends Server, Pick<Stopping, 'hurry'> {
  * Starts a server.
  * @throws QuorateError with one line that says what is wrong and what to do: port taken, data
  * directory unreadable, damaged, in use, or of another cluster or server.
+ * @internal
  */
 export async function startServer(
   given: ServerConfig,

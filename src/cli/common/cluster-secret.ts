@@ -27,7 +27,9 @@ export async function secretOfCluster(options: GlobalOptions, id?: string): Prom
   if (found) return secretText(found.secret);
   if (ids === undefined && kept.length > 1) {
     const files = kept.map(({ file }) => file).join(', ');
-    throw missing(`no server names its secret: name one with -t, or one of ${files} with --secret-file`);
+    throw missing(
+      `no server names its secret: name one with -t, or one of ${files} with --secret-file`,
+    );
   }
   throw missing(
     `this account has no ${ids === undefined ? '' : 'such '}secret: use the account that runs ` +

@@ -7,7 +7,7 @@
  * or incarnation than in a committed configuration.
  */
 
-import type { Clock } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/clock.js';
 import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import {
   formatAddress,
@@ -115,6 +115,8 @@ export class Peers {
   /** The addresses that mDNS last found for known peers. */
   readonly #announced = new Map<PeerId, readonly string[]>();
   #saveScheduled = false;
+  /** The timers that release or forget a peer; null: the server has stopped. */
+  #timers: Set<Timer> | null = new Set();
 
   constructor(self: SelfIdentity, addressBook: readonly PeerAddresses[], deps: PeersDeps) {
     this.#self = self;
@@ -464,7 +466,7 @@ export class Peers {
   /** Releases, after a short delay, the links that this committed configuration does not need. */
   reconcile(configuration: Configuration): void {
     const staying = this.#linksOf(configuration);
-    this.#deps.clock.after(releaseDelayMillis, () => {
+    this.#later(releaseDelayMillis, () => {
       for (const peer of [...this.#kept]) {
         if (staying.has(peer) || this.#wanted.has(peer)) continue;
         this.#kept.delete(peer);
@@ -555,7 +557,22 @@ export class Peers {
    * have no handshake, and all its messages would be rejected (found twice by the simulator).
    */
   #forgetLater(peer: PeerId): void {
-    this.#deps.clock.after(handshakeTimeoutMillisMax, () => this.#forgetIfUnused(peer));
+    this.#later(handshakeTimeoutMillisMax, () => this.#forgetIfUnused(peer));
+  }
+
+  #later(delayMillis: number, then: () => void): void {
+    if (this.#timers === null) return;
+    const timer = this.#deps.clock.after(delayMillis, () => {
+      this.#timers?.delete(timer);
+      then();
+    });
+    this.#timers.add(timer);
+  }
+
+  /** Cancels the timers, which would keep the program of an embedded server alive for seconds. */
+  stop(): void {
+    for (const timer of this.#timers ?? []) timer.cancel();
+    this.#timers = null;
   }
 
   /** Forgets a peer that is not kept, and has neither a link nor a handshake whose link may still

@@ -32,6 +32,7 @@ async function served(options: ServerOptions) {
   const [etcd, zooKeeper, metricsListen] = [await next(), await next(), await next()];
   const ports = { etcdListen: [etcd], zookeeperListen: [zooKeeper], metricsListen };
   await using stage = await ConsoleStage.start({ ...ports, ...options });
+  await eventually('it is ready', async () => (await pageStatus(metricsListen, '/ready')) === 200);
   const pages = ['/metrics', '/livez', '/health', '/ready', '/status'];
   return {
     doors: await Promise.all([stage.address, etcd, zooKeeper].map(openDoors)),

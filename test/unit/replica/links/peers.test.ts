@@ -267,4 +267,15 @@ test('members are saved before peers that have gone', () => {
   assert.equal(saved, ['peer2', 'gone']);
 });
 
+test('no timer that forgets a peer outlasts the stop', () => {
+  const clock = new HandClock();
+  const peers = book(clock);
+  const before = clock.waiting;
+  peers.linkDown('stranger1');
+  assert.is(clock.waiting, before + 1);
+  peers.stop();
+  peers.linkDown('stranger2');
+  assert.is(clock.waiting, 0);
+});
+
 test.run();
