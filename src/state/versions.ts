@@ -29,7 +29,7 @@ export const firstVersion = 1;
 
 /** The newest state machine version that this program supports. Raise the number when you add a
  * command or change the behaviour of `apply`. */
-const newest = 1;
+const newest = 2;
 
 /** The versions that this program supports. */
 export const machineVersions: MachineVersions = {

@@ -22,6 +22,10 @@ const checkMillis = 200;
 /** When a client may retry a command that waits for an upgrade, milliseconds. */
 const retryAfterMillis = 500;
 
+/** How long after a member's start the gossip records of running members may still be on their way,
+ * milliseconds. A member without a record after that is down, and may stay so. */
+const recordsMillis = 5000;
+
 export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'execute'> {
   readonly machine: Pick<Machine, 'version'>;
   readonly gossip: RecordSource;
@@ -35,6 +39,7 @@ export interface VersionGateDeps extends PartDeps<'clock' | 'log' | 'core' | 'ex
 export class VersionGate {
   readonly #versions: MachineVersions;
   readonly #deps: VersionGateDeps;
+  readonly #startedAt: number;
   #checkAt = Number.NEGATIVE_INFINITY;
   /** The state machine version that this server has proposed to activate; 0: no proposal is
    * open. */
@@ -43,6 +48,7 @@ export class VersionGate {
   constructor(versions: MachineVersions, deps: VersionGateDeps) {
     this.#versions = versions;
     this.#deps = deps;
+    this.#startedAt = deps.clock.monotonicMillis();
   }
 
   /** Why this command may not enter the log now; null: it may. */
@@ -53,9 +59,14 @@ export class VersionGate {
     if (version >= this.#versions.newest) return null;
     const needed = this.#neededBy(command);
     if (needed <= version) return null;
-    const why = whyNotNewer(this.#outlook()) ?? 'it becomes active in a moment';
+    const outlook = this.#outlook();
+    const why = whyNotNewer(outlook) ?? 'it becomes active in a moment';
     const message = `this needs state machine version ${needed}, but ${version} is active; ${why}`;
-    return { code: 'UPGRADE_PENDING', message, retryAfterMillis };
+    // Every new cluster begins at the first version. Clients give up after UPGRADE_PENDING, so that
+    // code would fail the first calls of a program although no member is old.
+    const isEarly = this.#deps.clock.monotonicMillis() - this.#startedAt < recordsMillis;
+    const isSoon = outlook.lagging.every(({ newest }) => newest === null && isEarly);
+    return { code: isSoon ? 'CHANGE_IN_PROGRESS' : 'UPGRADE_PENDING', message, retryAfterMillis };
   }
 
   /** Why a server that supports versions up to `newest` cannot join; null: it can. */

@@ -106,13 +106,21 @@ test('once the last member knows it, a newer version becomes active by one entry
   stage.known[2] = 2;
   stage.pass(2000);
   assert.equal(stage.commands.map(decodeCommand), [{ op: 'raiseVersion', version: 2 }]);
-  assert.is(stage.gate.error(put)?.code, 'UPGRADE_PENDING', 'not before it is applied');
+  assert.is(stage.gate.error(put)?.code, 'CHANGE_IN_PROGRESS', 'not before it is applied');
   stage.applyLast();
   assert.is(stage.machine.version, 2);
   assert.is(stage.gate.error(put), null);
   stage.pass(2000);
   assert.is(stage.commands.length, 1);
   assert.equal(stage.gate.status(), { version: 2, waitsFor: null });
+});
+
+test('clients of a new cluster retry while records are on their way, but not for a dead member', () => {
+  const stage = new Stage([2, 2, null]);
+  assert.is(stage.gate.error(put)?.code, 'CHANGE_IN_PROGRESS');
+  stage.pass(5000);
+  assert.is(stage.gate.error(put)?.code, 'UPGRADE_PENDING');
+  assert.is(new Stage([2, null, 1]).gate.error(put)?.code, 'UPGRADE_PENDING');
 });
 
 test('a leader raises no further than it knows itself', () => {
