@@ -17,7 +17,14 @@ export interface ServerOptions
   extends Partial<
     Omit<
       ServerConfig,
-      'host' | 'port' | 'secret' | 'secretFile' | 'metricsListen' | 'asEtcd' | 'isOpenImplied'
+      | 'host'
+      | 'port'
+      | 'secret'
+      | 'secretFile'
+      | 'metricsListen'
+      | 'asEtcd'
+      | 'isOpenImplied'
+      | 'plainMetrics'
     >
   > {
   /** The name of this server. @default the name in the data directory, or else a new, unique one */
@@ -29,8 +36,8 @@ export interface ServerOptions
   readonly secret?: string | undefined;
   /** Address to listen on, `host:port`; port 0: any free port. @default 127.0.0.1:5555 */
   readonly listen?: string;
-  /** Address for metrics, health and status over HTTP, `host:port`. @default none */
-  readonly metricsListen?: string;
+  /** Addresses for metrics, health and status over HTTP, `host:port`. @default none */
+  readonly metricsListen?: string | readonly string[];
   /** Receives the log messages of the server. @default warnings and errors go to standard error */
   readonly log?: Log | undefined;
   /**

@@ -85,6 +85,7 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     admission: deps.security.admission,
     staysOnThisHost,
     ...(config.metricsTls && certificates && { tls: metricsTlsOf(certificates) }),
+    plainAddresses: config.plainMetrics,
     usages: () => [...usages(), ...memoryUsages(config.memoryBytesMax)],
     healthPage: (path, query) => {
       const { pages } = grpc.apis.find((api) => api.pages?.[path]) ?? {};

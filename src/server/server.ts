@@ -4,7 +4,6 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import type { Address } from '../base/encoding/addresses.js';
 import { QuorateError } from '../base/errors.js';
 import type { Log } from '../base/log.js';
 import { Meters } from '../base/metrics/meters.js';
@@ -85,9 +84,9 @@ export interface Server {
 
 /** A server, with functions that only its own process may call. @internal */
 export interface StartedServer extends Server, Pick<Stopping, 'hurry'> {
-  /** Moves the HTTP pages for metrics and health to this address; null: turns them off. Rejects if
-   * the address is not allowed or not available. */
-  serveMetrics(address: Address | null): Promise<void>;
+  /** Moves the HTTP pages for metrics and health to these addresses. Rejects if an address is not
+   * allowed or not available. */
+  serveMetrics(addresses: readonly string[]): Promise<void>;
   /** Sets the file from which the backup commands that this server starts read the secret. */
   useSecretFile(path: string): void;
   readonly secret: ServerSecret;
@@ -163,7 +162,7 @@ export async function startServer(
   const { stop, hurry } = stoppingOf(supervisor, config.leaveOnStop, () => backups?.finish());
   return Object.assign(serverOf(supervisor, runDeps, stop), {
     hurry,
-    serveMetrics: (address: Address | null) => security.moveMetrics(fronts.http, address),
+    serveMetrics: (addresses: readonly string[]) => security.moveMetrics(fronts.http, addresses),
     secret,
     useSecretFile: (path: string) => {
       secret.useFile(path);

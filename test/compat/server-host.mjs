@@ -5,6 +5,7 @@
 
 import { createServer } from '../../dist/program/index.js';
 import { translateEtcdFlags } from '../../dist/tools/migrate/etcd/etcd-flags.js';
+import { EtcdSettings } from '../../dist/tools/migrate/etcd/etcd-settings.js';
 
 const print = (fields, event) => console.error(event, JSON.stringify(fields));
 const log = { error: print, warn: print, info() {}, debug() {} };
@@ -13,7 +14,10 @@ let starting;
 
 process.on('message', async (args) => {
   if (args === 'stop') return (await starting).stop();
-  const { flags } = translateEtcdFlags({ args, environment: {}, hasSecret: false });
+  const { flags } = translateEtcdFlags(new EtcdSettings(args, {}), {
+    environment: {},
+    hasSecret: false,
+  });
   // A server without peers would first wait a second for a cluster that has lost it.
   starting = createServer({ ...flags, leader: flags.peers === undefined, log });
   await (await starting).ended;

@@ -14,7 +14,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
-import { type Address, formatAddress } from '../../base/encoding/addresses.js';
+import { formatAddress, hostOf, portOf } from '../../base/encoding/addresses.js';
 import { type ErrorInfo, invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
@@ -75,6 +75,8 @@ export interface MetricsTls {
 export interface HttpFrontDeps extends HostRules {
   /** TLS for the port for monitoring. @default the port has no TLS */
   readonly tls?: MetricsTls;
+  /** Addresses that do not use `tls`. @default none */
+  readonly plainAddresses?: readonly string[];
   /** Finds out whether a client is served without credentials. */
   readonly admission: (socket: Socket, answer: (isAdmitted: boolean) => void) => void;
   /** Whether a socket leads to a program of this machine. */
@@ -94,8 +96,8 @@ export interface HttpFrontDeps extends HostRules {
 export class HttpFront implements Front {
   readonly #deps: HttpFrontDeps;
   #replica: ReplicaApi | null = null;
-  #server: Server | null = null;
-  #address: Address | null = null;
+  /** The open ports for monitoring, by their addresses. */
+  readonly #servers = new Map<string, Server>();
   /** The page of metrics that is about to be built; null: none is. All requests of one turn of the
    * event loop share it, because there may be thousands. */
   #nextMetrics: Promise<Page> | null = null;
@@ -113,15 +115,18 @@ export class HttpFront implements Front {
   /** No effect: the pages show the old replica until `serve` brings a new replica. */
   leave(): void {}
 
-  /** Serves the pages only at this address; null: nowhere. @throws QuorateError if the address is
-   * not available; the pages then stay where they were. */
-  async listen(address: Address | null): Promise<void> {
-    const before = this.#address;
-    await this.close();
+  /** Serves the pages only at these addresses. @throws QuorateError if an address is not
+   * available; the pages then stay where they were. */
+  async listen(addresses: readonly string[]): Promise<void> {
+    const before = [...this.#servers.keys()];
+    const moveTo = async (all: readonly string[]): Promise<void> => {
+      await this.close();
+      for (const address of new Set(all)) await this.#open(address);
+    };
     try {
-      await this.#open(address);
+      await moveTo(addresses);
     } catch (error) {
-      await this.#open(before);
+      await moveTo(before);
       throw error;
     }
   }
@@ -134,21 +139,17 @@ export class HttpFront implements Front {
     return true;
   }
 
-  /** Closes the port and every socket. */
+  /** Closes the ports and every socket. */
   async close(): Promise<void> {
-    const server = this.#server;
-    this.#server = null;
-    this.#address = null;
-    if (server === null) return;
-    await new Promise<void>((closed) => {
-      server.close(() => closed());
-      for (const socket of this.#sockets) socket.destroy();
-    });
+    const closed = [...this.#servers.values()].map((one) => new Promise((done) => one.close(done)));
+    this.#servers.clear();
+    for (const socket of this.#sockets) socket.destroy();
+    await Promise.all(closed);
   }
 
-  async #open(address: Address | null): Promise<void> {
-    if (address === null) return;
-    const { tls, log } = this.#deps;
+  async #open(address: string): Promise<void> {
+    const { plainAddresses, log } = this.#deps;
+    const tls = plainAddresses?.includes(address) ? undefined : this.#deps.tls;
     const server: Server = tls?.createServer(limits) ?? createServer(limits);
     const tlsClients = new WeakMap<Socket, ClientPath | undefined>();
     server.on('connection', (socket) => {
@@ -173,8 +174,7 @@ export class HttpFront implements Front {
     });
     server.maxConnections = connectionsMax;
     const where = await listening(server, address);
-    this.#server = server;
-    this.#address = address;
+    this.#servers.set(address, server);
     const fields = { address: where, tls: tls !== undefined };
     log.info(fields, 'serving metrics, health and status over HTTP');
   }
@@ -331,15 +331,14 @@ export class HttpFront implements Front {
 }
 
 /** Opens the port. @returns the address in use, `host:port`. */
-async function listening(server: Server, { host, port }: Address): Promise<string> {
+async function listening(server: Server, where: string): Promise<string> {
   await new Promise<void>((resolve, reject) => {
     const failed = ({ code, message }: NodeJS.ErrnoException): void => {
-      const where = formatAddress({ host, port });
       const why = code === 'EADDRINUSE' ? 'the port is taken: choose another' : message;
       reject(invalidInput(`metrics-listen: cannot listen at ${where}: ${why}`));
     };
     server.once('error', failed);
-    listenAt(server, { host, port }, () => {
+    listenAt(server, { host: hostOf(where), port: portOf(where) }, () => {
       server.off('error', failed);
       resolve();
     });

@@ -142,12 +142,14 @@ export const snapshot = command({
 async function restoreOptions(flags: Values<typeof restoreParameters>): Promise<RestoreArguments> {
   const { replace = false, replaceAlso, bumpRevision, name, dataDir } = flags;
   const isEtcd = (name ?? dataDir ?? flags.initialCluster) !== undefined;
-  const id = flags.id ?? name ?? (isEtcd ? 'default' : undefined);
-  const data = flags.data ?? dataDir ?? (isEtcd ? `${id}.etcd` : undefined);
-  const cluster = flags.cluster ?? flags.initialClusterToken;
+  const { initialCluster, nameOf } = await import('../../tools/migrate/etcd/etcd-cluster-flags.js');
+  const member = flags.id ?? name ?? (isEtcd ? 'default' : undefined);
+  const id = flags.id ?? (member && nameOf(member));
+  const data = flags.data ?? dataDir ?? (isEtcd ? `${member}.etcd` : undefined);
+  const token = flags.initialClusterToken;
+  const cluster = flags.cluster ?? (token && nameOf(token));
   const replaces = replaceAlso ?? (replace ? [] : undefined);
-  const { initialCluster } = await import('../../tools/migrate/etcd/etcd-flags.js');
-  const { peers } = initialCluster(flags.initialCluster, id ?? '');
+  const { peers } = initialCluster(flags.initialCluster, member ?? '');
   return defined({ id, data, cluster, replaces, peers, bumpRevision });
 }
 

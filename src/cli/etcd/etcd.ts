@@ -25,19 +25,25 @@ warning. For Quorate's other settings, use QUORATE_* variables.`,
   ],
   customize: (parser) => parser.allowUnknownOption(),
   async run({ flags: args }, { options: { secretFile } }) {
-    const { translateEtcdFlags } = await import('../../tools/migrate/etcd/etcd-flags.js');
     const hasSecret = Boolean(secretFile ?? process.env['QUORATE_SECRET_FILE']);
-    let translation: ReturnType<typeof translateEtcdFlags>;
-    try {
-      translation = translateEtcdFlags({ args, environment: process.env, hasSecret });
-    } catch (error) {
+    const { flags, warnings } = await translated(args, hasSecret).catch((error) => {
       throw error instanceof QuorateError ? new UsageError(error.message) : error;
-    }
+    });
     const { runServer } = await import('../../server/process/run.js');
-    const { flags, warnings } = translation;
     return runServer({ ...flags, secretFile, asEtcd: true }, warnings);
   },
 });
+
+async function translated(args: readonly string[], hasSecret: boolean) {
+  const { EtcdSettings } = await import('../../tools/migrate/etcd/etcd-settings.js');
+  const { translateEtcdFlags } = await import('../../tools/migrate/etcd/etcd-flags.js');
+  const { isUnclaimed, serverNameIn } = await import('../../server/data-directory/server-name.js');
+  const environment = process.env;
+  const given = new EtcdSettings(args, environment);
+  const isEmpty = await isUnclaimed(given.directory);
+  const memberName = isEmpty ? undefined : ((await serverNameIn(given.directory)) ?? given.name);
+  return translateEtcdFlags(given, { environment, hasSecret, memberName });
+}
 
 /** What `quorate etcd --version` prints. Scripts that start etcd read the first line. */
 export function etcdVersionText(): string {

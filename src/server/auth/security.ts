@@ -2,7 +2,6 @@
  * Opens the files that protect a server, and reports how it is protected.
  */
 
-import type { Address } from '../../base/encoding/addresses.js';
 import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock, nodeClock } from '../../base/node-clock.js';
@@ -53,12 +52,12 @@ export async function securityOf(config: ServerConfig, log: Log) {
       const warning = exposureWarning(config);
       if (warning !== null) log.warn({}, warning);
     },
-    /** Moves the metrics to another address, if the settings from the start allow that address. A
+    /** Moves the metrics to other addresses, if the settings from the start allow them. A
      * new secret, or the setting `open`, counts only after a restart.
      * @throws QuorateError if the address would be unprotected, or is not available */
     moveMetrics: async (
-      port: { listen(address: Address | null): Promise<void> },
-      metricsListen: Address | null,
+      port: { listen(addresses: readonly string[]): Promise<void> },
+      metricsListen: readonly string[],
     ): Promise<void> => {
       const exposed = validateExposure({ ...config, metricsListen });
       if (exposed !== null) throw invalidInput(exposed);

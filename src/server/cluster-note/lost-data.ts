@@ -9,9 +9,7 @@
 
 import { type Log, silentLog } from '../../base/log.js';
 import { createInsteadAdvice } from '../../cluster/discovery/cluster-discovery.js';
-import { type Identity, loadIdentity } from '../../storage/directory/directory-files.js';
-import { attempted } from '../../storage/disk/disk-errors.js';
-import { directoryAt } from '../data-directory/directory-access.js';
+import { isUnclaimed } from '../data-directory/server-name.js';
 import type { ServerConfig } from '../settings/config.js';
 import { hasPeers } from '../settings/seed-sources.js';
 import { ClusterNote } from './cluster-note.js';
@@ -37,7 +35,8 @@ export async function heedNote(config: ServerConfig, deps: LostDataDeps): Promis
   // With `expect` the note is kept only for a later start without it, so a failure is no warning.
   const note = new ClusterNote(data, expect === null ? deps.log : silentLog);
   const asGiven = { config, note, hasLostData: false };
-  if (expect !== null || leader || restoreFrom !== null || !(await isEmpty(data))) return asGiven;
+  if (expect !== null || leader || restoreFrom !== null || !(await isUnclaimed(data)))
+    return asGiven;
   const noted = await note.read();
   if (noted === null || (cluster !== null && cluster !== noted.clusterName)) return asGiven;
   if (hasPeers(config)) return { config, note, hasLostData: true };
@@ -50,12 +49,4 @@ export async function heedNote(config: ServerConfig, deps: LostDataDeps): Promis
     return { ...asGiven, config: { ...config, leader: true } };
   }
   return { config: { ...config, peers }, note, hasLostData: true };
-}
-
-/** Whether no cluster has a claim on a data directory. Opening it reports any error. */
-async function isEmpty(data: string): Promise<boolean> {
-  const [error, identity] = await attempted<Identity>((done) =>
-    loadIdentity(directoryAt(data), done),
-  );
-  return error === null && identity?.membership == null && identity?.former === undefined;
 }

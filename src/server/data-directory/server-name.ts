@@ -1,6 +1,7 @@
 /**
- * Chooses the name of an embedded server that was given no `id`. Identical programs start such
- * servers on many machines, and a cluster admits each name only once.
+ * Tells before a start to whom a data directory belongs, and names an embedded server that was
+ * given no `id`. Identical programs start such servers on many machines, and a cluster admits each
+ * name only once.
  *
  * Invariant: a directory that has a name keeps it. Nothing on disk is changed here.
  */
@@ -29,6 +30,14 @@ const hostCharactersMax = 32;
 export function uniqueServerName(): string {
   const [host = 'server'] = hostname().match(/[A-Za-z0-9][\w-]*/) ?? [];
   return `${host.slice(0, hostCharactersMax)}-${randomHex(randomBytes)}`;
+}
+
+/** Whether no cluster has a claim on a data directory. Opening it reports any error. */
+export async function isUnclaimed(path: string): Promise<boolean> {
+  const [error, identity] = await attempted<Identity>((done) =>
+    loadIdentity(directoryAt(path), done),
+  );
+  return error === null && identity?.membership == null && identity?.former === undefined;
 }
 
 /** The name of the server to which a data directory belongs; null: it belongs to none yet. Errors

@@ -13,6 +13,7 @@ import type { SettingValues } from '../settings/settings.js';
 interface Exposed extends Omit<SettingValues, 'listen'> {
   readonly host: string;
   readonly secret: NetworkSecret | null;
+  readonly plainMetrics: readonly string[];
 }
 
 /** What an unauthenticated client could do at the address of each setting. */
@@ -30,12 +31,11 @@ function unprotected(config: Exposed): readonly [keyof typeof dangers, host: str
   if (!isLoopbackHost(config.host)) return ['listen', config.host];
   const withoutTrust = (addresses: readonly string[]): readonly string[] =>
     config.trustedCaFile === null ? addresses.map(hostOf) : [];
-  const metrics = config.metricsListen === null ? [] : [config.metricsListen.host];
   const needsCertificate = config.metricsTls && config.trustedCaFile !== null;
   const further = [
     ['etcd-listen', withoutTrust(config.etcdListen)],
     ['zookeeper-listen', withoutTrust(config.zookeeperListen)],
-    ['metrics-listen', needsCertificate ? [] : metrics],
+    ['metrics-listen', (needsCertificate ? config.plainMetrics : config.metricsListen).map(hostOf)],
   ] as const;
   for (const [setting, hosts] of further) {
     const host = hosts.find((each) => !isLoopbackHost(each));

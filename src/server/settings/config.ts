@@ -10,6 +10,7 @@ import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { unknownOption } from '../../base/arguments.js';
+import { hostOf, isWildcardHost, portOf } from '../../base/encoding/addresses.js';
 import { fileErrorText } from '../../transport/network/file-errors.js';
 import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
 import { readSecretFile } from '../../transport/network/secret-file.js';
@@ -32,6 +33,8 @@ export interface ServerConfig extends Omit<SettingValues, 'listen'> {
   readonly asEtcd: boolean;
   /** True if `quorate etcd` has set `open` by itself, because other machines can reach a URL. */
   readonly isOpenImplied: boolean;
+  /** The addresses of `metricsListen` whose URLs for `quorate etcd` have no TLS, if others have. */
+  readonly plainMetrics: readonly string[];
 }
 
 /** Unchecked settings: strings from flags and environment, any YAML value from a file. */
@@ -51,7 +54,7 @@ export type ConfigResult =
 /** The sources of settings. */
 export interface ConfigSources {
   /** Flags by setting name in camelCase; `config` names the YAML file, and `quorate etcd` sets
-   * `asEtcd`. */
+   * `asEtcd` and `plainMetrics`. */
   readonly flags: RawConfig;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Options of a program that embeds a server, by setting name in camelCase. They override all
@@ -79,7 +82,8 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   const data = rest.data ?? `data/${rest.id}`;
   const secret = secretOf(rest.secretFile, sources.secret, errors);
   const asEtcd = sources.flags['asEtcd'] === true;
-  const etcd = { asEtcd, isOpenImplied: asEtcd && sources.flags['open'] === true };
+  const plainMetrics = (sources.flags['plainMetrics'] ?? []) as readonly string[];
+  const etcd = { asEtcd, isOpenImplied: asEtcd && sources.flags['open'] === true, plainMetrics };
   const config = { ...rest, host: listen.host, port: listen.port, data, secret, ...etcd };
   errors.push(...validateCombinations(config));
   if (errors.length > 0) return { ok: false, errors: errors, readable: config };
@@ -234,8 +238,9 @@ function validateCombinations(config: ServerConfig): string[] {
     );
   }
   const { host, port, metricsListen } = config;
-  const sharesHost = ['0.0.0.0', '::', metricsListen?.host].includes(host);
-  if (port > 0 && metricsListen?.port === port && sharesHost) {
+  const isTaken = (one: string): boolean =>
+    portOf(one) === port && (isWildcardHost(host) || hostOf(one) === host);
+  if (port > 0 && metricsListen.some(isTaken)) {
     errors.push(`metrics-listen: port ${port} is that of listen: choose another`);
   }
   errors.push(...validateBackups(config), ...validateTls(config));

@@ -52,8 +52,8 @@ export function apisOf(
 /** The names of this server that HTTP requests may use. */
 export function hostNamesOf(config: ServerConfig): readonly string[] {
   const { host, advertise, etcdListen, metricsListen, allowHost } = config;
-  const named = [...advertise, ...etcdListen, ...config.zookeeperListen].map(hostOf);
-  const all = [host, metricsListen?.host ?? host, ...named, ...allowHost];
+  const named = [...advertise, ...etcdListen, ...config.zookeeperListen, ...metricsListen];
+  const all = [host, ...named.map(hostOf), ...allowHost];
   return all.map((name) => name.toLowerCase());
 }
 

@@ -232,7 +232,7 @@ const monitoring = {
   console: setting(oneOf('mode', ['off', 'read', 'write']), 'read', {
     help: 'what the [web console](../guides/console.md#allow-changes) may do',
   }),
-  metricsListen: setting(listener(metricsPortDefault), null, {
+  metricsListen: setting(listeners(metricsPortDefault), [], {
     help: 'serve [metrics, health and status](../guides/monitoring.md) over HTTP here',
     details: '`:9464` is port 9464 on 127.0.0.1',
   }),

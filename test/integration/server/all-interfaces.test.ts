@@ -11,6 +11,7 @@ import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.js';
 import type { ServerOptions } from '../../../src/server/embed.js';
 import { translateEtcdFlags } from '../../../src/tools/migrate/etcd/etcd-flags.js';
+import { EtcdSettings } from '../../../src/tools/migrate/etcd/etcd-settings.js';
 import { ipv6, testWith } from '../../requirements.js';
 import { imageEnvironment } from '../../support/deploy/pod.js';
 import { freePort } from '../../support/process/free-port.js';
@@ -32,7 +33,10 @@ async function acceptedAt(data: string, hosts: readonly string[]): Promise<reado
   const args = Object.entries(ports).map(
     ([of, port]) => `--listen-${of}-urls=http://0.0.0.0:${port}`,
   );
-  const { flags } = translateEtcdFlags({ args, environment: {}, hasSecret: false });
+  const { flags } = translateEtcdFlags(new EtcdSettings(args, {}), {
+    environment: {},
+    hasSecret: false,
+  });
   const { listen, etcdListen, metricsListen } = flags;
   const options = { listen, etcdListen, metricsListen } as ServerOptions;
   await using _server = await createTestServer({ ...options, data, open: true, leader: true });

@@ -255,7 +255,7 @@ test('a new member is ready only once its old self has no vote', async () => {
   const log = new CollectedLog();
   const front = frontFor(log);
   front.serve({ status, isEarly: false } as unknown as ReplicaApi);
-  await front.listen({ host: '127.0.0.1', port: 0 });
+  await front.listen(['127.0.0.1:0']);
   const pages = pagesOf(log);
   const ready = async (): Promise<string> => (await ask(`${pages}/ready`)).join(' ').trim();
   assert.match(await ready(), /^503 not ready: it has not replaced its former member 1 yet/);
@@ -280,7 +280,7 @@ test('a page that cannot be made costs that page alone', async () => {
   };
   const front = frontFor(log);
   front.serve({ status } as unknown as ReplicaApi);
-  await front.listen({ host: '127.0.0.1', port: 0 });
+  await front.listen(['127.0.0.1:0']);
   const pages = pagesOf(log);
   for (const page of ['status', 'ready', 'metrics']) {
     assert.is((await ask(`${pages}/${page}`))[0], 500, page);

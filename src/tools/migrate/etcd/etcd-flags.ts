@@ -1,34 +1,25 @@
 /**
  * Translates etcd's flags, environment variables and configuration file into Quorate's settings. So
- * a systemd unit or a static pod for etcd only needs to name another program. Source: etcd's file
- * `etcdmain/help.go`.
+ * a systemd unit or a static pod for etcd only needs to name another program. etcd-settings.ts
+ * reads them, and etcd-cluster-flags.ts has those for peers. Source: etcd's `etcdmain/help.go`.
  *
  * Invariant: no setting is dropped silently. Each is used, rejected, or named in a warning. A
  * setting that limits who may connect is rejected if it cannot be used.
  */
 
-import { existsSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
 import { invalidInput } from '../../../base/errors.js';
 import { commandBytesMax, txnOpsMax } from '../../../base/limits.js';
-import { parseDuration, parseSize } from '../../../base/text/units.js';
 import type { RawConfig } from '../../../server/settings/config.js';
+import { clusterFlags, type EtcdStart, listenAddressOf, urlsOf } from './etcd-cluster-flags.js';
+import { type EtcdSettings, itemsOf, millisOf } from './etcd-settings.js';
 
 /** Quorate's settings, and warnings for the log. */
 export interface Translation {
   readonly flags: RawConfig;
   readonly warnings: readonly string[];
-}
-
-/** The arguments and the environment with which etcd would be started. */
-export interface EtcdStart {
-  readonly args: readonly string[];
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Whether the operator has given the cluster's secret, with which Quorate's servers trust each
-   * other. */
-  readonly hasSecret: boolean;
 }
 
 /** The settings of etcd that only need another name, with their names in Quorate. */
@@ -37,20 +28,22 @@ const renamed: Readonly<Record<string, string>> = {
   'key-file': 'keyFile',
   'trusted-ca-file': 'trustedCaFile',
   'client-crl-file': 'clientCrlFile',
-  'heartbeat-interval': 'heartbeatInterval',
-  'snapshot-count': 'snapshotEntries',
-  'quota-backend-bytes': 'stateBytesMax',
-  'bcrypt-cost': 'bcryptCost',
-  'auto-compaction-mode': 'autoCompactionMode',
-  'auto-compaction-retention': 'autoCompactionRetention',
 };
 
-/** The limits that may be higher in etcd than Quorate allows, each with its name in Quorate and its
- * highest value. */
-const limits: Readonly<Record<string, readonly [string, number]>> = {
-  'max-txn-ops': ['maxTxnOps', txnOpsMax],
-  'max-request-bytes': ['maxRequestBytes', commandBytesMax],
+/** The lowest and the highest value that a setting of Quorate takes. etcd takes any. */
+type Bounds = readonly [least: number, most: number];
+
+/** The numbers of etcd, each with its name and its bounds in Quorate. */
+const numbers: Readonly<Record<string, readonly [string, Bounds]>> = {
+  'max-txn-ops': ['maxTxnOps', [1, txnOpsMax]],
+  'max-request-bytes': ['maxRequestBytes', [1, commandBytesMax]],
+  'snapshot-count': ['snapshotEntries', [1, 1e9]],
+  // A negative quota means none in etcd, as 0 does in Quorate.
+  'quota-backend-bytes': ['stateBytesMax', [0, 1e15]],
+  'bcrypt-cost': ['bcryptCost', [4, 31]],
 };
+
+const dayMillis = 86_400_000;
 
 /** The size limit for the history of keys, MiB. etcd keeps its history until its quota is full,
  * which is 2 GiB by default. */
@@ -67,49 +60,29 @@ const rejected: Readonly<Record<string, string>> = {
   'allowed-hostname': ownAuthority,
   'allowed-cn': ownAuthority,
   'force-new-cluster': 'use quorate members force-new-cluster',
-  discovery: 'list the members in initial-cluster',
-  'discovery-token': 'list the members in initial-cluster',
-  'discovery-endpoints': 'list the members in initial-cluster',
-};
-
-/** Matches the names of settings whose values are text. For all other settings, false and 0 mean
- * the default. */
-const textSetting = /(?:name|dir|file|token|cn|whitelist)$/;
-
-/** The sections of etcd's configuration file, each with the prefix that turns its keys into names
- * of flags. */
-const sections: Readonly<Record<string, string>> = {
-  'client-transport-security': '',
-  'peer-transport-security': 'peer-',
-  'discovery-config': 'discovery-',
 };
 
 /** Translates the settings with which etcd would be started into Quorate's settings.
  * @throws QuorateError BAD_REQUEST if Quorate cannot do what a setting asks for */
-export function translateEtcdFlags(start: EtcdStart): Translation {
-  const given = new EtcdSettings(start);
+export function translateEtcdFlags(given: EtcdSettings, start: EtcdStart): Translation {
   for (const [name, todo] of Object.entries(rejected)) {
     if (given.take(name) !== undefined) throw invalidInput(`${name} is not supported: ${todo}`);
   }
-  const id = given.take('name') ?? 'default';
-  const data = given.take('data-dir') ?? `${id}.etcd`;
+  const data = given.directory;
   if (existsSync(join(data, 'member', 'snap'))) {
     const todo =
       'restore a snapshot of it into another directory, as docs/guides/from-etcd.md describes';
     throw invalidInput(`${data} contains the data of etcd: ${todo}`);
   }
-  const flags: Record<string, unknown> = { id, data, mdns: false, historyMib };
-  for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
-  Object.assign(flags, peerFlags(given, id, start));
   const warnings: string[] = [];
-  Object.assign(flags, otherFlags(given, flags['heartbeatInterval'] !== undefined, warnings));
+  const flags: Record<string, unknown> = { data, mdns: false, historyMib };
+  for (const [name, own] of Object.entries(renamed)) flags[own] = given.take(name);
+  Object.assign(flags, clusterFlags(given, start, warnings), timeFlags(given, warnings));
+  Object.assign(flags, monitoringFlags(given), compactionFlags(given, warnings));
   Object.assign(flags, clientFlags(given, flags, start.hasSecret, warnings));
   Object.assign(flags, tokenFlags(given, warnings));
-  for (const [name, [own, most]] of Object.entries(limits)) {
-    const value = given.take(name);
-    const isHigher = (parseSize(value ?? '') ?? 0) > most;
-    flags[own] = isHigher ? most : value;
-    if (isHigher) warnings.push(`${name} is lowered to ${most}`);
+  for (const [name, [own, bounds]] of Object.entries(numbers)) {
+    flags[own] = within(name, given.number(name), bounds, warnings);
   }
   // etcd listens only on localhost by default. So flags that name another address show that the
   // operator wants the server reachable, and `open` is set for them. But an open peer port would be
@@ -131,71 +104,13 @@ function reachesOthers({ listen, etcdListen, metricsListen }: RawConfig): boolea
   return addresses.some((address) => !isLoopbackHost(hostOf(address)));
 }
 
-/** Translates etcd's settings for peers. etcd's peer port becomes the server's main port. */
-function peerFlags(given: EtcdSettings, id: string, start: EtcdStart): RawConfig {
-  const [listen = new URL('http://localhost:2380'), ...more] = given.urls('listen-peer-urls');
-  if (more.length > 0)
-    throw invalidInput('listen-peer-urls: give one URL; 0.0.0.0 is all interfaces');
-  if (listen.protocol === 'https:' && !start.hasSecret) {
-    const todo = 'create one with quorate secret new FILE, and set QUORATE_SECRET_FILE';
-    throw invalidInput(`servers trust each other by a secret, not by peer certificates: ${todo}`);
-  }
-  const { peers, count } = initialCluster(given.take('initial-cluster'), id);
-  const state = given.take('initial-cluster-state') ?? 'new';
-  const isNew = state === 'new';
-  if (!isNew && state !== 'existing')
-    throw invalidInput('initial-cluster-state: write new or existing');
-  const peersSrv = srvNames(given);
-  if (peersSrv !== undefined && count > 0)
-    throw invalidInput('use initial-cluster or discovery-srv');
-  if (!isNew && peers.length === 0 && peersSrv === undefined) {
-    throw invalidInput('initial-cluster: list the existing members');
-  }
-  // As in etcd, each DNS SRV record counts as a member of the new cluster.
-  const ofRecords =
-    peersSrv === undefined || start.environment['QUORATE_EXPECT'] ? undefined : 'srv';
-  const expect = peers.length > 0 ? count : ofRecords;
-  // Without any `expect`, empty servers with the same peers would create a cluster. With 1, a
-  // server with peers only joins.
-  const onlyJoins = peers.length === 0 || start.environment['QUORATE_EXPECT'] ? undefined : 1;
-  const advertised = given.urls('initial-advertise-peer-urls');
-  return {
-    listen: listenAddressOf(listen),
-    advertise: addressesOf(advertised),
-    advertisePeerUrls: urlsOf(advertised),
-    peers: peers.join(',') || undefined,
-    peersSrv,
-    expect: isNew ? expect : onlyJoins,
-    cluster: given.take('initial-cluster-token'),
-  };
-}
-
-/** The DNS SRV names that etcd looks up for `discovery-srv`. Their records have the peer ports.
- * Source: `GetDNSClusterNames` in etcd's file `embed/config.go`. */
-function srvNames(given: EtcdSettings): string | undefined {
-  const domain = given.take('discovery-srv');
-  if (domain === undefined) return undefined;
-  const name = given.take('discovery-srv-name');
-  const rest = `${name === undefined ? '' : `-${name}`}._tcp.${domain}`;
-  return `_etcd-server-ssl${rest},_etcd-server${rest}`;
-}
-
-/** Parses etcd's `initial-cluster`. Returns the number of members, and the addresses of all members
- * except `id`.
- * @throws QuorateError BAD_REQUEST if the text is malformed, or lacks the member `id` */
-export function initialCluster(
-  text: string | undefined,
-  id: string,
-): { readonly peers: readonly string[]; readonly count: number } {
-  const members = new Map<string, URL[]>();
-  for (const member of text?.split(',') ?? []) {
-    const [name = '', url = ''] = member.trim().split('=');
-    members.set(name, [...(members.get(name) ?? []), urlOf('initial-cluster', url)]);
-  }
-  if (members.size > 0 && !members.has(id))
-    throw invalidInput(`initial-cluster has no member ${id}`);
-  const peers = [...members].flatMap(([name, urls]) => (name === id ? [] : urls));
-  return { peers: peers.map(addressOf), count: members.size };
+/** The allowed value that is nearest to the value of a setting. */
+function within(name: string, value: number | undefined, bounds: Bounds, warnings: string[]) {
+  if (value === undefined) return undefined;
+  const nearest = Math.min(Math.max(value, bounds[0]), bounds[1]);
+  if (nearest !== value)
+    warnings.push(`${name} is ${nearest < value ? 'lowered' : 'raised'} to ${nearest}`);
+  return nearest;
 }
 
 function clientFlags(
@@ -206,162 +121,115 @@ function clientFlags(
 ): RawConfig {
   const named = [...given.urls('listen-client-urls'), ...given.urls('listen-client-http-urls')];
   const listen = named.length > 0 ? named : [new URL('http://localhost:2379')];
-  // As in etcd, `auto-tls` has no effect unless a client URL uses https.
-  const hasHttps = listen.some(({ protocol }) => protocol === 'https:');
-  const autoTls = (hasHttps && given.take('auto-tls') !== undefined) || undefined;
-  const hasCert = flags['certFile'] !== undefined || autoTls;
-  const hasCa = flags['trustedCaFile'] !== undefined;
-  const namesAreUsers = given.take('client-cert-auth') !== undefined;
-  if (namesAreUsers && !hasCa) throw invalidInput('client-cert-auth needs trusted-ca-file');
-  // As in etcd, a client URL with http beyond loopback is the operator's decision against TLS.
-  let cleartextPasswords: true | undefined;
-  for (const { protocol, origin, hostname } of listen) {
-    const isLocal = isLoopbackHost(hostname.replace(/^\[|\]$/g, ''));
-    if (protocol === 'http:' && !isLocal) cleartextPasswords = true;
-    if (protocol === 'https:' && !hasCert)
-      throw invalidInput(`${origin} needs cert-file and key-file`);
-    if (protocol === 'http:' && (hasCa || (hasCert && !isLocal))) {
-      throw invalidInput(`${origin}: with these certificates, clients must use TLS: write https`);
-    }
-    if (hasSecret && !hasCa && !isLocal) {
+  if (hasSecret && flags['trustedCaFile'] === undefined) {
+    for (const { origin } of listen.filter((url) => !isLocalUrl(url)))
       warnings.push(`${origin} serves other machines only if they log in`);
-    }
   }
   const advertised = given.urls('advertise-client-urls');
-  const allowed = (given.take('host-whitelist') ?? '*').split(',').map((name) => name.trim());
+  const allowed = itemsOf(given.take('host-whitelist') ?? '*');
   const names = [...advertised.map(({ hostname }) => hostname), ...allowed].filter((name) =>
     /^[\w.-]+$/.test(name),
   );
   return {
-    etcdListen: [...new Set(listen.map(listenAddressOf))].join(','),
-    autoTls,
-    cleartextPasswords,
-    certUsers: hasCa ? namesAreUsers : undefined,
+    ...tlsFlags(given, listen, flags, warnings),
+    etcdListen: listenAddressesOf(listen),
     advertiseClientUrls: urlsOf(advertised),
     allowHost: names.join(',') || undefined,
     hostWhitelist: allowed.join(','),
   };
 }
 
+/** Translates how the client URLs are protected. etcd decides that for each URL, and Quorate for
+ * all of them, so URLs that disagree are rejected. */
+function tlsFlags(
+  given: EtcdSettings,
+  listen: readonly URL[],
+  flags: RawConfig,
+  warnings: string[],
+): RawConfig {
+  const secure = listen.find(({ protocol }) => protocol === 'https:');
+  const plain = listen.filter(({ protocol }) => protocol === 'http:');
+  const exposed = plain.find((url) => !isLocalUrl(url));
+  // As in etcd, `auto-tls` has no effect unless a client URL uses https.
+  const autoTls = (secure && given.isOn('auto-tls')) || undefined;
+  const hasCert = flags['certFile'] !== undefined || autoTls;
+  const hasCa = flags['trustedCaFile'] !== undefined;
+  const namesAreUsers = given.isOn('client-cert-auth');
+  if (namesAreUsers && !hasCa) throw invalidInput('client-cert-auth needs trusted-ca-file');
+  if (secure && !hasCert) throw invalidInput(`${secure.origin} needs cert-file and key-file`);
+  const disagreeing = hasCa ? plain[0] : (secure || flags['metricsTls']) && exposed;
+  if (disagreeing instanceof URL) {
+    const todo = 'with these certificates, clients must use TLS: write https';
+    throw invalidInput(`${disagreeing.origin}: ${todo}`);
+  }
+  if (exposed === undefined) return { autoTls, certUsers: hasCa ? namesAreUsers : undefined };
+  if (hasCert) warnings.push('cert-file has no effect, because no client URL has https');
+  // As in etcd, a client URL with http beyond loopback is the operator's decision against TLS.
+  return { certFile: undefined, keyFile: undefined, cleartextPasswords: true };
+}
+
+function isLocalUrl(url: URL): boolean {
+  return isLoopbackHost(hostOf(listenAddressOf(url)));
+}
+
+function listenAddressesOf(urls: readonly URL[]): string | undefined {
+  return [...new Set(urls.map(listenAddressOf))].join(',') || undefined;
+}
+
 function tokenFlags(given: EtcdSettings, warnings: string[]): RawConfig {
-  const [type = 'simple', ...options] = given.take('auth-token')?.split(',') ?? [];
-  if (type === 'simple') return { tokenTtl: millisOf(given.take('auth-token-ttl'), 1000) };
+  const [type = 'simple', ...options] = itemsOf(given.take('auth-token'));
+  const lasting = (name: string, millis: number | undefined): RawConfig => ({
+    tokenTtl: within(name, millis, [1000, 365 * dayMillis], warnings),
+  });
+  if (type === 'simple') return lasting('auth-token-ttl', given.millis('auth-token-ttl', 1000));
   if (type !== 'jwt') throw invalidInput('auth-token: write simple or jwt');
   warnings.push('auth-token: the cluster signs tokens with its own key, and accepts no others');
   const ttl = options.find((option) => option.startsWith('ttl='))?.slice('ttl='.length);
-  return { tokenTtl: millisOf(ttl) };
+  return ttl === undefined ? {} : lasting('auth-token', millisOf('auth-token', ttl));
 }
 
-function otherFlags(given: EtcdSettings, hasHeartbeat: boolean, warnings: string[]): RawConfig {
+function timeFlags(given: EtcdSettings, warnings: string[]): RawConfig {
+  const heartbeatInterval = given.millis('heartbeat-interval', 1);
   // If only the heartbeat interval is given, the election timeout is etcd's default. The interval
   // was chosen for that timeout, and may not fit Quorate's default.
-  const timeout = millisOf(given.take('election-timeout'), 1) ?? (hasHeartbeat ? 1000 : undefined);
-  const [metrics, ...more] = given.urls('listen-metrics-urls');
-  if (more.length > 0) warnings.push('listen-metrics-urls: only the first URL is used');
+  const timeout = given.millis('election-timeout', 1) ?? (heartbeatInterval && 1000);
+  // In etcd's configuration file, this interval is a plain number of nanoseconds.
+  const name = 'watch-progress-notify-interval';
+  const progress = within(name, given.millis(name, 1e-6), [100, dayMillis], warnings);
   return {
+    heartbeatInterval,
     electionTimeoutMin: timeout,
     electionTimeoutMax: timeout && 2 * timeout,
-    // In etcd's configuration file, this interval is a plain number of nanoseconds.
-    watchProgressNotifyInterval: millisOf(given.take('watch-progress-notify-interval'), 1e-6),
-    metricsListen: metrics && listenAddressOf(metrics),
-    metricsTls: metrics?.protocol === 'https:' || undefined,
-    logLevel: given.take('log-level')?.replace(/^(?:panic|fatal)$/, 'error'),
-    logFormat: given.take('log-format')?.replace('console', 'text'),
+    watchProgressNotifyInterval: progress,
   };
 }
 
-/** The settings that were given for etcd. `take` removes a setting, so the settings that remain at
- * the end are known to have no effect. */
-class EtcdSettings {
-  /** Flags and variables that have no effect because there is a configuration file. */
-  readonly replaced: readonly string[] = [];
-  readonly #values = new Map<string, string>();
-
-  constructor({ args, environment }: EtcdStart) {
-    for (const [name, value] of Object.entries(environment)) {
-      if (name.startsWith('ETCD_'))
-        this.#set(name.slice(5).toLowerCase().replaceAll('_', '-'), value);
-    }
-    for (let at = 0; at < args.length; at++) {
-      const [, name, value] = /^--?([^=]+)(?:=(.*))?$/s.exec(args[at] as string) ?? [];
-      if (name === undefined) throw invalidInput(`"${args[at]}" is not a flag of etcd`);
-      const hasNext = args[at + 1]?.startsWith('-') === false;
-      this.#set(name, value ?? (hasNext ? args[++at] : 'true'));
-    }
-    const file = this.take('config-file');
-    if (file === undefined) return;
-    this.replaced = this.rest;
-    this.#values.clear();
-    for (const [name, value] of Object.entries(readYaml(file))) {
-      const prefix = sections[name];
-      if (prefix === undefined) this.#set(name, value);
-      else for (const [key, part] of Object.entries(value ?? {})) this.#set(prefix + key, part);
-    }
-  }
-
-  /** The names of the settings that were not passed to `take`, and so have no effect. */
-  get rest(): readonly string[] {
-    return [...this.#values.keys()];
-  }
-
-  take(name: string): string | undefined {
-    const value = this.#values.get(name);
-    this.#values.delete(name);
-    const isDefault = /^(?:0|0s|f|false)$/i.test(value ?? '') && !textSetting.test(name);
-    return isDefault ? undefined : value;
-  }
-
-  urls(name: string): readonly URL[] {
-    return (this.take(name)?.split(',') ?? []).map((text) => urlOf(name, text.trim()));
-  }
-
-  /** Stores a setting, without the prefix `experimental-`. An empty value unsets the setting,
-   * except for `name`. */
-  #set(name: string, value: unknown): void {
-    const plain = name.replace(/^experimental-/, '');
-    const text = String(value ?? '');
-    if (text === '' && plain !== 'name') this.#values.delete(plain);
-    else this.#values.set(plain, text);
-  }
+function compactionFlags(given: EtcdSettings, warnings: string[]): RawConfig {
+  const name = 'auto-compaction-retention';
+  const autoCompactionMode = given.take('auto-compaction-mode');
+  const retention = given.take(name);
+  if (retention === undefined || /^\d+$/.test(retention))
+    return { autoCompactionMode, autoCompactionRetention: retention };
+  const millis = millisOf(name, retention);
+  if (autoCompactionMode !== 'revision')
+    return { autoCompactionMode, autoCompactionRetention: `${millis}ms` };
+  // etcd takes the nanoseconds for a number of revisions, and so never compacts.
+  warnings.push(`${name} has no effect: with mode revision, give a number of revisions`);
+  return { autoCompactionMode };
 }
 
-function readYaml(path: string): Readonly<Record<string, unknown>> {
-  try {
-    const yaml = createRequire(import.meta.url)('yaml') as typeof import('yaml');
-    return { ...yaml.parse(readFileSync(path, 'utf8')) };
-  } catch (error) {
-    throw invalidInput(`config-file: ${(error as Error).message.split('\n')[0]}`);
-  }
-}
-
-function urlOf(setting: string, text: string): URL {
-  if (/^https?:\/\/.*:\d+\/?$/.test(text) && URL.canParse(text)) return new URL(text);
-  if (/^unixs?:/.test(text))
-    throw invalidInput(`${setting}: there are no Unix sockets: use 127.0.0.1`);
-  throw invalidInput(`${setting}: "${text}" is not a URL such as http://10.0.0.4:2379`);
-}
-
-function addressOf({ hostname, port, protocol }: URL): string {
-  return `${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`;
-}
-
-/** For etcd, as for all programs in Go, 0.0.0.0 includes IPv6. */
-function listenAddressOf(url: URL): string {
-  return addressOf(url).replace(/^0\.0\.0\.0:/, '[::]:');
-}
-
-function addressesOf(urls: readonly URL[]): string | undefined {
-  return urls.map(addressOf).join(',') || undefined;
-}
-
-function urlsOf(urls: readonly URL[]): string | undefined {
-  return urls.map((url) => `${url.protocol}//${addressOf(url)}`).join(',') || undefined;
-}
-
-/** Parses a duration in Go's notation, such as `1m30s`, into milliseconds.
- * @param bareMillis the milliseconds per unit of a number that has no unit */
-function millisOf(text: string | undefined, bareMillis?: number): number | undefined {
-  const millis = text === undefined ? undefined : parseDuration(text, bareMillis);
-  if (millis === null) throw invalidInput(`"${text}" is not a time such as 5s`);
-  return millis;
+function monitoringFlags(given: EtcdSettings): RawConfig {
+  const urls = given.urls('listen-metrics-urls');
+  const plain = urls.filter(({ protocol }) => protocol === 'http:');
+  const metricsTls = plain.length < urls.length || undefined;
+  return {
+    metricsListen: listenAddressesOf(urls),
+    metricsTls,
+    plainMetrics: metricsTls && plain.map(listenAddressOf),
+    logLevel: given
+      .take('log-level')
+      ?.replace(/^(?:d?panic|fatal)$/i, 'error')
+      .replace(/^warning$/i, 'warn'),
+    logFormat: given.take('log-format')?.replace('console', 'text'),
+  };
 }

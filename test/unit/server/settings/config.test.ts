@@ -58,7 +58,8 @@ test('nothing said gives the defaults', () => {
     role: 'any',
     expect: null,
     mdns: true,
-    metricsListen: null,
+    metricsListen: [],
+    plainMetrics: [],
     metricsTls: false,
     clientCrlFile: null,
     console: 'read',
@@ -202,7 +203,10 @@ test('what is advertised can be dialled, and its port is that of listen if none 
 });
 
 test('metrics have a port of their own, on whatever host', () => {
-  assert.equal(good({ metricsListen: ':9464' }).metricsListen, { host: '127.0.0.1', port: 9464 });
+  assert.equal(good({ metricsListen: ':9464,::1' }).metricsListen, [
+    '127.0.0.1:9464',
+    '[::1]:9464',
+  ]);
   const reported = ['metrics-listen: port 5555 is that of listen: choose another'];
   for (const listen of ['127.0.0.1:5555', '0.0.0.0:5555']) {
     assert.equal(faults({ listen, open: true, metricsListen: ':5555' }), reported);

@@ -9,10 +9,9 @@ import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { withTwoDashes } from '../../../../../src/cli/etcd/etcd.js';
-import {
-  type EtcdStart,
-  translateEtcdFlags,
-} from '../../../../../src/tools/migrate/etcd/etcd-flags.js';
+import type { EtcdStart } from '../../../../../src/tools/migrate/etcd/etcd-cluster-flags.js';
+import { translateEtcdFlags } from '../../../../../src/tools/migrate/etcd/etcd-flags.js';
+import { EtcdSettings } from '../../../../../src/tools/migrate/etcd/etcd-settings.js';
 import { namedFlags, rejectedFlags, usedFlags } from './etcd-flag-names.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-flags-'));
@@ -20,9 +19,9 @@ test.after(() => rmSync(directory, { recursive: true }));
 
 function translated(line: string, more: Partial<EtcdStart> = {}) {
   const words = line.split(/\s+/).filter((word) => word !== '');
-  return JSON.parse(
-    JSON.stringify(translateEtcdFlags({ args: words, environment: {}, hasSecret: false, ...more })),
-  );
+  const start = { environment: {}, hasSecret: false, ...more };
+  const given = new EtcdSettings(words, start.environment);
+  return JSON.parse(JSON.stringify(translateEtcdFlags(given, start)));
 }
 
 test('without flags, it has the ports and the directory of etcd', () => {
@@ -54,13 +53,13 @@ test('a static pod is translated, and the rest is named', () => {
       ...{ listen: '10.0.0.1:2380', advertise: '10.0.0.1:2380', allowHost: 'cp1.example' },
       peers: '10.0.0.2:2380,[fd00::3]:2380',
       etcdListen: '127.0.0.1:2379,10.0.0.1:2379',
-      ...{ metricsListen: '127.0.0.1:2381', snapshotEntries: '10000' },
+      ...{ metricsListen: '127.0.0.1:2381', snapshotEntries: 10_000 },
       ...{ electionTimeoutMin: 500, electionTimeoutMax: 1000, hostWhitelist: '*' },
       watchProgressNotifyInterval: 65_000,
       advertiseClientUrls: 'https://cp1.example:2379',
       advertisePeerUrls: 'https://10.0.0.1:2380',
-      ...{ historyMib: 2048, autoCompactionRetention: '1h30m' },
-      ...{ maxTxnOps: '1000', maxRequestBytes: 4_194_304 },
+      ...{ historyMib: 2048, autoCompactionRetention: '5400000ms' },
+      ...{ maxTxnOps: 1000, maxRequestBytes: 4_194_304 },
     },
     warnings: [
       'max-request-bytes is lowered to 4194304',
@@ -105,13 +104,14 @@ test('a server that demands certificates is not opened, because its peer port ne
 
 test('a member of an existing cluster joins, and creates none', () => {
   const line = '--name b --initial-cluster a=http://a:1,b=http://b:1';
-  const { flags } = translated(`${line} --initial-cluster-state existing`);
-  assert.equal([flags.peers, flags.expect], ['a:1', 1]);
+  const { flags } = translated(
+    `${line} --initial-cluster-state existing --initial-cluster-token x`,
+  );
+  assert.equal([flags.peers, flags.expect, flags.cluster], ['a:1', 1, undefined]);
 });
 
 test('only a client URL with http beyond loopback asks for passwords without TLS', () => {
-  const allows = (...args: string[]) =>
-    translateEtcdFlags({ args, environment: {}, hasSecret: false }).flags['cleartextPasswords'];
+  const allows = (...args: string[]) => translated(args.join(' ')).flags.cleartextPasswords;
   assert.is(allows('--listen-client-urls=http://0.0.0.0:2379'), true);
   assert.is(allows('--listen-client-urls=https://0.0.0.0:2379', '--auto-tls'), undefined);
   assert.is(allows('--listen-peer-urls=http://0.0.0.0:2380'), undefined);
@@ -120,7 +120,7 @@ test('only a client URL with http beyond loopback asks for passwords without TLS
 test('the flags for users keep their meaning', () => {
   const tls = '--cert-file c --key-file k --listen-client-urls https://10.0.0.1:2379';
   const { flags } = translated(`${tls} --trusted-ca-file ca --auth-token-ttl 60 --bcrypt-cost 12`);
-  assert.equal([flags.certUsers, flags.tokenTtl, flags.bcryptCost], [false, 60_000, '12']);
+  assert.equal([flags.certUsers, flags.tokenTtl, flags.bcryptCost], [false, 60_000, 12]);
   const jwt = translated(`${tls} --auth-token jwt,priv-key=k,ttl=10m`, { hasSecret: true });
   assert.is(jwt.flags.tokenTtl, 600_000);
   assert.match(jwt.warnings.join(), /only if they log in.*with its own key/);
@@ -221,12 +221,48 @@ for (const [source, translate] of Object.entries(sources)) {
 test('a flag that is used only in part, or not with these others, is named too', () => {
   writeFileSync(join(directory, 'peer.yaml'), 'peer-transport-security: { allowed-cn: [a] }');
   const rows: readonly (readonly [string, RegExp])[] = [
-    ['--listen-metrics-urls http://localhost:1,http://localhost:2', /only the first URL/],
+    ['--listen-peer-urls http://localhost:1,http://10.0.0.1:1', /only http:..10.0.0.1:1 is used/],
+    ['--cert-file c --listen-client-urls http://10.0.0.1:1', /cert-file has no effect/],
+    ['--auto-compaction-mode revision --auto-compaction-retention 1h', /retention has no effect/],
     ['--auto-tls', /no effect: auto-tls/],
     ['--auth-token jwt --auth-token-ttl 60', /no effect: auth-token-ttl/],
     [`--config-file ${directory}/peer.yaml`, /no effect: peer-allowed-cn/],
   ];
   for (const [line, warning] of rows) assert.match(translated(line).warnings.join(), warning, line);
+});
+
+test('in a file, every way to write false is false, and text stays text', () => {
+  const file = join(directory, 'words.yaml');
+  const read = (text: string) => {
+    writeFileSync(file, text);
+    return translated(`--config-file ${file}`).flags;
+  };
+  const tls = `listen-client-urls: https://a:1\nclient-transport-security:
+    cert-file: c\n    trusted-ca-file: ca\n    client-cert-auth:`;
+  for (const word of ['no', 'No', 'n', 'off', 'OFF', 'False', '~', '']) {
+    assert.is(read(`force-new-cluster: ${word}\n${tls} ${word}`).certUsers, false, word);
+  }
+  for (const word of ['yes', 'y', 'On', 'TRUE']) assert.is(read(`${tls} ${word}`).certUsers, true);
+  assert.throws(() => read(`${tls} "no"`), /"no" is neither true nor false/);
+  assert.is(read('name: 2027-01-05').id, '2027-01-05');
+  assert.is(read('data-dir: 1:30').data, '1:30');
+  assert.is(read('quota-backend-bytes: 8e+09').stateBytesMax, 8e9);
+  assert.throws(() => read('ETCD_NAME=a'), /expected lines such as/);
+});
+
+test('a member with data ignores what only creates or joins a cluster', () => {
+  const rows = ['-state existing', ' other=http://a:1', ' nonsense', '-token changed'];
+  for (const line of [...rows.map((row) => `--initial-cluster${row}`), '--discovery http://a']) {
+    const { flags, warnings } = translated(`--name m1 ${line}`, { memberName: 'm1' });
+    assert.equal([flags.cluster, flags.peers, warnings], [undefined, undefined, []], line);
+  }
+});
+
+test('names that Quorate cannot use become names that stay apart', () => {
+  const nameOf = (token: string) => translated(`--initial-cluster-token ${token}`).flags.cluster;
+  const names = ['a/b', 'a:b', 'x'.repeat(65), 'x'.repeat(66)].map(nameOf);
+  assert.is(new Set(names).size, 4);
+  for (const name of names) assert.match(name, /^[\w.-]{1,64}$/);
 });
 
 test('a flag may have one dash', () => {
