@@ -128,8 +128,8 @@ export const storageMutants: readonly Mutant[] = [
   {
     name: 'segment-made-twice',
     file: 'src/storage/log/disk-space-guard.ts',
-    from: 'return this.#checkLater();\n      if (error === null',
-    to: 'void 0;\n      if (error === null',
+    from: 'return this.#checkLater();\n      this.#useSpace(',
+    to: 'void 0;\n      this.#useSpace(',
     killer: { file: 'unit/storage/log/space-races.test.ts', test: 'nobody makes it a second time' },
     why: 'an empty file takes the place of a segment in which entries were acknowledged',
   },

@@ -51,7 +51,7 @@ export interface MemberSnapshotsOptions {
   readonly snapshotEntries: number;
   /** The other thresholds that make a checkpoint due. @default `checkpointDefaults` */
   readonly checkpoints?: Partial<Omit<CheckpointOptions, 'entries'>>;
-  /** Length of a segment of the log, bytes. @default 67108864 */
+  /** Length of the longest segments of the log, bytes. @default 67108864 */
   readonly segmentBytes?: number;
   /** How much of the log is kept for followers that are behind, bytes (compactor.ts); null: the log
    * is never compacted. */
@@ -224,7 +224,8 @@ export class MemberSnapshots {
   }
 
   ticked(): void {
-    const { store, rows } = this.#deps;
+    const { store, rows, machine } = this.#deps;
+    store.reportStateBytes(machine.weight.total);
     store.reportFreePages(rows.spareBytes);
     // The log can reuse a segment only when a checkpoint covers its entries, so a log that lacks a
     // segment needs a checkpoint now.

@@ -356,10 +356,8 @@ const storage = {
     help: 'largest record or value',
   }),
   segmentBytesMax: setting(size(4 * mebibyte, 64 * mebibyte), '64MiB', {
-    help: 'size of a [file of the log](data-directory.md)',
-    details:
-      'It is rounded down to whole MiB, and is less on a small disk. ' +
-      'Servers in tests start sooner with `4MiB`',
+    help: 'largest size of a [file of the log](data-directory.md)',
+    details: 'It is rounded down to whole MiB, and is less on a small disk',
   }),
   snapshotEntries: setting(whole(1, 1e9), '50000', {
     help: 'most log entries between two [checkpoints](../design/storage.md#checkpoints)',

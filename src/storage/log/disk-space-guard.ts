@@ -30,13 +30,14 @@ import {
 import { openSegment, recycleFile, segmentPath, writeWhole } from '../segments/segment-files.js';
 import { segmentName } from '../segments/segment-header.js';
 import type { Shortage } from './log-store.js';
+import { lengthWithin, type SegmentBounds, usableLength } from './segment-length.js';
 
 /** How often the guard checks for free space during a shortage, milliseconds. */
 const checkMillis = 2000;
 
 /** Time from opening a log to creating its next segment and its reserve file, milliseconds. A
  * starting server has more urgent writes. */
-const reserveAfterMillis = 5000;
+const reserveAfterMillis = 1000;
 
 /**
  * The longest pause between two tries to create a file, milliseconds. The pause doubles while the
@@ -46,9 +47,8 @@ const reserveAfterMillis = 5000;
 const checkMillisMax = 60_000;
 
 /** Options of `DiskSpaceGuard`. */
-export interface DiskSpaceGuardOptions {
+export interface DiskSpaceGuardOptions extends SegmentBounds {
   readonly directory: string;
-  readonly segmentBytesMax: number;
   /** Whether to keep a reserve file, and to wait for space on a full disk. If false, a full disk is
    * fatal. */
   readonly waitsForDiskSpace: boolean;
@@ -58,6 +58,8 @@ export interface DiskSpaceGuardOptions {
 export interface DiskSpaceGuardDeps {
   readonly disk: Disk;
   readonly clock: Clock;
+  /** The length that a new segment and the reserve should have now, bytes. */
+  readonly segmentBytes: () => number;
   /** Called when the log has to wait for space. */
   readonly stuck: () => void;
   /** Called on a fatal disk error while the disk is full. The log itself may not be writing then,
@@ -65,21 +67,30 @@ export interface DiskSpaceGuardDeps {
   readonly failed: (error: DiskError) => void;
 }
 
-/** The files that exist when a log is opened. */
+/** The files that exist when a log is opened, with their lengths; null: the file is missing. */
 export interface DiskSpaceGuardStart {
   readonly nextSegmentId: number;
-  readonly hasSpare: boolean;
-  readonly hasReserve: boolean;
+  readonly spareBytes: number | null;
+  readonly reserveBytes: number | null;
 }
 
 /** Name of the file of zeros, in the log's directory, that holds space for when the disk is
  * full. */
 export const reserveName = 'reserve';
 
-type FileDone = ResultDone<DiskFile>;
+/** An open segment that contains only zeros. */
+interface EmptySegment {
+  readonly file: DiskFile;
+  readonly bytes: number;
+}
 
-/** Makes a file of zeros with this name in the directory of the log, as long as a segment. */
-type MakeZeros = (name: string, done: Done) => void;
+type FileDone = ResultDone<EmptySegment>;
+
+/** A way to make a file of zeros in the directory of the log. */
+interface Zeros {
+  readonly bytes: number;
+  readonly make: (name: string, done: Done) => void;
+}
 
 /** Provides disk space for one log. */
 export class DiskSpaceGuard {
@@ -87,7 +98,7 @@ export class DiskSpaceGuard {
   readonly #deps: DiskSpaceGuardDeps;
   /** The next segment. It is created as soon as the log begins the current segment, so that the log
    * has two files to alternate between whenever the disk fills. */
-  #spare: 'none' | 'preparing' | DiskFile = 'none';
+  #spare: 'none' | 'preparing' | EmptySegment = 'none';
   /**
    * The state of the reserve, which is a file of zeros beside the segments, as long as a segment.
    * On a full disk it becomes the next segment, which needs no new space, or it is deleted to free
@@ -97,6 +108,11 @@ export class DiskSpaceGuard {
    * Invariant: a file named `reserve` is complete and on disk (`writeWhole`).
    */
   #reserve: 'none' | 'busy' | 'there';
+  /** The length of the reserve while it is there, bytes. */
+  #reserveBytes: number;
+  /** The wanted length of the files when `maybeResize` last looked, bytes. A resize that has found
+   * no space is tried again only with the next segment. */
+  #wantedBytes = 0;
   #nextSegmentId: number;
   #shortage: Shortage | null = null;
   #watcher: ((shortage: Shortage | null) => void) | null = null;
@@ -139,9 +155,11 @@ export class DiskSpaceGuard {
     this.#options = options;
     this.#deps = deps;
     this.#nextSegmentId = start.nextSegmentId;
-    this.#reserve = start.hasReserve ? 'there' : 'none';
-    if (start.hasSpare) this.#makeSpare(null);
-    if (!start.hasSpare || !start.hasReserve) this.#checkLater(reserveAfterMillis);
+    const { spareBytes, reserveBytes } = start;
+    this.#reserve = reserveBytes === null ? 'none' : 'there';
+    this.#reserveBytes = reserveBytes ?? 0;
+    if (spareBytes !== null) this.#makeSpare({ bytes: spareBytes, make: (_, done) => done(null) });
+    if (spareBytes === null || reserveBytes === null) this.#checkLater(reserveAfterMillis);
   }
 
   /** Whether the log waits for space, which may take long. */
@@ -168,7 +186,14 @@ export class DiskSpaceGuard {
     if (this.#spare !== 'none' || this.#error !== null || this.#isStopped) return;
     // If the disk was found full before, do not try again now: the timer of `#check` does that.
     if (this.#noSpace !== null || this.#shortage !== null) this.#updateShortage();
-    else this.#makeSpare(this.#writeZeros);
+    else this.#makeSpare(this.#newZeros());
+  }
+
+  /** Gives the next segment and the reserve another length soon, if the data has grown or shrunk. */
+  maybeResize(): void {
+    const bytes = this.#deps.segmentBytes();
+    if (bytes !== this.#wantedBytes && this.#misfit() !== null) this.#checkLater();
+    if (this.#spare !== 'preparing') this.#wantedBytes = bytes;
   }
 
   /** Passes the next segment to `done` as soon as it is ready. */
@@ -229,11 +254,9 @@ export class DiskSpaceGuard {
    * @returns false if the segment is not needed; then `done` is not called.
    */
   recycle(path: string, bytes: number, done: () => void): boolean {
-    const { directory, segmentBytesMax } = this.#options;
-    if (this.#noSpace === null || this.#isStopped || bytes < segmentBytesMax) return false;
-    const reuse: MakeZeros = (name, made) => {
-      recycleFile(this.#deps.disk, path, { directory, name, bytes: segmentBytesMax }, made);
-    };
+    const usableBytes = usableLength(this.#options, bytes);
+    if (this.#noSpace === null || this.#isStopped || usableBytes === null) return false;
+    const reuse = this.#zerosIn(path, Math.min(usableBytes, 2 * this.#deps.segmentBytes()));
     // The next segment has priority over the reserve. And while the store waits for space, the old
     // segment must be deleted to free some, not kept as the reserve.
     const mayBeReserve = typeof this.#spare === 'object' && !this.#isStoreWaiting;
@@ -273,7 +296,7 @@ export class DiskSpaceGuard {
       this.#spare = 'none';
       return this.#give(waiter, null, spare);
     }
-    if (this.#shortage === null) return this.#makeSpare(this.#writeZeros);
+    if (this.#shortage === null) return this.#makeSpare(this.#newZeros());
     if (this.#reserve === 'there') return this.#giveReserve(waiter);
     this.#getStuck();
   }
@@ -289,12 +312,12 @@ export class DiskSpaceGuard {
     ];
     this.#useReserve('there');
     this.#isReserveGiven = true;
-    this.#openNext(rename, (error, file) => {
+    this.#openNext(rename, this.#reserveBytes, (error, segment) => {
       this.#reserve = 'none';
       this.#isReserveGiven = false;
-      if (this.#maybeFinishClose()) return file?.close(() => {});
+      if (this.#maybeFinishClose()) return segment?.file.close(() => {});
       if (error !== null && this.#mayWaitAfter(error)) this.#getStuck();
-      else this.#give(waiter, error, file);
+      else this.#give(waiter, error, segment);
       this.#reserveSpent();
     });
   }
@@ -306,13 +329,13 @@ export class DiskSpaceGuard {
     this.#tryAgain();
   }
 
-  #give(waiter: FileDone, error: DiskError | null, file: DiskFile | null): void {
-    if (this.#isStopped) return file?.close(() => {});
+  #give(waiter: FileDone, error: DiskError | null, segment: EmptySegment | null): void {
+    if (this.#isStopped) return segment?.file.close(() => {});
     this.#segmentWaiter = null;
     this.#isStuck = false;
     this.#isSpareDue = false;
-    if (file !== null) this.#nextSegmentId++;
-    waiter(error, file);
+    if (segment !== null) this.#nextSegmentId++;
+    waiter(error, segment);
     if (this.#timer === null) this.#refill();
   }
 
@@ -353,8 +376,8 @@ export class DiskSpaceGuard {
   #updateShortage(): void {
     if (this.#isStopped || this.#isStoreWaiting || this.#retryWrite !== null) return;
     const hasSpare = typeof this.#spare === 'object';
-    if (hasSpare && this.#reserve === 'there') {
-      this.#noSpace = null;
+    if (hasSpare && this.#reserve === 'there') this.#noSpace = null;
+    if (hasSpare && this.#reserve === 'there' && this.#misfit() === null) {
       this.#timer?.cancel();
       this.#timer = null;
     }
@@ -372,7 +395,7 @@ export class DiskSpaceGuard {
   /** Whether the LMDB store has as much free space within its own file as deleting the reserve
    * would give it. */
   get #hasFreePages(): boolean {
-    return !this.#hasWriteFailed && this.#freePagesBytes >= this.#options.segmentBytesMax;
+    return !this.#hasWriteFailed && this.#freePagesBytes >= this.#deps.segmentBytes();
   }
 
   #checkLater(pauseMillis = this.#pauseMillis): void {
@@ -393,10 +416,10 @@ export class DiskSpaceGuard {
   }
 
   /** Creates the next segment or the reserve, whichever is missing, or ends the shortage if both
-   * exist. */
+   * exist. Then it corrects their lengths. */
   #refill(): void {
     const { disk } = this.#deps;
-    const { directory, segmentBytesMax, waitsForDiskSpace } = this.#options;
+    const { directory, waitsForDiskSpace } = this.#options;
     if (!waitsForDiskSpace || this.#isStopped || this.#isQueryingSpace) return;
     if (this.#retryWrite !== null || this.#error !== null) return;
     if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#checkLater();
@@ -405,11 +428,14 @@ export class DiskSpaceGuard {
     if (this.#isStoreWaiting && this.#segmentWaiter === null) return this.#checkLater();
     const wantsSpare = this.#spare === 'none';
     const wantsReserve = this.#reserve === 'none';
-    if (!wantsSpare && !wantsReserve) return this.#updateShortage();
+    if (!wantsSpare && !wantsReserve) {
+      this.#updateShortage();
+      if (this.#misfit() === null) return;
+    }
     // During a shortage, wait until both missing files fit. Creating just one would not end the
     // shortage, and would take the last space from others. A waiting log needs only one file.
     const needsBoth = wantsSpare && wantsReserve && this.#shortage !== null && !this.#hasFreePages;
-    const wanted = (needsBoth && this.#segmentWaiter === null ? 2 : 1) * segmentBytesMax;
+    const files = needsBoth && this.#segmentWaiter === null ? 2 : 1;
     this.#isQueryingSpace = true;
     disk.space(directory, (error, space) => {
       this.#isQueryingSpace = false;
@@ -417,33 +443,67 @@ export class DiskSpaceGuard {
       // During the query, the log may have begun to create its next segment, or to use the reserve
       // as that segment. Creating a file now would collide with that.
       if (this.#spare === 'preparing' || this.#reserve === 'busy') return this.#checkLater();
-      if (error === null && space < wanted) {
-        this.#pauseMillis = checkMillis;
-        const message = `${directory}: space for ${space} bytes, ${wanted} are wanted`;
-        this.#foundNoSpace({ code: 'ENOSPC', message });
-      } else if (this.#spare === 'none') this.#makeSpare(this.#writeZeros);
-      else if (this.#reserve === 'none') this.#makeReserve(this.#writeZeros);
+      this.#useSpace(error === null ? space : Number.POSITIVE_INFINITY, files);
     });
+  }
+
+  /** Makes or resizes one file, if the free space suffices for this number of files. */
+  #useSpace(spaceBytes: number, files: number): void {
+    if (this.#spare !== 'none' && this.#reserve !== 'none') return this.#resize(spaceBytes);
+    const bytes = lengthWithin(this.#options, this.#deps.segmentBytes(), spaceBytes / files);
+    if (bytes === null) {
+      const { directory, segmentBytesMin } = this.#options;
+      this.#pauseMillis = checkMillis;
+      const wanted = files * segmentBytesMin;
+      const message = `${directory}: space for ${spaceBytes} bytes, ${wanted} are wanted`;
+      this.#foundNoSpace({ code: 'ENOSPC', message });
+    } else if (this.#spare === 'none') this.#makeSpare(this.#newZeros(bytes));
+    else this.#makeReserve(this.#newZeros(bytes));
+  }
+
+  /** The file whose length does not fit the data, if any. A short next segment is left alone,
+   * because the log soon uses it up. No file shrinks during a shortage: another program might take
+   * the space. */
+  #misfit(): 'spare' | 'reserve' | null {
+    if (typeof this.#spare !== 'object' || this.#reserve !== 'there') return null;
+    if (this.#shortage !== null) return null;
+    const bytes = this.#deps.segmentBytes();
+    if (this.#spare.bytes > 2 * bytes) return 'spare';
+    return this.#reserveBytes < bytes || this.#reserveBytes > 2 * bytes ? 'reserve' : null;
+  }
+
+  #resize(spaceBytes: number): void {
+    const { directory } = this.#options;
+    const bytes = this.#deps.segmentBytes();
+    const misfit = this.#misfit();
+    if (misfit === 'spare') {
+      (this.#spare as EmptySegment).file.close(() => {});
+      this.#spare = 'none';
+      this.#makeSpare(this.#zerosIn(segmentPath(directory, this.#nextSegmentId), bytes));
+    } else if (misfit === 'reserve' && (bytes < this.#reserveBytes || spaceBytes >= 2 * bytes)) {
+      this.#reserve = 'none';
+      this.#makeReserve(this.#zerosIn(`${directory}/${reserveName}`, bytes));
+    }
   }
 
   // ---- the files ----
 
-  /** Creates and opens the next segment.
-   * @param make null: the file exists already, all zeros, and only has to be opened. */
-  #makeSpare(make: MakeZeros | null, done?: () => void): void {
+  /** Creates and opens the next segment. */
+  #makeSpare({ bytes, make }: Zeros, done?: () => void): void {
     assert(!this.#isReserveGiven, 'the reserve becomes the segment that is to be made');
     assert(this.#spare === 'none', 'a second spare segment');
     this.#spare = 'preparing';
     const name = segmentName(this.#nextSegmentId);
-    this.#openNext(make === null ? [] : [(next) => make(name, next)], (error, file) => {
-      this.#spare = file ?? 'none';
+    this.#openNext([(next) => make(name, next)], bytes, (error, segment) => {
+      this.#spare = segment ?? 'none';
       if (!this.#maybeFinishClose() && !this.#isStopped) this.#finished(error);
       done?.();
     });
   }
 
-  #makeReserve(make: MakeZeros, done?: () => void): void {
+  #makeReserve({ bytes, make }: Zeros, done?: () => void): void {
     this.#useReserve('none');
+    this.#reserveBytes = bytes;
     make(reserveName, (error) => {
       this.#reserve = error === null ? 'there' : 'none';
       if (error === null) this.#hasWriteFailed = false;
@@ -465,17 +525,28 @@ export class DiskSpaceGuard {
     this.#reserve = 'busy';
   }
 
-  readonly #writeZeros: MakeZeros = (name, done) => {
-    const { directory, segmentBytesMax: bytes } = this.#options;
-    writeWhole(this.#deps.disk, { directory, name, content: new Uint8Array(0), bytes }, done);
-  };
+  #newZeros(bytes = this.#deps.segmentBytes()): Zeros {
+    const whole = { directory: this.#options.directory, content: new Uint8Array(0), bytes };
+    return { bytes, make: (name, done) => writeWhole(this.#deps.disk, { ...whole, name }, done) };
+  }
+
+  /** Zeros that overwrite the file at `path`. */
+  #zerosIn(path: string, bytes: number): Zeros {
+    const [{ disk }, { directory }] = [this.#deps, this.#options];
+    return {
+      bytes,
+      make: (name, done) => recycleFile(disk, path, { directory, name, bytes }, done),
+    };
+  }
 
   /** Opens the next segment, after the steps that create it. */
-  #openNext(steps: readonly Step[], done: FileDone): void {
+  #openNext(steps: readonly Step[], bytes: number, done: FileDone): void {
     const segmentId = this.#nextSegmentId;
     inSequence(steps, (error) => {
-      if (error !== null) done(error, null);
-      else openSegment(this.#deps.disk, this.#options.directory, segmentId, done);
+      if (error !== null) return done(error, null);
+      openSegment(this.#deps.disk, this.#options.directory, segmentId, (failure, file) => {
+        done(failure, file && { file, bytes });
+      });
     });
   }
 
@@ -487,7 +558,7 @@ export class DiskSpaceGuard {
     if (spare === 'preparing' || this.#reserve === 'busy') return true;
     // The prepared next segment contains only zeros, so a failed close loses nothing.
     if (spare === 'none') closed();
-    else spare.close(() => closed());
+    else spare.file.close(() => closed());
     return true;
   }
 

@@ -40,6 +40,8 @@ export interface LogCleanerDeps extends SegmentFiles {
   readonly log: Log;
   readonly options: Required<WalOptions>;
   readonly meters?: Meters | undefined;
+  /** The length of a new segment, bytes. */
+  readonly segmentBytes: () => number;
   /** Deletes the reserve file to free disk space. @param done receives whether a reserve
    * existed. */
   readonly freeSpace: (done: (wasThere: boolean) => void) => void;
@@ -62,6 +64,8 @@ export class LogCleaner implements Archive {
   /** Counts the changes that removed, archived or replaced segments. A reader repeats a failed read
    * if this number has changed meanwhile. */
   moves = 0;
+  /** The length of the longest archived file at the last survey, bytes. */
+  archivedBytesMax = 0;
   readonly #deps: LogCleanerDeps;
   #manifest: Manifest;
   /** The position up to which the log is compacted. It is ahead of the manifest's base while a new
@@ -111,12 +115,13 @@ export class LogCleaner implements Archive {
   }
 
   survey(done: (survey: ArchiveSurvey) => void): void {
-    const { disk, directory, options, meters } = this.#deps;
+    const { disk, directory, segmentBytes, meters } = this.#deps;
     this.archive.list((files) => {
       if (meters) meters.archiveBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
+      this.archivedBytesMax = files.reduce((max, { bytes }) => Math.max(max, bytes), 0);
       disk.space(directory, (error, bytes) => {
         const freeBytes = error === null ? bytes : Number.POSITIVE_INFINITY;
-        done({ files, segmentBytes: options.segmentBytesMax, freeBytes });
+        done({ files, segmentBytes: segmentBytes(), freeBytes });
       });
     });
   }

@@ -30,6 +30,7 @@ import {
 import { giveName, temporarySuffix, writeWhole } from '../segments/segment-files.js';
 import { type LogOwner, sectorBytes, segmentName } from '../segments/segment-header.js';
 import { reserveName } from './disk-space-guard.js';
+import { segmentLength, usableLength } from './segment-length.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
 
 /** The options and dependencies of a log. */
@@ -47,7 +48,8 @@ export function beginAnew(
   done: Done,
 ): void {
   const { disk, checksum } = deps;
-  const { directory, segmentBytesMax: bytes } = options;
+  const { directory } = options;
+  const bytes = segmentLength(options);
   const { hardState, sequence } = manifest.begins as LogBeginning;
   const segmentId = manifest.firstSegment;
   const first = { segmentId, sequence, base: null, hardState };
@@ -71,7 +73,7 @@ export function beginAnew(
   ];
   const make: Step = (next) => {
     disk.size(reserve, (error, size) => {
-      if (error === null && size === bytes) inSequence(useReserve, next);
+      if (error === null && usableLength(options, size) === size) inSequence(useReserve, next);
       else writeWhole(disk, whole, next);
     });
   };

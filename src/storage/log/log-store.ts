@@ -12,7 +12,7 @@ import type {
 } from '../../raft/types.js';
 import type { DamagedRange, DiskError, Done } from '../disk/disk.js';
 
-/** Default length of a segment, bytes. */
+/** Default length of the longest segments, bytes. */
 export const segmentBytesMaxDefault = 64 * 1024 * 1024;
 
 /** One write that the Raft core asks for: truncate the log from `truncateFrom` on, then store the
@@ -133,7 +133,7 @@ export interface ArchiveFile extends IndexRange {
 export interface ArchiveSurvey {
   /** The archived files, in the order of their entries. */
   readonly files: readonly ArchiveFile[];
-  /** The size of a log segment, and so also of the reserve file, bytes. */
+  /** The size of a new log segment, and so also of the reserve file, bytes. */
   readonly segmentBytes: number;
   /** Free space on the disk, bytes; infinite if unknown. It is only a hint, because it ignores
    * quotas. */
@@ -231,6 +231,10 @@ export interface LogStore {
   /** Reports how many bytes of free pages the LMDB store has in its file. With a segment's worth of
    * them, the store does not need the log's reserve file, and a missing reserve is no shortage. */
   reportFreePages(bytes: number): void;
+  /** Reports the size of the state, bytes. New segments and the reserve grow and shrink with it. */
+  reportStateBytes(bytes: number): void;
+  /** The length that new segments and the reserve get now, bytes. */
+  segmentBytes(): number;
   /** Whether the disk has no space for the next segment. A compaction must then free an old segment
    * for reuse before the current segment is half full, or a shortage begins. */
   lacksSegment(): boolean;

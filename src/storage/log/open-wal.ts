@@ -13,6 +13,7 @@ import { openSegment, writeWhole } from '../segments/segment-files.js';
 import { segmentIdOf, segmentName } from '../segments/segment-header.js';
 import { firstContent } from './log-reset.js';
 import type { LogStore, RecoveredLog } from './log-store.js';
+import { segmentLength } from './segment-length.js';
 import { Wal } from './wal.js';
 import { completeWalOptions, type WalDeps, type WalOptions } from './wal-options.js';
 import { type JustMade, type RecoveredFiles, recoverWal } from './wal-recovery.js';
@@ -70,7 +71,7 @@ export function createWal(options: WalOptions, base: LogBase, deps: WalDeps, don
         return done({ code: 'EEXIST', message: `${directory}: there is a log already` }, null);
       }
       const name = segmentName(firstSegmentId);
-      const whole = { directory, name, content, bytes: all.segmentBytesMax };
+      const whole = { directory, name, content, bytes: segmentLength(all) };
       writeWhole(disk, whole, (error) => {
         if (error !== null) return done(error, null);
         disk.syncDirectory(parentOf(directory), (syncError) => {
@@ -93,7 +94,7 @@ function start(
   assert(base !== null, 'recovery lets no log without a base pass');
   // The size that the scan saw may be out of date: the newest segment has just been created, or
   // rewritten by the recovery.
-  index.resizeNewest(options.segmentBytesMax);
+  index.resizeNewest(files.segmentBytes);
   openSegment(deps.disk, options.directory, segmentId, (error, file) => {
     if (file === null) return done(error, null);
     const manifest = files.manifest ?? firstManifest(base);

@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../base/clock.js';
+import { commandBytesMax } from '../../base/limits.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import type { Checksum, Disk, DiskError } from '../disk/disk.js';
@@ -17,10 +18,17 @@ export interface WalOptions {
   readonly clusterId: string;
   readonly memberId: number;
   /**
-   * Length of a segment file, bytes. A single batch that is longer makes its segment longer.
+   * Length of a segment file once the server has much data, bytes (segment-length.ts). A single
+   * batch that is longer makes its segment longer.
    * @default 67108864
    */
   readonly segmentBytesMax?: number;
+  /**
+   * Length of the shortest segment file, bytes. Only a disk that is nearly full gets such files:
+   * the segments of a server without data are twice as long.
+   * @default 2097152, or `segmentBytesMax` if that is less
+   */
+  readonly segmentBytesMin?: number;
   /**
    * How many bytes of the newest entries are read and returned when the log is opened.
    * @default 16777216
@@ -56,8 +64,11 @@ const walDefaults = {
   waitsForDiskSpace: true,
 } as const;
 
+/** Half of the longest command, so that every command fits into a segment of usual length. */
+const segmentBytesMinDefault = commandBytesMax / 2;
+
 /** Smallest segment, for tests and simulations: a header, a small batch and free space. */
-const segmentBytesMin = 4096;
+const segmentBytesLeast = 4096;
 
 /** Largest segment: offsets in a segment are u32, and opening reads a whole segment at once. */
 const segmentBytesLimit = 1024 * 1024 * 1024;
@@ -67,18 +78,17 @@ const segmentBytesLimit = 1024 * 1024 * 1024;
  * @throws RangeError that names all invalid options.
  */
 export function completeWalOptions(options: WalOptions): Required<WalOptions> {
-  const all = { ...walDefaults, ...options };
+  const { segmentBytesMax = walDefaults.segmentBytesMax } = options;
+  const { segmentBytesMin = Math.min(segmentBytesMinDefault, segmentBytesMax) } = options;
+  const all = { ...walDefaults, ...options, segmentBytesMin, segmentBytesMax };
   const errors: string[] = [];
-  const { segmentBytesMax } = all;
-  if (
-    segmentBytesMax % 512 !== 0 ||
-    segmentBytesMax < segmentBytesMin ||
-    segmentBytesMax > segmentBytesLimit
-  ) {
-    errors.push(
-      `segmentBytesMax must be a multiple of 512 in ${segmentBytesMin} … ${segmentBytesLimit}`,
-    );
-  }
+  const checkLength = (name: 'segmentBytesMin' | 'segmentBytesMax', limit: number): void => {
+    const bytes = all[name];
+    if (bytes % 512 === 0 && bytes >= segmentBytesLeast && bytes <= limit) return;
+    errors.push(`${name} must be a multiple of 512 in ${segmentBytesLeast} … ${limit}`);
+  };
+  checkLength('segmentBytesMax', segmentBytesLimit);
+  if (errors.length === 0) checkLength('segmentBytesMin', segmentBytesMax);
   if (!(all.tailBytesMax >= 0)) errors.push('tailBytesMax must not be negative');
   if (all.clusterId === '') errors.push('clusterId must not be empty');
   if (errors.length > 0) throw new RangeError(errors.join('; '));

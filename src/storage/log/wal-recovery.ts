@@ -23,6 +23,7 @@ import { segmentIdOf, segmentName } from '../segments/segment-header.js';
 import { reserveName } from './disk-space-guard.js';
 import { beginAnew } from './log-reset.js';
 import { type LogImage, LogWalk, type StartedSegment } from './log-walk.js';
+import { segmentLength, usableLength } from './segment-length.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
 
 /** A verified and repaired log. */
@@ -35,11 +36,13 @@ export interface RecoveredFiles {
   readonly segmentId: number;
   readonly end: number;
   readonly nextSequence: number;
-  /** True if the next segment exists already, filled with zeros. */
-  readonly hasSpare: boolean;
-  /** True if the reserve file, which holds space for a full disk, exists and is as long as a
-   * segment. */
-  readonly hasReserve: boolean;
+  /** The length of that segment, bytes. */
+  readonly segmentBytes: number;
+  /** The length of the next segment, if it exists already, filled with zeros; otherwise null. */
+  readonly spareBytes: number | null;
+  /** The length of the reserve file, which holds space for a full disk; null if there is none that
+   * can become a segment. */
+  readonly reserveBytes: number | null;
   /** True if the last batch has data. Until an empty batch (a mark) follows, damage to the last
    * batch would be mistaken for a torn tail. */
   readonly needsMark: boolean;
@@ -174,11 +177,11 @@ function repairEnd(repair: Repair, done: RecoveryDone): void {
   if (tornBytes > 0) {
     steps.push(copyTorn(repair, last.segmentId, end, last.bytes.subarray(end, tailEnd)));
   }
-  let hasSpare = false;
+  let spareBytes: number | null = null;
   for (const { segmentId, bytes, tailEnd: torn } of walk.unstarted) {
     const isNext = segmentId === last.segmentId + 1;
-    if (isNext && torn === 0 && bytes.length === options.segmentBytesMax) {
-      hasSpare = true;
+    if (isNext && torn === 0 && usableLength(options, bytes.length) === bytes.length) {
+      spareBytes = bytes.length;
       continue;
     }
     if (torn > 0) steps.push(copyTorn(repair, segmentId, 0, bytes.subarray(0, torn)));
@@ -187,11 +190,11 @@ function repairEnd(repair: Repair, done: RecoveryDone): void {
   }
   if (steps.length > 0) steps.push((next) => deps.disk.syncDirectory(directory, next));
   if (repair.made === null || tail === 'torn') steps.push(rewrite(repair));
-  let hasReserve = false;
+  let reserveBytes: number | null = null;
   if (names.includes(reserveName)) {
     steps.push((next) => {
       deps.disk.size(`${directory}/${reserveName}`, (error, bytes) => {
-        hasReserve = bytes === options.segmentBytesMax;
+        if (usableLength(options, bytes) === bytes) reserveBytes = bytes;
         next(error);
       });
     });
@@ -199,10 +202,19 @@ function repairEnd(repair: Repair, done: RecoveryDone): void {
   inSequence(steps, (error) => {
     if (error !== null) return done(error, null);
     const { segmentId } = last;
-    const found = { segmentId, end, nextSequence, hasSpare, hasReserve, tornBytes };
+    const lengths = { segmentBytes: lastLength(repair), spareBytes, reserveBytes };
+    const found = { segmentId, end, nextSequence, ...lengths, tornBytes };
     const needsMark = repair.made === null && walk.image.needsMark;
     done(null, { image: walk.image, manifest, needsMark, ...found });
   });
+}
+
+/** The length of the last segment from now on, bytes. The segment keeps its length, unless it has
+ * far more zeros than a log of this size needs. */
+function lastLength({ walk, last, made, options }: Repair): number {
+  if (made !== null && made.content !== null) return segmentLength(options);
+  const bytes = usableLength(options, last.bytes.length) ?? options.segmentBytesMin;
+  return Math.min(bytes, last.scanned.end + segmentLength(options, walk.image.index.fileBytes));
 }
 
 /** Copies a torn tail to a file before it is cut off, so that it can be examined. */
@@ -231,7 +243,7 @@ function rewrite(repair: Repair): Step {
   const { end } = last.scanned;
   const content = last.bytes.subarray(0, end);
   const name = segmentName(last.segmentId);
-  const bytes = Math.max(end, options.segmentBytesMax);
+  const bytes = Math.max(end, lastLength(repair));
   const whole = { directory: options.directory, name, content, bytes };
   return (done) =>
     writeWhole(deps.disk, whole, (error) => {

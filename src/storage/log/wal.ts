@@ -34,6 +34,7 @@ import type {
   WriteTimes,
 } from './log-store.js';
 import { nothingFor, readScattered } from './scattered-reader.js';
+import { segmentLength } from './segment-length.js';
 import type { WalDeps, WalOptions } from './wal-options.js';
 import { readEntries, type SegmentFiles } from './wal-reader.js';
 import type { RecoveredFiles } from './wal-recovery.js';
@@ -81,6 +82,7 @@ export class Wal implements LogStore {
   // The next write goes to offset `#end` of this segment. Everything before that is on disk.
   #file: DiskFile;
   #segmentId: number;
+  #segmentBytes: number;
   #end: number;
   #previousEnd = 0;
   #nextSequence: number;
@@ -93,6 +95,12 @@ export class Wal implements LogStore {
   /** Counts truncations, so that a read can detect that the log was truncated while it was
    * reading. */
   #truncations = 0;
+
+  /** The size of the state, as last reported, bytes. */
+  #stateBytes = 0;
+  /** The most bytes that waited for a new segment, halved with each later segment. As many may
+   * still have to be written when the disk fills. */
+  #burstBytes = 0;
 
   readonly #queue: Pending[] = [];
   /** True if the next entry is the first in a new segment. Such an entry is accepted at any length,
@@ -115,6 +123,7 @@ export class Wal implements LogStore {
     this.#index = index;
     this.#file = start.file;
     this.#segmentId = start.segmentId;
+    this.#segmentBytes = start.segmentBytes;
     this.#end = start.end;
     this.#nextSequence = start.nextSequence;
     this.#hardState = hardState;
@@ -125,6 +134,7 @@ export class Wal implements LogStore {
     const pool = new SegmentPool(disk, directory);
     this.#files = { pool, directory, checksum };
     const freeSpace = (done: (wasThere: boolean) => void): void => this.#space.freeSpace(done);
+    const segmentBytes = (): number => this.segmentBytes();
     this.#cleaner = new LogCleaner(start.manifest, {
       ...this.#files,
       disk,
@@ -132,14 +142,16 @@ export class Wal implements LogStore {
       log,
       meters,
       options,
+      segmentBytes,
       freeSpace,
       recycle: (path, bytes, done) => this.#space.recycle(path, bytes, done),
     });
     const stuck = (): void => this.#maybeGiveUp();
     const failed = (error: DiskError): void => this.#die(error);
-    const { hasSpare, hasReserve, segmentId } = start;
-    const files = { nextSegmentId: segmentId + 1, hasSpare, hasReserve };
-    this.#space = new DiskSpaceGuard(options, { disk, clock, stuck, failed }, files);
+    const files = { ...start, nextSegmentId: start.segmentId + 1 };
+    this.#space = new DiskSpaceGuard(options, { disk, clock, segmentBytes, stuck, failed }, files);
+    // The first survey tells the length of the archived files, on which the reserve depends.
+    if (start.manifest.archive.length > 0) this.#cleaner.survey(() => {});
     this.#builder = new WriteBuilder(options, checksum);
     this.#timer = new WriteTimer(clock, meters?.syncs);
     this.#needsMark = start.needsMark;
@@ -236,6 +248,17 @@ export class Wal implements LogStore {
     this.#space.reportFreePages(bytes);
   }
 
+  reportStateBytes(bytes: number): void {
+    this.#stateBytes = bytes;
+    this.#space.maybeResize();
+  }
+
+  segmentBytes(): number {
+    // On a full disk, the reserve takes the copy of an archived file that is at most half full.
+    const neededBytes = Math.max(this.#burstBytes, this.#cleaner.archivedBytesMax / 2);
+    return segmentLength(this.#options, this.#stateBytes + this.#index.fileBytes, neededBytes);
+  }
+
   lacksSegment(): boolean {
     return this.#space.lacksSegment;
   }
@@ -243,11 +266,10 @@ export class Wal implements LogStore {
   segmentLeft(more: { readonly entries: number; readonly bytes: number }): number {
     if (this.#space.isStuck) return 0;
     const { firstIndex, lastIndex } = this.#index;
-    const { segmentBytesMax } = this.#options;
-    const written = this.#index.segments().length - 1 + this.#end / segmentBytesMax;
+    const written = this.#index.fileBytes - this.#segmentBytes + this.#end;
     const wanted = (more.entries * written) / Math.max(1, lastIndex + 1 - firstIndex);
-    const taken = (this.#end + this.#unwrittenBytes() + more.bytes) / segmentBytesMax;
-    return Math.max(0, 1 - taken - wanted);
+    const taken = this.#end + this.#unwrittenBytes() + more.bytes + wanted;
+    return Math.max(0, 1 - taken / this.#segmentBytes);
   }
 
   writeTimes(): WriteTimes {
@@ -330,7 +352,7 @@ export class Wal implements LogStore {
   /** Adds as many queued appends to the next write as fit. @returns the number of appends that were
    * added completely; −1 if nothing fits. */
   #takeFromQueue(): number {
-    const space = this.#options.segmentBytesMax - this.#end;
+    const space = this.#segmentBytes - this.#end;
     const limit = Math.min(space, writeBytesMax);
     // An entry longer than a segment makes its own segment longer.
     this.#mayOverflow = this.#end === 0;
@@ -419,14 +441,16 @@ export class Wal implements LogStore {
 
   /** Switches to the next segment, then writes. */
   #rotate(): void {
-    this.#space.take((error, file) => {
-      if (file === null) return this.#die(error as DiskError);
+    this.#burstBytes = Math.max(this.#burstBytes / 2, this.#unwrittenBytes());
+    this.#space.take((error, segment) => {
+      if (segment === null) return this.#die(error as DiskError);
       const old = this.#file;
-      this.#file = file;
+      this.#file = segment.file;
+      this.#segmentBytes = segment.bytes;
       this.#segmentId++;
       this.#previousEnd = this.#end;
       this.#end = 0;
-      this.#index.addSegment(this.#segmentId, this.#options.segmentBytesMax);
+      this.#index.addSegment(this.#segmentId, segment.bytes);
       // All data of the old segment is on disk already, so a failed close loses nothing.
       old.close(() => {});
       this.#startWrite();
@@ -435,7 +459,7 @@ export class Wal implements LogStore {
 
   /** Asks for the next segment file once the current segment is half full. */
   #maybePrepareSpare(): void {
-    const isTime = this.#end * 2 >= this.#options.segmentBytesMax;
+    const isTime = this.#end * 2 >= this.#segmentBytes;
     if (isTime && this.#closing === null) this.#space.prepare();
   }
 

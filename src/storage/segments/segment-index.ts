@@ -12,8 +12,7 @@ import type { Index } from '../../raft/types.js';
 /** The batches of one segment whose entries are still in the log, in order. */
 export class SegmentIndex {
   readonly segmentId: number;
-  /** The size of the segment's file, bytes. Segments differ in size after the setting
-   * `segment-bytes-max` has changed. */
+  /** The size of the segment's file, bytes. Segments differ in size. */
   fileBytes = 0;
   #firsts = new Float64Array(16);
   #offsets = new Uint32Array(16);
@@ -116,6 +115,11 @@ export class LogIndex {
       last = first - 1;
     }
     return ranges.reverse();
+  }
+
+  /** Total length of all files, bytes. */
+  get fileBytes(): number {
+    return this.#segments.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
   }
 
   /** Total length of the files with entries after `index`, bytes. */

@@ -43,6 +43,8 @@ export function watchedLog(store: LogStore, watcher: LogWatcher): LogStore {
     },
     reportShortage: (error) => store.reportShortage(error),
     reportFreePages: (bytes) => store.reportFreePages(bytes),
+    reportStateBytes: (bytes) => store.reportStateBytes(bytes),
+    segmentBytes: () => store.segmentBytes(),
     lacksSegment: () => store.lacksSegment(),
     segmentLeft: (more) => store.segmentLeft(more),
     writeTimes: () => store.writeTimes(),

@@ -96,6 +96,8 @@ class Stage {
       },
       watchSpace: () => {},
       reportFreePages: () => {},
+      reportStateBytes: () => {},
+      segmentBytes: () => 2 ** 20,
       lacksSegment: () => false,
       close: (closed: () => void) => {
         this.events.push(`${name} closed`);
