@@ -29,6 +29,7 @@ const embedded = {
   'console-files.js': withResults,
   'program-version.js': withResults,
   'helper-sources.js': withResults,
+  'guard-source.js': withResults,
   // An import, because the list of licences is made from the inputs of the bundle.
   'bcrypt-source.js': (path) => {
     const file = JSON.stringify(createRequire(path).resolve('bcryptjs'));
@@ -36,6 +37,9 @@ const embedded = {
       export const bcryptSource = () => text;`;
   },
 };
+
+/** The modules of `embedded` that the library does not have. */
+const onlyInCommand = ['guard-source.js'];
 
 /** Our modules that load LMDB's addon, the only package that is installed with the program. */
 const addonLoaders = ['addon-path.js', 'lmdb-file.js'];
@@ -60,7 +64,7 @@ export async function bundle(name, entryPoint) {
     metafile: true,
     plugins: [
       { name: 'require', setup: bundleRequire },
-      { name: 'embed', setup: embedFiles },
+      { name: 'embed', setup: (plugin) => embedFiles(plugin, name === 'main') },
     ],
   });
   for (const file of earlierFiles(name, metafile.outputs)) {
@@ -99,8 +103,9 @@ function bundleRequire({ onLoad, onResolve }) {
 
 /** Replaces the modules in `embedded`. A module that was renamed would stay in the bundle, and
  * look for a file that only this repository has. So that fails the build. */
-function embedFiles({ onLoad, onEnd }) {
-  const missing = new Set(Object.keys(embedded));
+function embedFiles({ onLoad, onEnd }, isCommand) {
+  const names = Object.keys(embedded);
+  const missing = new Set(names.filter((name) => isCommand || !onlyInCommand.includes(name)));
   onLoad({ filter: /\.js$/ }, async ({ path }) => {
     const name = basename(path);
     if (!path.startsWith(resolve('dist') + sep) || !missing.delete(name)) return undefined;

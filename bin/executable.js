@@ -1,6 +1,6 @@
 /**
  * The entry of the single executable. It supplies what the store otherwise gets from npm and Node:
- * the file of LMDB's addon, and a process that runs the verifier.
+ * the file of LMDB's addon, and processes that run the verifier and the guard of child commands.
  */
 
 import { mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,9 +11,10 @@ import { getRawAsset } from 'node:sea';
 let path;
 
 globalThis[Symbol.for('quorate.unpackAddon')] = unpackAddon;
-const isVerifier = process.argv[2] === '-' && process.send !== undefined;
-if (isVerifier) void import('../dist/storage/store/verifier-main.js');
-else void import('./quorate.js');
+const isHelper = process.argv[2] === '-' && process.send !== undefined;
+if (!isHelper) void import('./quorate.js');
+else if (process.argv[3] === 'guard') void import('../dist/tools/guard/guard-main.js');
+else void import('../dist/storage/store/verifier-main.js');
 
 /** Unpacks the addon into a private temporary directory, once. */
 function unpackAddon() {

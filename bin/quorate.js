@@ -6,6 +6,7 @@
  */
 
 import { existsSync } from 'node:fs';
+import { isatty } from 'node:tty';
 
 const wanted = [20, 17];
 const found = process.versions.node.split('.').map(Number);
@@ -28,6 +29,8 @@ if (isOld) {
   // Scripts that rotate logs send these signals, and systemd sends them to all processes of a unit.
   // At SIGUSR1 Node would open its debugger, which obeys any account, and at SIGUSR2 it would end.
   for (const signal of ['SIGUSR1', 'SIGUSR2']) process.on(signal, () => {});
+  // Node undoes what nohup has done to SIGHUP, but nohup also leaves a command without a terminal.
+  if (![0, 1, 2].some((descriptor) => isatty(descriptor))) process.on('SIGHUP', () => {});
   if (process.argv[2] === 'start') listenEarly();
   import(main).then(
     (cli) => cli.main(process.argv.slice(2)),
@@ -48,12 +51,9 @@ if (isOld) {
 
 /**
  * A server must hear signals before its program is loaded. The first process of a container gets no
- * signal that it does not listen to; and SIGHUP, which asks for the settings to be read again,
- * would end it.
+ * signal that it does not listen to.
  */
 function listenEarly() {
-  const isOnTerminal = process.stdin.isTTY || process.stdout.isTTY || process.stderr.isTTY;
-  if (!isOnTerminal) process.on('SIGHUP', () => {});
   if (process.pid !== 1) return;
   if (hasMissedOne()) process.exit(0);
   for (const signal of ['SIGINT', 'SIGTERM']) {

@@ -99,6 +99,9 @@ export const leaseTtlMillisDefault = 10_000;
  * stream. */
 export const deliveriesMaxDefault = 5;
 
+/** The default for how long the handler of a record may take, milliseconds. */
+export const ackTimeoutMillisDefault = 30 * 60_000;
+
 /** Longest duration of a lease, milliseconds: etcd's 9,000,000,000 seconds. */
 export const leaseTtlMillisMax = 9_000_000_000_000;
 

@@ -6,9 +6,9 @@
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
-import { exitCodeFor } from './common/child-command.js';
 import { outputFlushed, warn } from './common/context.js';
 import { describeError, type Ending, exitCodeOf, exitCodes } from './common/error-text.js';
+import { endSignals, exitCodeFor } from './common/signals.js';
 import { runCommandLine } from './common/usage.js';
 import { etcdVersionText, withTwoDashes } from './etcd/etcd.js';
 import { buildProgram } from './program.js';
@@ -46,8 +46,8 @@ async function run(args: readonly string[], ending: Ending): Promise<void> {
   const program = buildProgram(ending);
   program.hook('preAction', (_, command) => {
     if (!stopThemselves.includes(topName(command))) process.on('SIGINT', interrupted);
-    if (hasTemporaryFiles(command)) {
-      process.on('SIGTERM', interrupted).on('SIGHUP', interrupted);
+    if (hasLastStep(command)) {
+      for (const signal of endSignals) if (signal !== 'SIGINT') process.on(signal, interrupted);
     }
     if (!onlyPrint.test(topName(command))) brokenPipeCode = exitCodes.brokenPipe;
   });
@@ -59,13 +59,14 @@ async function run(args: readonly string[], ending: Ending): Promise<void> {
 }
 
 /**
- * Whether a command writes temporary files, which may be copies of all data. They are deleted at
- * `process.exit`, but would stay if a signal ended Node directly.
+ * Whether a command has work to do at `process.exit`, which a signal that ends Node directly would
+ * skip. `mirror` says that it no longer follows. The others delete temporary files, which may be
+ * copies of all data.
  */
-function hasTemporaryFiles(command: Command): boolean {
+function hasLastStep(command: Command): boolean {
   const top = topName(command);
   if (top === 'zk') return ['import', 'export'].includes(command.name());
-  return top === 'snapshot' || top === 'export';
+  return top === 'snapshot' || top === 'export' || top === 'mirror';
 }
 
 /** The name of the top-level command, whatever options precede it. */

@@ -21,6 +21,7 @@ import {
 import { addressBytesMax } from '../base/encoding/address-list.js';
 import { nameBytesMax } from '../base/encoding/text-limits.js';
 import {
+  ackTimeoutMillisDefault,
   deliveredAtOnceMax,
   deliveriesMaxDefault,
   idempotencyMillisDefault,
@@ -275,7 +276,7 @@ export const takes = {
       from: v.optional(v.union([count, v.literal('end')], "a whole number from 1 on, or 'end'"), 0),
       concurrency: v.optional(wholeFrom(1, deliveredAtOnceMax), 1),
       ttlMillis: v.optional(ttl),
-      ackTimeoutMillis: v.optional(duration, 30 * 60_000),
+      ackTimeoutMillis: v.optional(duration, ackTimeoutMillisDefault),
       retryMillis: v.optional(delay, 1000),
       deliveriesMax: v.optional(count, deliveriesMaxDefault),
       deleteAcknowledged: v.optional(flag, false),

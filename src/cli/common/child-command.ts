@@ -1,30 +1,27 @@
 /**
- * Runs the child command that `lock`, `elect` and `work` get after `--`. Unless the command reads
- * from the terminal, it has a process group of its own, so that a signal also reaches the processes
- * that it has started. On a terminal, those processes are found with `ps`.
+ * Runs the child command that `lock`, `elect` and `work` get after `--`, and keeps its guard told
+ * how long the command may run. The guard sends the signals that stop it (tools/guard). Unless
+ * the command reads from the terminal, it has a process group of its own.
+ *
+ * Invariant: the guard has an order for a command before the command starts.
  */
 
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { constants } from 'node:os';
 import { basename, delimiter, join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { CommandError } from '../../base/errors.js';
+import type { Guard } from '../../tools/guard/guard.js';
+import { machineMillis, type Order, type Report } from '../../tools/guard/guard-messages.js';
+import { idsVariable, ownStartTicks, ProcessTree } from '../../tools/guard/process-tree.js';
 import { warn } from './context.js';
+import { exitCodeFor, signalledCode } from './signals.js';
 
-/** Signals that ask a process to end. */
-const endSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+/** A command gets SIGTERM when this share of its lease's time to live is left. */
+const graceShare = 1 / 3;
 
-/**
- * The same signal within this time is a duplicate, milliseconds. A signal that is sent to a process
- * group arrives twice if the parent passes it on, as `npx` and `timeout` do.
- */
-const duplicateMillisMax = 250;
-
-/**
- * After SIGTERM, a child command has this share of its lease's time to live to end, before SIGKILL.
- */
-export const graceShare = 1 / 3;
+/** It gets SIGKILL when this share is left, so that a busy machine still kills it in time. */
+const marginShare = 1 / 10;
 
 /**
  * After a signal has ended a child command, the processes that it started get this long to end
@@ -32,29 +29,21 @@ export const graceShare = 1 / 3;
  */
 const outliveMillisMax = 10_000;
 
-/** Longest delay that Node's timers support. */
-const timerMillisMax = 2 ** 31 - 1;
+/** Time between two checks of how long a lease certainly lasts, milliseconds. */
+const checkMillis = 50;
 
-/** Time between two checks whether the processes of a command have ended, milliseconds. */
-const pollMillis = 20;
-
-/**
- * Exit codes as in shells: 127 if the command was not found, 128 plus the number of a fatal signal.
- */
+/** The exit code of shells for a command that was not found. */
 const notFoundCode = 127;
-const signalledCode = 128;
-
-/**
- * A function that kills each running child command. They are called when this process exits,
- * because nobody would renew the commands' leases afterwards.
- */
-const running = new Set<() => void>();
-process.once('exit', () => {
-  for (const kill of running) kill();
-});
 
 /** How to run a command. */
 export interface ChildOptions {
+  readonly guard: Guard;
+  /** The lock or the record for which the command runs. */
+  readonly held: { readonly remainingMillis: number; readonly signal: AbortSignal };
+  /** The time to live of the lease that keeps `held`. */
+  readonly ttlMillis: number;
+  /** The command gets SIGTERM after this time, and SIGKILL a `graceShare` later. @default never */
+  readonly timeoutMillis?: number;
   /** Added to the environment of this process. */
   readonly environment: Readonly<Record<string, string>>;
   /** The whole standard input of the child command. @default it shares the input of this process */
@@ -63,40 +52,56 @@ export interface ChildOptions {
   readonly output?: NodeJS.WriteStream;
 }
 
+/** How a command has ended. */
+export interface ChildEnd {
+  readonly exitCode: number;
+  /** Whether it was stopped, because its lease or its time limit was about to end. */
+  readonly wasStopped: boolean;
+}
+
 /** A running command. */
 export class ChildCommand {
   /**
-   * Resolves with the child command's exit code. Rejects with a CommandError if its file exists but
-   * cannot be run.
+   * Resolves when the lock or the record may pass on. Rejects with a CommandError if the command's
+   * file exists but cannot be run.
    */
-  readonly exited: Promise<number>;
-  readonly #child: ChildProcess;
-  readonly #isForeground: boolean;
-  #killing: NodeJS.Timeout | undefined;
+  readonly ended: Promise<ChildEnd>;
+  /** True if the system could not run the command's file. */
+  cannotRun = false;
+  readonly #options: ChildOptions;
+  readonly #timeoutAtMillis: number;
+  /** When the processes that outlive an interrupted command are killed. */
+  #outlivedAtMillis = Number.POSITIVE_INFINITY;
+  #order: Order;
   #wasSignalled = false;
-  #wasKilled = false;
-  /** On a terminal: the processes that the command had started when it got a signal. */
-  #descendants: readonly number[] = [];
 
   constructor([file = '', ...args]: readonly string[], options: ChildOptions) {
-    const { environment, input, output = 'inherit' } = options;
-    this.#isForeground = input === undefined && process.stdin.isTTY === true;
-    this.#child = spawn(file, args, {
-      stdio: [input === undefined ? 'inherit' : 'pipe', output, 'inherit'],
-      detached: !this.#isForeground,
-      env: { ...process.env, ...environment },
-    });
-    // A command does not have to read its input, so a broken pipe is no error.
-    this.#child.stdin?.on('error', () => {}).end(input);
-    this.exited = this.#exit(file);
+    const { guard, environment, input, output = 'inherit' } = options;
+    this.#options = options;
+    this.#timeoutAtMillis = machineMillis() + (options.timeoutMillis ?? Number.POSITIVE_INFINITY);
+    const [id, isDetached] = [randomUUID(), input !== undefined || !process.stdin.isTTY];
+    const identity = { id, pid: null, isDetached, startTicksMin: ownStartTicks() };
+    this.#order = { ...identity, ...this.#deadlines(), state: 'running' };
+    const reported = guard.watch(this.#order);
+    const ids = `${process.env[idsVariable] ?? ''} ${id}`.trim();
+    const start = (): ChildProcess => {
+      const child = spawn(file, args, {
+        stdio: [input === undefined ? 'inherit' : 'pipe', output, 'inherit'],
+        detached: isDetached,
+        env: { ...process.env, ...environment, [idsVariable]: ids },
+      });
+      this.#tell({ pid: child.pid ?? null });
+      this.cannotRun = child.pid === undefined;
+      // A command does not have to read its input, so a broken pipe is no error.
+      child.stdin?.on('error', () => {}).end(input);
+      return child;
+    };
+    this.ended = this.#run(start, file, reported);
   }
 
-  get hasStarted(): boolean {
-    return this.#child.pid !== undefined;
-  }
-
-  get wasStopped(): boolean {
-    return this.#killing !== undefined;
+  /** Whether `timeoutMillis` has passed. */
+  get isOverdue(): boolean {
+    return machineMillis() >= this.#timeoutAtMillis;
   }
 
   /**
@@ -105,103 +110,66 @@ export class ChildCommand {
    */
   pass(signal: NodeJS.Signals): void {
     this.#wasSignalled = true;
-    if (!this.#isForeground || signal === 'SIGTERM') this.#send(signal);
+    const tree = new ProcessTree(this.#order);
+    if (this.#order.isDetached) tree.sendToGroup(signal);
+    else if (signal === 'SIGTERM') tree.send(signal);
+    warnOfForeign([...tree.foreign]);
   }
 
-  /** Sends SIGTERM now, and SIGKILL after `graceMillis`. Repeating it has no effect. */
-  stop(graceMillis: number): void {
-    if (this.wasStopped) return;
-    this.#send('SIGTERM');
-    this.#killing = setTimeout(this.#kill, Math.min(graceMillis, timerMillisMax));
-  }
-
-  readonly #kill = (): void => {
-    this.#wasKilled = true;
-    this.#send('SIGKILL');
-  };
-
-  async #exit(file: string): Promise<number> {
-    running.add(this.#kill);
-    let outliving: NodeJS.Timeout | undefined;
+  async #run(start: () => ChildProcess, file: string, reported: Promise<Report>) {
+    const { signal } = this.#options.held;
+    const checking = setInterval(this.#check, checkMillis);
+    signal.addEventListener('abort', this.#check);
+    let child: ChildProcess | undefined;
+    let exitCode: number;
     try {
-      const code = await exitOf(this.#child, file);
-      if (!this.wasStopped && !this.#wasSignalled) return code;
-      if (!this.wasStopped) outliving = setTimeout(this.#kill, outliveMillisMax);
-      // A shell script ends at SIGTERM even if the processes that it started go on. Wait for those
-      // too, or they would never get the SIGKILL.
-      while (!this.#wasKilled && this.#send(0)) await pause(pollMillis);
-      return code;
+      child = start();
+      exitCode = await exitOf(child, file);
     } finally {
-      clearTimeout(this.#killing);
-      clearTimeout(outliving);
-      running.delete(this.#kill);
+      // A shell script ends at a signal even if the processes that it started go on.
+      const isInterrupted = this.#wasSignalled || Boolean(child?.signalCode);
+      this.#outlivedAtMillis = machineMillis() + outliveMillisMax;
+      this.#tell({ ...this.#deadlines(), state: isInterrupted ? 'interrupted' : 'done' });
+      warnOfForeign((await reported).foreign);
+      clearInterval(checking);
+      signal.removeEventListener('abort', this.#check);
     }
+    return { exitCode, wasStopped: (await reported).wasStopped };
   }
 
-  /** Signals the command and what it has started. @returns whether any of these still exists */
-  #send(signal: NodeJS.Signals | 0): boolean {
-    const { pid } = this.#child;
-    if (pid === undefined) return false;
-    if (!this.#isForeground) return sendTo(-pid, signal);
-    // A command in the foreground shares the process group of this process, to keep the terminal.
-    // So its descendants must be found and signalled one by one.
-    if (signal !== 0) this.#descendants = descendantsOf([pid, ...this.#descendants]);
-    return [pid, ...this.#descendants].filter((each) => sendTo(each, signal)).length > 0;
-  }
-}
-
-/**
- * Sends a signal to a process, or with a negative `pid` to a process group.
- * @returns false if the process has ended, or belongs to another user
- */
-function sendTo(pid: number, signal: NodeJS.Signals | 0): boolean {
-  try {
-    return process.kill(pid, signal);
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code !== 'ESRCH' && code !== 'EPERM') throw error;
-    if (code === 'EPERM' && signal !== 0) {
-      warn(`process ${Math.abs(pid)} of the command belongs to another user: stop it yourself`);
-    }
-    return false;
-  }
-}
-
-/** The ids in `pids` except the first, and those of all descendants of any of them. Needs `ps`. */
-function descendantsOf(pids: readonly number[]): readonly number[] {
-  const { stdout } = spawnSync('ps', ['-A', '-o', 'pid=', '-o', 'ppid='], { encoding: 'utf8' });
-  const rows = [...`${stdout}`.matchAll(/(\d+) +(\d+)/g)];
-  const found = new Set(pids);
-  for (const known of found) {
-    for (const [, pid, parent] of rows) if (Number(parent) === known) found.add(Number(pid));
-  }
-  return [...found].slice(1);
-}
-
-/**
- * Calls `listener` for the signals that ask this process to end, instead of the usual listeners.
- * Those would end the process at once, without releasing its lock or lease.
- * @returns a function that restores the usual listeners
- */
-export function onEndSignals(listener: (signal: NodeJS.Signals) => void): () => void {
-  const before = process.listeners('SIGINT');
-  process.removeAllListeners('SIGINT');
-  const ignoredUntil = new Map<NodeJS.Signals, number>();
-  const received = (signal: NodeJS.Signals): void => {
-    if (performance.now() < (ignoredUntil.get(signal) ?? 0)) return;
-    listener(signal);
-    ignoredUntil.set(signal, performance.now() + duplicateMillisMax);
+  /** Tells the guard if the lease was renewed or lost. */
+  readonly #check = (): void => {
+    const deadlines = this.#deadlines();
+    const isNew = (name: keyof typeof deadlines): boolean =>
+      Math.abs(deadlines[name] - this.#order[name]) >= checkMillis;
+    if (isNew('stopAtMillis') || isNew('killAtMillis')) this.#tell(deadlines);
   };
-  for (const signal of endSignals) process.on(signal, received);
-  return () => {
-    for (const signal of endSignals) process.off(signal, received);
-    for (const each of before) process.on('SIGINT', each);
-  };
+
+  #deadlines(): Pick<Order, 'stopAtMillis' | 'killAtMillis'> {
+    const { held, ttlMillis } = this.#options;
+    // The clock is read first. If this process is suspended in between, the end is too early.
+    const endMillis = machineMillis() + held.remainingMillis;
+    const graceMillis = ttlMillis * graceShare;
+    return {
+      stopAtMillis: Math.min(endMillis - graceMillis, this.#timeoutAtMillis),
+      killAtMillis: Math.min(
+        endMillis - ttlMillis * marginShare,
+        this.#timeoutAtMillis + graceMillis,
+        this.#outlivedAtMillis,
+      ),
+    };
+  }
+
+  #tell(change: Partial<Order>): void {
+    this.#order = { ...this.#order, ...change };
+    this.#options.guard.update(this.#order);
+  }
 }
 
-/** The exit code of a process that a signal has ended. */
-export function exitCodeFor(signal: NodeJS.Signals): number {
-  return signalledCode + constants.signals[signal];
+function warnOfForeign(pids: readonly number[]): void {
+  for (const pid of pids) {
+    warn(`process ${pid} of the command belongs to another user: stop it yourself`);
+  }
 }
 
 function exitOf(child: ChildProcess, file: string): Promise<number> {

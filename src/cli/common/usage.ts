@@ -12,6 +12,7 @@ import { UsageError } from './error-text.js';
  * @throws UsageError for wrong arguments; errors of the command
  */
 export async function runCommandLine(program: Command, args: readonly string[]): Promise<boolean> {
+  validateChildCommand(program, args);
   try {
     await program.parseAsync(args, { from: 'user' });
   } catch (error) {
@@ -29,6 +30,36 @@ export async function runCommandLine(program: Command, args: readonly string[]):
     throw new UsageError(`${reported}; see ${helpFor(program, args, isOption)}`);
   }
   return true;
+}
+
+/**
+ * Rejects a line without `--` in which an option follows the name of a child command. The parser
+ * would take the option for ours: `lock x ./dump -h db1` would print the help, and report success.
+ * @throws UsageError
+ */
+function validateChildCommand(program: Command, args: readonly string[]): void {
+  let command = program;
+  const operands: string[] = [];
+  for (let at = 0; at < args.length; at++) {
+    const word = args[at] as string;
+    if (!/^-./.test(word)) {
+      const next = operands.length === 0 ? commandNamed(command, word) : undefined;
+      if (next === undefined) operands.push(word);
+      else command = next;
+      continue;
+    }
+    const position = command.registeredArguments.findIndex((one) => one.name() === 'command');
+    // The value of `elect` looks like the name of a command, and may be meant as one.
+    const endsEarly = operands.length > 1 && /^(?:-h|--help|-V.*|--version)$/.test(word);
+    if (position >= 0 && (operands.length > position || endsEarly)) {
+      const usage = `${command.name()} NAME [OPTIONS] -- COMMAND`;
+      throw new UsageError(
+        `"${word}" follows "${operands.at(-1)}": put -- before the command: ${usage}`,
+      );
+    }
+    if (word === '--') return;
+    if (awaitingValue(command, word) !== null) at += 1;
+  }
 }
 
 /**

@@ -9,6 +9,7 @@ import type { SourceAddress } from '../../tools/migrate/etcd/etcd-source.js';
 import type { MirrorState } from '../../tools/migrate/etcd/mirror.js';
 import { kind, readName } from '../common/arguments.js';
 import { command } from '../common/command.js';
+import { warn } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
 import { withOutageNotice } from '../common/outage-notice.js';
 import { kindOf } from '../common/parameters.js';
@@ -54,7 +55,14 @@ export const mirror = command({
       return !isClosed;
     };
     const plan = { from, mayOverwrite: overwrite, idleMillis: idle, report };
-    await withOutageNotice(client, () => mirror(client, plan));
+    // After a signal, the last line must not be one that says that it is safe to switch.
+    const stopped = (): void => warn('the mirror has stopped: later writes to etcd are not copied');
+    process.once('exit', stopped);
+    try {
+      await withOutageNotice(client, () => mirror(client, plan));
+    } finally {
+      process.off('exit', stopped);
+    }
   },
 });
 

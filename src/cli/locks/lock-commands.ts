@@ -8,24 +8,24 @@ import { CommandError, QuorateError } from '../../base/errors.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { leaseTtlMillisDefault } from '../../base/limits.js';
 import { printable } from '../../base/text/one-line.js';
-import type { Leadership, Lock } from '../../client/calls/lock-calls.js';
+import type { Client } from '../../client/client.js';
 import { processName } from '../../client/process-name.js';
 import { until } from '../../client/support/abort.js';
 import type { Leader, LockOptions } from '../../client/types/calls.js';
+import { Guard } from '../../tools/guard/guard.js';
 import { fenceEnvironment, kind, passable } from '../common/arguments.js';
-import { ChildCommand, exitCodeFor, graceShare, onEndSignals } from '../common/child-command.js';
+import { ChildCommand } from '../common/child-command.js';
 import { command } from '../common/command.js';
-import { type CommandContext, outputFlushed, print, printJson, warn } from '../common/context.js';
+import { type CommandContext, outputFlushed, print, printJson } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
 import { withOutageNotice } from '../common/outage-notice.js';
 import type { Values } from '../common/parameters.js';
+import { exitCodeFor, isService, onEndSignals } from '../common/signals.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';
 import { table } from '../text/table.js';
-
-/** Time between two checks of how long a lock is still certainly held, milliseconds. */
-const checkMillis = 50;
+import { type Held, refuseOtherKind, takeEtcdLock } from './etcd-lock.js';
 
 const holdOptions = {
   '--ttl <time>': kind.age('time until others can take over if this process fails; at least 1s', {
@@ -40,7 +40,7 @@ const operatorOptions = {
   '--show': kind.flag('do not take part: list who holds it and who waits'),
   '--release': kind.flag('do not take part: take it away from its holder'),
   '--token <n>': kind.count('with --release: only if this fencing token holds it'),
-  '--etcd': kind.flag("with --show or --release: the name is one of etcd's clients"),
+  '--etcd': kind.flag("the name is one of etcd's clients, as in etcdctl lock and elect"),
 };
 
 type OperatorValues = Values<typeof operatorOptions> & { readonly name: string };
@@ -51,7 +51,9 @@ export const lock = command({
   parameters: {
     '<name>': kind.name('name of the lock'),
     '[command...]': kind.text('command to run while the lock is held, after --'),
-    '--holders <n>': kind.count('how many may hold it at once (default: 1)'),
+    '--holders <n>': kind.count('how many may hold it at once (default: 1)', {
+      conflicts: ['etcd'],
+    }),
     ...holdOptions,
     ...operatorOptions,
   },
@@ -68,7 +70,9 @@ export const lock = command({
     if (isOperating(given, args)) return operate(context, given, 'lock');
     const client = await context.connect();
     const { name, holders } = given;
-    return hold(context, given, args, (options) => client.lock(name, { ...options, holders }));
+    const take = (options: LockOptions) => client.lock(name, { ...options, holders });
+    const value = argumentBytes(processName());
+    return hold(context, given, args, taker(client, { ...given, own: 'lock', value }, take));
   },
 });
 
@@ -79,7 +83,9 @@ export const elect = command({
     '<name>': kind.name('name of the election'),
     '[value]': kind.data('value that others see (default: host name and process id)'),
     '[command...]': kind.data('command to run while this is the leader, after --'),
-    '--observe': kind.flag('do not take part: print the leader whenever it changes'),
+    '--observe': kind.flag('do not take part: print the leader whenever it changes', {
+      conflicts: ['etcd'],
+    }),
     ...holdOptions,
     ...operatorOptions,
   },
@@ -92,10 +98,12 @@ export const elect = command({
     const [first, ...more] = rest.filter(({ isLiteral }) => !isLiteral);
     if (more.length > 0) throw new UsageError('put -- before the command: elect NAME -- COMMAND');
     if (isOperating(given, rest)) return operate(context, given, 'election');
+    if (given.observe && rest.length > 0) throw new UsageError('--observe takes only the name');
     if (given.observe) return observeLeader(context, given.name);
     const client = await context.connect();
     const value = argumentBytes(first?.text ?? processName());
-    return hold(context, given, args, (options) => client.elect(given.name, value, options));
+    const take = (options: LockOptions) => client.elect(given.name, value, options);
+    return hold(context, given, args, taker(client, { ...given, own: 'election', value }, take));
   },
 });
 
@@ -103,9 +111,8 @@ export const elect = command({
  * Whether `--show` or `--release` is given, so that the command does not take the lock itself.
  * @throws UsageError if they do not fit together
  */
-function isOperating({ show, release, token, etcd }: OperatorValues, args: readonly unknown[]) {
+function isOperating({ show, release, token }: OperatorValues, args: readonly unknown[]) {
   if (token !== undefined && !release) throw new UsageError('--token needs --release');
-  if (etcd && !show && !release) throw new UsageError('--etcd needs --show or --release');
   if ([show, release, args.length > 0].filter(Boolean).length > 1) {
     throw new UsageError('give only one of --show, --release and further arguments');
   }
@@ -142,7 +149,7 @@ async function operate(
     });
     print(await table(['STATE', 'WHO', 'TOKEN', 'LEASE'], rows));
   }
-  if (more) warn('the queue is longer: these are the first in it');
+  if (more) throw new CommandError('the list is incomplete: these are the first in the queue');
 }
 
 /** Describes a holder by its value, or by its lease: etcd's clients give a lock no value. */
@@ -169,6 +176,36 @@ function leaderJson(name: string, leader: Leader | null): Record<string, unknown
   return { name, token, ...jsonBytes('value', value), key, lease: formatLeaseId(lease) };
 }
 
+/** Waits for a lock or a leadership. */
+type Take = (options: LockOptions) => Promise<Held>;
+
+/**
+ * Chooses between `takeOwn` and the queue of etcd's clients, and refuses a name that is in use in
+ * the other way. It looks again after the wait, during which such a client may have come.
+ */
+function taker(
+  client: Client,
+  given: OperatorValues & { readonly own: 'lock' | 'election'; readonly value: Uint8Array },
+  takeOwn: Take,
+): Take {
+  const other = { name: given.name, other: given.etcd ? given.own : 'etcd' } as const;
+  return async (options) => {
+    const limits = { timeoutMillis: options.timeoutMillis, signal: options.signal };
+    await refuseOtherKind(client, other, limits);
+    const held = await (given.etcd ? takeEtcdLock(client, given, options) : takeOwn(options));
+    await refuseOtherKind(client, other, limits).catch(async (error: unknown) => {
+      await giveUp(held);
+      throw error;
+    });
+    return held;
+  };
+}
+
+/** Releases a lock or a leadership. If that fails, it ends when its lease expires. */
+async function giveUp(held: Held): Promise<void> {
+  await Promise.resolve(held[Symbol.asyncDispose]()).catch(() => {});
+}
+
 /**
  * Holds a lock or a leadership. @returns the exit code
  * @param args the command to run meanwhile; empty: hold until a signal
@@ -177,24 +214,31 @@ async function hold(
   { limits, report }: CommandContext,
   { name, ttl, wait }: Values<typeof holdOptions> & { readonly name: string },
   args: readonly string[],
-  take: (options: LockOptions) => Promise<Lock | Leadership>,
+  take: Take,
 ): Promise<number> {
+  await using guard = args.length > 0 ? await Guard.start() : null;
   const interrupt = new AbortController();
   let interruptCode = 0;
-  let held: Lock | Leadership | undefined;
+  let held: Held | undefined;
   let child: ChildCommand | undefined;
   const restoreSignals = onEndSignals((signal) => {
     if (child !== undefined) return child.pass(signal);
     interruptCode ||= exitCodeFor(signal);
     interrupt.abort();
   });
+  const reload = (): void => child?.pass('SIGHUP');
+  if (isService) process.on('SIGHUP', reload);
   try {
     const waitMillis = typeof wait === 'boolean' ? 0 : wait;
     held = await take({ ...limits(), ttlMillis: ttl, waitMillis, signal: interrupt.signal });
     if (interrupt.signal.aborted) return interruptCode;
-    if (args.length > 0) {
-      child = new ChildCommand(args, { environment: fenceEnvironment(held) });
-      return await exitWhileHeld(child, held, ttl);
+    if (held.remainingMillis === 0) throw new CommandError('the lock was lost');
+    if (guard !== null) {
+      const environment = fenceEnvironment(held);
+      child = new ChildCommand(args, { guard, held, ttlMillis: ttl, environment });
+      const { exitCode, wasStopped } = await child.ended;
+      if (!wasStopped) return exitCode;
+      throw new CommandError('the lock was lost, so the command was stopped');
     }
     const { key, token } = held;
     report({ name, key, token }, `holding "${printable(name)}" until Ctrl-C, token ${token}`);
@@ -206,25 +250,7 @@ async function hold(
     throw error;
   } finally {
     restoreSignals();
-    // If this fails, the lock is released when its lease expires.
-    await held?.[Symbol.asyncDispose]().catch(() => {});
+    process.off('SIGHUP', reload);
+    if (held !== undefined) await giveUp(held);
   }
-}
-
-/**
- * Waits for the end of a command, and stops it before the lock can be lost.
- * @returns the exit code of the command.
- * @throws CommandError when the lock was lost; by then the command has ended.
- */
-async function exitWhileHeld(
-  child: ChildCommand,
-  held: Lock | Leadership,
-  ttlMillis: number,
-): Promise<number> {
-  const checking = setInterval(() => {
-    if (held.remainingMillis <= ttlMillis * graceShare) child.stop(held.remainingMillis);
-  }, checkMillis);
-  const code = await child.exited.finally(() => clearInterval(checking));
-  if (!child.wasStopped) return code;
-  throw new CommandError('the lock was lost, so the command was stopped');
 }

@@ -17,6 +17,7 @@ import { ownProgram } from '../../server/own-program.js';
 import { checkPort } from '../../server/process/port-check.js';
 import { print, secretOf } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
+import { endSignals } from '../common/signals.js';
 
 const host = '127.0.0.1';
 const portDefault = 5555;
@@ -73,7 +74,7 @@ export async function runLocalCluster(options: LocalClusterOptions): Promise<num
   if (data !== undefined) checkServerCount(data, servers);
   const begunMillis = performance.now();
   const interrupted = new Promise<null>((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']) {
+    for (const signal of endSignals) {
       process.on(signal, () => resolve(null));
     }
   });

@@ -172,6 +172,11 @@ export class Consumer {
     this.#continue();
   }
 
+  /** How long the lease of this consumer lasts at least, milliseconds. */
+  get remainingMillis(): number {
+    return this.#deps.lease.remainingMillis;
+  }
+
   /** Starts no further handler. The consumer ends when the running handlers have returned. */
   stop(): void {
     if (this.#state === 'running') this.#state = 'stopping';
@@ -482,6 +487,10 @@ class Delivery implements Job {
   get signal(): AbortSignal {
     this.#aborter ??= new AbortController();
     return this.#aborter.signal;
+  }
+
+  get remainingMillis(): number {
+    return this.#lost === null ? this.#consumer.remainingMillis : 0;
   }
 
   ack(actions?: readonly KeyAction[]): Promise<void> {

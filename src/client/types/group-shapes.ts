@@ -55,6 +55,9 @@ export interface Job extends StreamRecord {
   /** Aborted when the consumer does not hold the record any more, so that another one may get it.
    * The reason is a `QuorateError` with FENCED. */
   readonly signal: AbortSignal;
+  /** How long the consumer's lease lasts at least, even if no server answers or the process is
+   * suspended, milliseconds; 0: the record is lost, or may be. */
+  readonly remainingMillis: number;
   /**
    * Acknowledges the record now, and resolves when that is committed. The `actions` are done in the
    * same transaction, so they take effect exactly once. Rejects with FENCED if the consumer does

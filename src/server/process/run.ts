@@ -4,7 +4,6 @@
  * as requested, 1 could not start or continue, 2 wrong usage.
  */
 
-import { isatty } from 'node:tty';
 import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
@@ -27,7 +26,7 @@ import { limitHeapGrowth } from './heap-growth.js';
 import { createLogger, logProcessEvents, type ProcessLog } from './logger.js';
 import { type Reloadable, Reloader } from './reload.js';
 import { notifySystemd } from './systemd.js';
-import { ask, canAsk } from './terminal.js';
+import { ask, canAsk, hasTerminal } from './terminal.js';
 
 /** The time limit for closing a server after its handover, milliseconds. */
 const closeMillisMax = 3000;
@@ -38,9 +37,6 @@ const echoMillisMax = 100;
 
 /** Signals that stop a server. */
 const signals = ['SIGINT', 'SIGTERM'] as const;
-
-/** Whether the server was started on a terminal. */
-const hasTerminal = [0, 1, 2].some((descriptor) => isatty(descriptor));
 
 /**
  * Starts a server from raw settings and waits for its end.

@@ -1,9 +1,16 @@
 /**
- * Asks the person at the terminal a question.
+ * Tells whether this process is on a terminal, and asks the person at it a question.
  */
 
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { isatty } from 'node:tty';
+
+/**
+ * Whether the process was started on a terminal, so that SIGHUP says that its window was closed.
+ * False under nohup, which replaces each standard stream that is a terminal.
+ */
+export const hasTerminal = [0, 1, 2].some((descriptor) => isatty(descriptor));
 
 /** How to ask a question. */
 export interface QuestionOptions {

@@ -4,33 +4,14 @@
  * the single executable has no files from which the scripts could be loaded.
  */
 
-import { fileURLToPath } from 'node:url';
-import { buildSync } from 'esbuild';
-
-const sources = new Map<string, string>();
+import { bundledScript } from './bundled-script.js';
 
 /** Returns writer-main.ts, bundled with its imports into one script. */
 export function writerSource(): string {
-  return bundled('writer-main');
+  return bundledScript(new URL('writer-main', import.meta.url));
 }
 
 /** Returns verifier-main.ts, bundled with its imports into one script. */
 export function verifierSource(): string {
-  return bundled('verifier-main');
-}
-
-function bundled(name: string): string {
-  const text =
-    sources.get(name) ??
-    buildSync({
-      // Without an extension, this finds the module in src and in dist.
-      entryPoints: [fileURLToPath(new URL(name, import.meta.url))],
-      bundle: true,
-      platform: 'node',
-      target: 'node20.17',
-      write: false,
-    }).outputFiles[0]?.text;
-  if (text === undefined) throw new Error(`${name} cannot be bundled`);
-  sources.set(name, text);
-  return text;
+  return bundledScript(new URL('verifier-main', import.meta.url));
 }

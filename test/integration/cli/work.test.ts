@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { onEndSignals } from '../../../src/cli/common/child-command.js';
+import { onEndSignals } from '../../../src/cli/common/signals.js';
 import { closeStages, runWith } from '../../support/cli/command-stage.js';
 import { ShellStage } from '../../support/cli/shell-stage.js';
 import { within } from '../../support/process/servers.js';
@@ -112,6 +112,14 @@ test('a command that takes too long gets SIGTERM, and then SIGKILL', async () =>
   assert.equal(outcomes(await workOn(stage, '--limit 1 --json', 'true')), [[1, 2, 0]]);
 });
 
+test('a record is delivered again only after its slow command has ended', async () => {
+  const stage = await withJobs('slow');
+  const first = `trap 'sleep 0.7; echo ended; exit' TERM; ${forever}`;
+  const script = `[ $QUORATE_DELIVERIES = 2 ] && echo again && exit; ${first}`;
+  await workOn(stage, '--ack-timeout 500ms --retry 1ms --ttl 9s --concurrency 2 --limit 2', script);
+  assert.is(readFileSync(out, 'utf8'), 'ended\nagain\n');
+});
+
 test('a short --ack-timeout shortens the lease, and also the time before SIGKILL', async () => {
   const stage = await withJobs('slow');
   const script = `trap 'sleep 2; exit 0' TERM; ${forever}; ${forever}`;
@@ -124,11 +132,11 @@ test('the first signal lets the command finish, and the second is passed on', as
     const stage = await withJobs('one', 'two');
     const listeners = process.listeners('SIGINT');
     const hasBegun = begun();
-    const script = `trap 'exit 0' HUP; sleep 60 & kill -USR2 $PPID; wait`;
+    const script = `sleep 60 & trap "kill $!; exit 0" QUIT; kill -USR2 $PPID; wait`;
     const working = workOn(stage, '--json', script);
     await Promise.race([hasBegun, working]);
     process.emit(signal, signal);
-    process.emit('SIGHUP', 'SIGHUP');
+    process.emit('SIGQUIT', 'SIGQUIT');
     assert.equal(outcomes(await working), [[1, 1, 0]]);
     assert.equal(process.listeners('SIGINT'), listeners);
     assert.equal(outcomes(await workOn(stage, '--limit 1 --json', 'true')), [[2, 1, 0]]);

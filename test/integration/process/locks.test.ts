@@ -1,17 +1,16 @@
 /**
- * Locks with three real servers and the built command: the command that runs under a lock, and a
- * holder that is stopped for longer than its lock lives.
+ * Locks with three real servers and the built command: the command that runs under a lock.
+ * wrappers.test.ts kills and suspends the holder.
  */
 
 // time limit: 180 s
 
-import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { succeeds, terminal, tool } from '../../requirements.js';
+import { succeeds, terminal } from '../../requirements.js';
 import { soakWith } from '../../soak.js';
 import {
   assertLines,
@@ -20,7 +19,7 @@ import {
   quorateOnTerminal,
 } from '../../support/process/commands.js';
 import { eventually } from '../../support/process/eventually.js';
-import { Servers, within } from '../../support/process/servers.js';
+import { Servers } from '../../support/process/servers.js';
 
 const program = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));
 
@@ -50,44 +49,6 @@ test('the command gets its own words, and its exit code is that of the whole', a
   assertLines(wrong.err, [/put -- before the command/]);
 });
 
-test('a holder that was stopped for too long writes nothing more, and is ended', async () => {
-  const client = await servers.client();
-  const file = path.join(servers.directory, 'script');
-  const quoted = [process.execPath, program].map((word) => `'${word}'`).join(' ');
-  fs.writeFileSync(file, `while :; do ${quoted} put owner old; done\n`);
-  const holder = spawn(
-    process.execPath,
-    [program, 'lock', 'one', '--ttl', '2s', '--', 'sh', file],
-    {
-      env: { ...process.env, ...environment },
-      stdio: ['ignore', 'pipe', 'pipe'],
-    },
-  );
-  let reported = '';
-  let isRejected = (): void => {};
-  const rejected = new Promise<void>((resolve) => {
-    isRejected = resolve;
-  });
-  for (const stream of [holder.stdout, holder.stderr]) {
-    stream.setEncoding('utf8').on('data', (text: string) => {
-      reported += text;
-      if (reported.includes('is lost: nothing was written')) isRejected();
-    });
-  }
-  const ended = new Promise<number | null>((done) => holder.once('close', done));
-  while ((await client.get('owner')) === null) await new Promise((go) => setTimeout(go, 50));
-  // Its command goes on: only the fence is left to keep it out.
-  holder.kill('SIGSTOP');
-  const lock = await within(10_000, 'the next has the lock', client.lock('one'));
-  await client.put('owner', 'next', { fence: lock });
-  await within(15_000, 'the old one is rejected', rejected);
-  assert.is(Buffer.from((await client.get('owner'))?.value ?? '').toString(), 'next');
-  holder.kill('SIGCONT');
-  assert.is(await within(10_000, 'the command is ended', ended), 1);
-  assert.match(reported, /quorate: the lock was lost, so the command was stopped\n$/);
-  await lock.release();
-});
-
 test('after a signal, the lock is held until what the command has started has ended', async () => {
   const client = await servers.client();
   const worker = `trap '"$0" "$1" put last written; exit' TERM; sleep 20 & kill "$2"; wait`;
@@ -98,7 +59,7 @@ test('after a signal, the lock is held until what the command has started has en
   assert.ok(await client.get('last'));
 });
 
-const onTerminal = soakWith(terminal, tool('ps', 'system'));
+const onTerminal = soakWith(terminal);
 
 // lab/cut-off-clients.test.ts checks the same without a terminal.
 onTerminal(

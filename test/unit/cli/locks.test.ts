@@ -17,8 +17,10 @@ import { delimiter, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { unlessThrown } from '../../../src/base/errors.js';
 import { heldFence } from '../../../src/cli/common/arguments.js';
 import { CommandStage, closeStages, runWith } from '../../support/cli/command-stage.js';
+import { eventually } from '../../support/process/eventually.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-locks-'));
 test.after(() => rmSync(directory, { recursive: true, force: true }));
@@ -30,6 +32,21 @@ const script = (...lines: readonly string[]): readonly string[] => [
   '-e',
   lines.join('\n'),
 ];
+
+const readyFile = join(directory, 'ready');
+
+/** The last lines of a script that runs until it is killed. */
+const stay = `require('fs').writeFileSync(${JSON.stringify(readyFile)}, String(process.pid));
+  setInterval(() => {}, 1000);`;
+
+/** Waits until a script has come to `stay`. @returns the id of its process */
+async function untilReady(): Promise<number> {
+  const pid = () => Number(existsSync(readyFile) && readFileSync(readyFile, 'utf8'));
+  await eventually('the start of the command', () => pid() > 0);
+  const found = pid();
+  rmSync(readyFile);
+  return found;
+}
 
 /** Holds `backup` while a command runs. @returns what was printed, and the exit code. */
 async function underLock(
@@ -91,37 +108,30 @@ test('a command is ended before its lock can be another one’s, though it will 
   const file = join(directory, 'asked');
   const stubborn = script(
     `process.on('SIGTERM', () => require('fs').writeFileSync(${JSON.stringify(file)}, ''));`,
-    'setInterval(() => {}, 1000);',
+    stay,
   );
   const { fate } = stage.cluster;
-  setTimeout(() => {
-    stage.cluster.fate = (command) => (command.op === 'renewLeases' ? 'lost' : 'done');
-  }, 700);
   const ended = underLock(stage, stubborn, '--ttl=2400ms');
-  let heldMillis = 0;
-  const began = performance.now();
+  const pid = await untilReady();
+  stage.cluster.fate = (command) => (command.op === 'renewLeases' ? 'lost' : 'done');
   const other = stage.cluster.client();
-  const next = other.lock('backup');
-  void next.then(() => {
-    heldMillis = performance.now() - began;
-  });
+  const ranAtHandover = other.lock('backup').then(() => unlessThrown(() => process.kill(pid, 0)));
   const [lines] = await ended;
-  assert.is(heldMillis, 0, 'the command ran when another had the lock');
   assert.match(lines[0] ?? '', /^error: the lock was lost, so the command was stopped$/);
   assert.ok(existsSync(file), 'it was asked to end first');
   stage.cluster.fate = fate;
-  await next;
+  assert.not.ok(await ranAtHandover, 'the command ran when another had the lock');
   await other.close();
 });
 
 test('a command whose lock was taken away is killed at once, though it will not end', async () => {
-  const stubborn = script(`process.on('SIGTERM', () => {});`, 'setInterval(() => {}, 1000);');
+  const stubborn = script(`process.on('SIGTERM', () => {});`, stay);
   const ttl = 6000;
   for (const way of ['revoke', 'release']) {
     const stage = new CommandStage();
     const ended = underLock(stage, stubborn, `--ttl=${ttl}ms`);
     const other = stage.cluster.client({}, 8);
-    while (stage.cluster.machine.keyCount === 0) await pause(5);
+    await untilReady();
     const [lease = 0] = (await other.leases()).leases;
     await (way === 'revoke' ? other.revokeLease(lease) : other.releaseLock('backup'));
     const takenAt = performance.now();
@@ -131,6 +141,74 @@ test('a command whose lock was taken away is killed at once, though it will not 
     assert.match(lines[0] ?? '', /^error: the lock was lost, so the command was stopped$/);
     assert.ok(lateMillis < ttl / 3 - 500, `${lateMillis} ms after the ${way}`);
   }
+});
+
+test('an option after the name of the command is refused without --', async () => {
+  const stage = new CommandStage();
+  const refused = [
+    'lock x true -h db1',
+    'lock x true --version',
+    '--timeout 9 lock --ttl 5s x true a --json',
+    'lock x git log -- file',
+    'elect x ./serve --help',
+    'elect x me true -t elsewhere',
+    'work jobs true -g other',
+  ];
+  for (const line of refused) {
+    assert.match((await stage.command(line)).join(), /^error: .* put -- before the command/, line);
+  }
+  for (const line of [
+    'lock x --ttl 5s true a',
+    'elect x me --ttl 5s -- true -h',
+    'lock -- x true',
+  ]) {
+    assert.equal(await stage.command(line), [], line);
+  }
+  assert.match((await stage.command('lock x -h')).join(), /^Usage: /);
+});
+
+/** Joins the queue of `name` as etcd's clients do. */
+async function joinAsEtcd(stage: CommandStage, name: string) {
+  const lease = await stage.client.lease({ ttlMillis: 60_000 });
+  await stage.client.put(`${name}/${lease.id.toString(16)}`, '', { lease: lease.id });
+  return lease;
+}
+
+test("a name is refused while it is in use both by etcd's clients and by ours", async () => {
+  const stage = new CommandStage();
+  await stage.client.put('data/7', 'an ordinary key');
+  assert.equal(await stage.command('lock data -- true'), []);
+  await joinAsEtcd(stage, 'm');
+  for (const line of ['lock m -- true', 'elect m -- true', 'lock m --holders 2 -- true']) {
+    assert.match((await stage.command(line)).join(), /^error: .* add --etcd/, line);
+  }
+  const own = await stage.client.lock('late');
+  assert.match((await stage.command('lock late --etcd -- true')).join(), 'without --etcd hold');
+  const waiting = stage.command('lock late -- true');
+  while ((await stage.client.lockStatus('late')).waiters.length === 0) await pause(5);
+  await joinAsEtcd(stage, 'late');
+  await own.release();
+  assert.match((await waiting).join(), /^error: .* add --etcd/);
+  assert.equal((await stage.client.lockStatus('late')).holders, []);
+});
+
+test("with --etcd a command takes turns with etcd's clients, and ends with its key", async () => {
+  const stage = new CommandStage();
+  const queue = () => stage.client.lockStatus('backup', { kind: 'etcd' });
+  const first = await joinAsEtcd(stage, 'backup');
+  const file = join(directory, 'turn');
+  for (const wait of ['--no-wait', '--wait=100ms']) {
+    const [lines] = await underLock(stage, ['touch', file], '--etcd', wait);
+    assert.match(lines.join(), /^error: another client of etcd holds it/);
+  }
+  const ended = underLock(stage, ['sh', '-c', `touch ${file}; sleep 60`], '--etcd');
+  while ((await queue()).waiters.length === 0) await pause(5);
+  await joinAsEtcd(stage, 'backup');
+  assert.not.ok(existsSync(file), 'it ran before its turn');
+  await first.revoke();
+  while (!existsSync(file)) await pause(5);
+  await stage.client.releaseLock('backup', { kind: 'etcd' });
+  assert.equal((await ended)[0], ['error: the lock was lost, so the command was stopped']);
 });
 
 test('an operator sees who holds a lock, and releases it', async () => {
