@@ -14,7 +14,7 @@ updates:
       lmdb:
         patterns: [lmdb, '@lmdb/*']
       aws:
-        patterns: ['@aws-sdk/*']
+        patterns: ['@aws-sdk/*', '@smithy/*']
       opentelemetry:
         patterns: ['@opentelemetry/*']
     ignore:

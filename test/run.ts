@@ -280,6 +280,8 @@ function environmentFor(file: TestFile, options: RunOptions, home: string): Node
   return {
     ...env,
     NO_COLOR: '1',
+    // Without credentials, AWS's SDK would ask the metadata service of a cloud for them.
+    AWS_EC2_METADATA_DISABLED: 'true',
     XDG_CONFIG_HOME: join(home, 'config'),
     XDG_STATE_HOME: join(home, 'state'),
     // Node reads these certificates at each start, which can take longer than the start itself.

@@ -46,7 +46,7 @@ export const backupMutants: readonly Mutant[] = [
   },
   {
     name: 'wrong-clock-deletes-the-backups',
-    file: 'src/tools/backup/continuous/shipper.ts',
+    file: 'src/tools/backup/continuous/retention.ts',
     from: 'Math.min(first, fulls.length - scheduled)',
     to: 'first',
     killer: { file: 'integration/server/point-in-time.test.ts', test: 'the retention keeps' },
@@ -55,8 +55,8 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'shipper-begins-at-the-end',
     file: 'src/tools/backup/continuous/shipper.ts',
-    from: '    if (newest === undefined) return this.#skipToEnd();',
-    to: '    if (newest === undefined || fulls.length > 0) return this.#skipToEnd();',
+    from: '    if (newest === undefined) {',
+    to: '    if (newest === undefined || fulls.length > 0) {',
     killer: {
       file: 'integration/server/point-in-time.test.ts',
       test: 'every revision is restored',
@@ -84,10 +84,37 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'restore-ends-silently-at-a-gap',
     file: 'src/tools/backup/continuous/recovery.ts',
-    from: 'wanted.revision === undefined && index >= end',
-    to: 'wanted.revision === undefined',
+    from: 'if (index < end) fail(',
+    to: 'if (index < 0) fail(',
     killer: { file: 'integration/server/point-in-time.test.ts', test: 'a missing or damaged file' },
     why: 'a restore stops at a missing file and reports success, so later writes are lost',
+  },
+  {
+    name: 'restore-believes-the-listing',
+    file: 'src/tools/backup/continuous/recovery.ts',
+    from: ', recorded?.index ?? 0);',
+    to: ');',
+    killer: {
+      file: 'integration/server/point-in-time.test.ts',
+      test: 'the loss of the last files',
+    },
+    why: 'a restore reports success although the store has lost or hidden the last files',
+  },
+  {
+    name: 'backups-healthy-without-a-full-one',
+    file: 'src/tools/backup/continuous/shipper.ts',
+    from: ' || this.error !== null) return null;',
+    to: ') return null;',
+    killer: { file: 'integration/server/point-in-time.test.ts', test: 'nothing counts as' },
+    why: 'there is no alarm although nothing can be restored',
+  },
+  {
+    name: 'ignored-condition-is-trusted',
+    file: 'src/tools/backup/continuous/write-once.ts',
+    from: 'if (!isConditional || (await',
+    to: 'if ((await',
+    killer: { file: 'unit/tools/backup/continuous/s3-store.test.ts', test: 'one of several' },
+    why: 'several servers carry out one request to restore, if the store ignores conditions',
   },
   {
     name: 'restore-beyond-its-revision',

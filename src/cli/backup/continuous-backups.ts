@@ -4,9 +4,9 @@
  * server runs them as child processes.
  */
 
-import { statSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { stat, writeFile } from 'node:fs/promises';
 import { CommandError } from '../../base/errors.js';
+import { nodeClock } from '../../base/node-clock.js';
 import { printable } from '../../base/text/one-line.js';
 import type { RestoreReport } from '../../server/backup/restore-at-start.js';
 import type { LogPoint, RestorableSpan } from '../../tools/backup/continuous/backup-folder.js';
@@ -34,13 +34,31 @@ export const pointParameters = {
 /**
  * Whether a name is a directory or an S3 location with continuous backups, and not one backup file.
  */
-export function isLocation(name: string): boolean {
-  return name.startsWith('s3://') || !!statSync(name, { throwIfNoEntry: false })?.isDirectory();
+export async function isLocation(name: string): Promise<boolean> {
+  if (name.startsWith('s3://')) return true;
+  const limits = await import('../../tools/backup/continuous/retrying-store.js');
+  return limits.withDeadline(nodeClock, limits.idleMillisMax.usual, (late) => {
+    endDespiteHang(() => late.aborted);
+    // If the name cannot be used, reading it as a file reports why.
+    return stat(name).then(
+      (found) => found.isDirectory(),
+      () => false,
+    );
+  });
 }
 
-async function open(location: string, keys?: string) {
+/** Opens a location. @param patience how long a failing call is repeated, milliseconds */
+async function open(location: string, keys?: string, patience?: number) {
   const { BackupFolder } = await import('../../tools/backup/continuous/backup-folder.js');
-  return BackupFolder.open(location, keys);
+  const folder = await BackupFolder.open(location, keys, patience);
+  if (!location.startsWith('s3://')) endDespiteHang(() => folder.isHanging);
+  return folder;
+}
+
+/** Node does not exit while one of its threads waits for a dead network disk. So a process whose
+ * call still hangs ends by a signal, after its output and its other handlers of `exit`. */
+function endDespiteHang(isHanging: () => boolean): void {
+  process.once('exit', () => isHanging() && process.kill(process.pid, 'SIGKILL'));
 }
 
 /** Restores continuous backups, and shows the progress. */
@@ -76,11 +94,18 @@ const list = command({
   async run({ location }, context) {
     const { restorableSpans } = await import('../../tools/backup/continuous/backup-folder.js');
     const { noBackups } = await import('../../tools/backup/continuous/recovery.js');
+    const { readEnd } = await import('../../tools/backup/continuous/recorded-end.js');
     const root = await open(location);
     const clusters: { location: string; spans: readonly RestorableSpan[] }[] = [];
     for (const folder of await root.clusters()) {
+      // The spans need only the permission to list.
+      const recorded = await readEnd(folder).catch(() => null);
       const spans = await restorableSpans(folder);
-      if (spans.length > 0) clusters.push({ location: folder.location, spans });
+      const last = spans.at(-1);
+      if (last === undefined) continue;
+      clusters.push({ location: folder.location, spans });
+      if (last.to.index >= (recorded?.index ?? 0)) continue;
+      warn(`${printable(folder.location)} had later writes, which cannot be restored`);
     }
     if (clusters.length === 0) throw noBackups(root);
     if (context.json) return printJson(clusters);
@@ -149,7 +174,9 @@ const agent = command({
     // Everything that the agent waits for has a deadline. So a regular sign of life is enough to
     // tell the server that the agent does not hang.
     setInterval(reportProgress, 2000);
-    const [client, root] = await Promise.all([connect(), open(location, given.keyFile)]);
+    const { patienceMillis } = await import('../../tools/backup/continuous/retrying-store.js');
+    const opening = open(location, given.keyFile, patienceMillis.short);
+    const [client, root] = await Promise.all([connect(), opening]);
     const { cluster } = await client.status(limits());
     const clusterId = String(client.clusterId);
     const readLog = async (from: number) => {

@@ -111,7 +111,7 @@ const restore = command({
   async run(given, context) {
     const { file } = given;
     const options = await restoreOptions(given);
-    const isContinuous = isLocation(file);
+    const isContinuous = await isLocation(file);
     if (!isContinuous && (given.toTime ?? given.toRevision ?? given.keyFile) !== undefined) {
       const flags = '--to-time, --to-revision and --key-file';
       throw new UsageError(`${flags} need the backup-to of the servers: s3://…, or a directory`);

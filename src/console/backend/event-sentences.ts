@@ -66,6 +66,9 @@ export const rewordings: Readonly<Record<string, string>> = {
   'restored from the backups': 'This server has restored its data from the backups.',
   'backups have disappeared from the store':
     'Backups have disappeared from the store. A new full backup follows.',
+  'a full backup has failed': 'A full backup has failed. It will be taken again.',
+  'the store of the backups has no conditional writes':
+    'The store of the backups has no conditional writes. A restore by restore-from relies on its listings.',
   'old backups could not be deleted': 'Old backups could not be deleted.',
   // Joining and creating a cluster
   'looking for a cluster to join': 'This server looks for a cluster to join.',

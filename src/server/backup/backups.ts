@@ -4,8 +4,9 @@
  * (tools/backup/continuous). The leader is on duty, and so are the next members while those before
  * them fail (`backupStatus`). Gossip distributes what each server reports.
  *
- * Invariants: the server waits for the agent only when it stops, and not for long. If the agent
- * does not report success in time, for whatever reason, the server raises an alarm.
+ * Invariants: the server waits for the agent only when it stops, and not for long. The alarm
+ * depends only on the age of the newest state that can be restored, whatever makes that state old.
+ * Without such a state, the age counts from the start of the duty.
  */
 
 import { rm } from 'node:fs/promises';
@@ -33,8 +34,8 @@ export const unshippedMillisMax = 300_000;
 /** How often a server checks whether it is on duty to ship backups, milliseconds. */
 const pollMillis = 250;
 
-/** The backup alarm is raised after this time without success, milliseconds. It covers several
- * rounds of the backup agent. */
+/** The backup alarm is raised when the newest state that can be restored is older than this,
+ * milliseconds. It covers several rounds of the backup agent. */
 const lateMillis = 10_000;
 
 /** How long a member waits before it ships backups in place of a member that fails to,
@@ -64,17 +65,29 @@ interface Duty {
   readonly end: AbortController;
   /** When the next backup agent may be started; null: an agent is running. */
   startAt: number | null;
-  /** When backups last succeeded, or when this server stopped waiting for another member to ship
-   * them. The time until the alarm counts from here. */
-  succeededAt: number;
-  /** The last error of the backup agent since its last success; null: none. */
+  /** When the cluster had the newest state that can be restored. Until an agent reports such a
+   * state, it is when this server began to ship. */
+  restorableAt: number;
+  /** Why the backup agent has reported no newer state; null: it has given no reason. */
   error: string | null;
+}
+
+/** How late the backups were when this server last knew it, milliseconds, and why. A new duty
+ * begins with this lag. Otherwise each change of the leader would clear the alarm, and frequent
+ * changes would prevent it. */
+interface Lag {
+  readonly clusterId: string | null;
+  readonly millis: number;
+  readonly error: string | null;
 }
 
 /** The continuous backups of one server. */
 export class Backups {
   readonly #deps: BackupsDeps;
   #duty: Duty | null = null;
+  #lag: Lag | null = null;
+  /** The first of the members on duty, and since when it is that, in monotonic milliseconds. */
+  #first: { readonly name: string | undefined; readonly since: number } | null = null;
   #fullAt = 0;
   #alarm: string | null = null;
   #timer: Timer | null = null;
@@ -150,15 +163,35 @@ export class Backups {
     const { backup, self, clusterId } = status();
     const rank = backup?.shippers.indexOf(self.name) ?? -1;
     if (rank === -1 || clusterId !== this.#duty?.clusterId) this.stopAgent();
-    if (rank === -1) return;
     const now = clock.monotonicMillis();
+    const name = backup?.shippers[0];
+    const hasChanged = this.#first === null || name !== this.#first.name;
+    if (hasChanged) this.#first = { name, since: now };
+    if (clusterId !== this.#lag?.clusterId) this.#lag = null;
+    if (rank !== 0 && name !== undefined) this.#watchFirst(clusterId, backup?.error ?? null);
+    if (rank === -1) return;
     const end = new AbortController();
-    this.#duty ??= { clusterId, beganAt: now, end, startAt: now, succeededAt: now, error: null };
+    const isNew = this.#duty === null || hasChanged;
+    this.#duty ??= { clusterId, beganAt: now, end, startAt: now, restorableAt: now, error: null };
     const duty = this.#duty;
-    if (rank > 0 && now < duty.beganAt + substituteMillis) duty.succeededAt = now;
+    if (rank === 0 && isNew && this.#lag !== null) {
+      duty.restorableAt = Math.min(duty.restorableAt, now - this.#lag.millis);
+      duty.error ??= this.#lag.error;
+    }
+    if (rank > 0 && now < duty.beganAt + substituteMillis) duty.restorableAt = now;
     else if (duty.startAt !== null && now >= duty.startAt) this.#startAgent(duty);
-    const isLate = now > duty.succeededAt + lateMillis;
-    this.#setAlarm(isLate ? (duty.error ?? 'the store is too slow, or does not answer') : null);
+    const millis = now - duty.restorableAt;
+    if (rank === 0) this.#lag = { clusterId, millis, error: duty.error };
+    const reason = duty.error ?? 'the store is too slow, or does not answer';
+    this.#setAlarm(millis > lateMillis ? reason : null);
+  }
+
+  /** Follows the lag while another member is the first on duty. If that member has had no alarm for
+   * longer than an alarm takes, its backups work. */
+  #watchFirst(clusterId: string | null, error: string | null): void {
+    const millis = this.#deps.clock.monotonicMillis() - (this.#first?.since ?? 0);
+    if (error !== null) this.#lag = { clusterId, millis: lateMillis + pollMillis, error };
+    else if (millis > lateMillis) this.#lag = null;
   }
 
   #startAgent(duty: Duty): void {
@@ -169,10 +202,16 @@ export class Backups {
         return log.warn({ reason: report.notDeleted }, 'old backups could not be deleted');
       }
       if ('filesLost' in report) return log.error({}, 'backups have disappeared from the store');
-      const { fullAt, error, index } = report;
+      if ('fullFailed' in report) {
+        return log.warn({ reason: report.fullFailed }, 'a full backup has failed');
+      }
+      if ('isUnconditional' in report) {
+        return log.warn({}, 'the store of the backups has no conditional writes');
+      }
+      const { fullAt, ageMillis, error, index } = report;
       if (index !== undefined) this.#shipped(index);
       duty.error = error;
-      if (error === null) duty.succeededAt = clock.monotonicMillis();
+      if (ageMillis !== null) duty.restorableAt = clock.monotonicMillis() - ageMillis;
       if (fullAt === 0 || fullAt === this.#fullAt) return;
       this.#fullAt = fullAt;
       log.info({ takenAt: new Date(fullAt).toISOString() }, 'the store has a full backup');

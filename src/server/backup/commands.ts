@@ -25,12 +25,18 @@ export type AgentReport =
   | {
       /** When the newest full backup was taken, milliseconds since 1970; 0: unknown, or never. */
       readonly fullAt: number;
-      /** Why the last round of shipping failed; null: the backup store has all that was
-       * committed. */
+      /** How long ago the cluster had the newest state that can be restored, milliseconds; null:
+       * this round knows of no such state. */
+      readonly ageMillis: number | null;
+      /** Why `ageMillis` is null. */
       readonly error: string | null;
       /** The index of the last log entry in the backup store; 0: unknown. */
       readonly index?: number;
     }
+  /** Why a full backup has failed. It is taken again after a pause. */
+  | { readonly fullFailed: string }
+  /** The backup store has no conditional writes. */
+  | { readonly isUnconditional: true }
   /** Why old files could not be deleted from the backup store. */
   | { readonly notDeleted: string }
   /** Files have disappeared from the backup store. They are shipped again, or a full backup

@@ -29,6 +29,7 @@ export class Minio {
   private constructor(port: number) {
     const address = `127.0.0.1:${port}`;
     this.environment = {
+      AWS_EC2_METADATA_DISABLED: 'true',
       AWS_ENDPOINT_URL: `http://${address}`,
       AWS_ACCESS_KEY_ID: user,
       AWS_SECRET_ACCESS_KEY: password,

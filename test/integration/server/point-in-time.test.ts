@@ -209,7 +209,9 @@ test('if files disappear from the store, that is reported and repaired', async (
   // Nothing is written, and nothing is lost.
   cluster.aheadMillis += 30_000;
   cluster.store.isListFailing = true;
-  assert.match(await errorOf(cluster.ship()), 'the store is away');
+  await cluster.ship();
+  assert.match(String(cluster.shipper.error), 'the store is away');
+  assert.is(cluster.shipper.ageMillis, null);
   cluster.store.isListFailing = false;
   await cluster.ship();
   assert.equal(cluster.warnings, []);
@@ -282,7 +284,7 @@ test('the retention keeps its whole time, and nothing is deleted while backups f
   cluster.store.failing = /\/full\//;
   cluster.aheadMillis += 1000 * hourMillis;
   await write(cluster, 'much later');
-  assert.match(String(cluster.shipper.error), 'the store is away');
+  assert.match(cluster.failures.join(), 'the store is away');
   assert.equal(await cluster.files('full'), kept);
   // A clock that is far ahead deletes only one backup for each new one.
   cluster.store.failing = null;
@@ -412,19 +414,76 @@ test('a request to restore is carried out by one server, once', async () => {
   assert.is(race.filter(({ hasRestored }) => hasRestored).length, 1);
 });
 
-test('a full backup that does not end is an error', async () => {
+test('nothing counts as restorable before the first full backup is stored', async () => {
   await using cluster = await ShippedCluster.start();
   const begun = new Promise<(value: null) => void>((resolve) => {
     cluster.beforeBackup = () => new Promise((resume) => resolve(resume));
   });
-  await cluster.shipper.ship();
-  cluster.aheadMillis = 0.9 * hourMillis;
-  assert.is(cluster.shipper.error, null);
-  cluster.aheadMillis = 1.1 * hourMillis;
-  assert.match(String(cluster.shipper.error), 'has been running since');
+  const { shipper } = cluster;
+  for (let round = 0; round < 3; round++) await shipper.ship();
+  assert.equal([shipper.ageMillis, shipper.error], [null, 'the first full backup is not complete']);
   (await begun)(null);
   await cluster.ship();
-  assert.is(cluster.shipper.error, null);
+  assert.is(shipper.error, null);
+  assert.type(shipper.ageMillis, 'number');
+});
+
+test('uploads go on during a long listing, also after a change of the leader', async () => {
+  await using cluster = await ShippedCluster.start();
+  for (const text of ['one', 'two', 'three']) await write(cluster, text);
+  const end = cluster.shipper.index;
+  let resume = (): void => {};
+  const listed = new Promise<void>((resolve) => {
+    resume = resolve;
+  });
+  cluster.store.beforeLogList = async (after) => Number(after) < end && listed;
+  cluster.replaceShipper();
+  for (const text of ['four', 'five']) {
+    const { index } = await cluster.client.put('a', text);
+    while (!(await cluster.shipper.ship()));
+    assert.ok(cluster.shipper.index >= index && cluster.shipper.checking !== null);
+  }
+  resume();
+  await cluster.ship();
+  assert.equal([cluster.shipper.error, cluster.warnings], [null, []]);
+});
+
+test('the loss of the last files, or of the record of the end, is an error', async () => {
+  await using cluster = await ShippedCluster.start();
+  await write(cluster, 'in the full backup');
+  const { revision, contents } = await write(cluster, 'lost');
+  const [logs, record] = [`${cluster.folder.location}/log`, `${cluster.folder.location}/end.json`];
+  fs.renameSync(logs, `${logs}-lost`);
+  assert.match(await errorOf(cluster.restored({})), /\(revision 2\): the log after entry/);
+  fs.rmSync(record);
+  assert.match(await errorOf(cluster.restored({})), `${record} is missing or damaged`);
+  fs.renameSync(`${logs}-lost`, logs);
+  assert.equal(await cluster.restored({ revision }), contents);
+  // The next check misses the record, and the round after it writes the record again.
+  cluster.aheadMillis += 30_000;
+  for (let round = 0; round < 2; round++) await cluster.ship();
+  assert.equal([await cluster.restored({}), cluster.warnings], [contents, []]);
+});
+
+test('backups that version 0.1.0 and this one wrote in turn are restored whole', async () => {
+  await using cluster = await ShippedCluster.start();
+  const record = `${cluster.folder.location}/end.json`;
+  const allFiles = async () => [...(await cluster.files('full')), ...(await cluster.files('log'))];
+  for (const isOld of [true, false, true, false]) {
+    const [before, recorded] = [await allFiles(), fs.existsSync(record) && fs.readFileSync(record)];
+    cluster.replaceShipper();
+    await write(cluster, 'one');
+    const { contents } = await write(cluster, `by an old server: ${isOld}`);
+    if (isOld) {
+      const added = (await allFiles()).filter((file) => !before.includes(file));
+      for (const file of added) fs.renameSync(file, file.replace(/(\/\d{16}-)0/, '$1'));
+      if (recorded) fs.writeFileSync(record, recorded);
+      else fs.rmSync(record);
+    }
+    assert.equal(await cluster.restored({}), contents);
+    assert.match(cluster.warnings.splice(0).join(), isOld ? /^an earlier version/ : /^$/);
+  }
+  assert.is((await cluster.files('full')).length, 1);
 });
 
 test('an agent ends when a round hangs', async () => {

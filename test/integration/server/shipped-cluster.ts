@@ -17,7 +17,9 @@ import {
   type RecoveryTarget,
   restoreToPoint,
 } from '../../../src/tools/backup/continuous/recovery.js';
+import { RetryingStore } from '../../../src/tools/backup/continuous/retrying-store.js';
 import { Shipper } from '../../../src/tools/backup/continuous/shipper.js';
+import { StoreClock } from '../../support/backup/store-clock.js';
 import { createTestServer } from '../../support/server/test-server.js';
 
 export const hourMillis = 3_600_000;
@@ -46,9 +48,12 @@ class FailingStore extends DirectoryStore {
   /** The names of all uploads that were begun. */
   readonly uploads: string[] = [];
   isListFailing = false;
+  /** Listings of the log wait for this. */
+  beforeLogList = async (_after: string): Promise<unknown> => null;
 
   override async *list(...args: Parameters<DirectoryStore['list']>): AsyncGenerator<string> {
     if (this.isListFailing) throw new Error('the store is away');
+    if (args[0].endsWith('/log/')) await this.beforeLogList(args[1]);
     yield* super.list(...args);
   }
 
@@ -65,6 +70,8 @@ export class ShippedCluster {
   readonly store = new FailingStore(this.directory);
   /** What restores have warned of. */
   readonly warnings: string[] = [];
+  /** Why full backups have failed. */
+  readonly failures: string[] = [];
   readonly listener = { progress: () => {}, warn: (line: string) => void this.warnings.push(line) };
   /** How far the clock of shippers is ahead. */
   aheadMillis = 0;
@@ -104,7 +111,9 @@ export class ShippedCluster {
   }
 
   useKeys(keys: BackupKeys | null): void {
-    const root = new BackupFolder(this.directory, this.store, keys);
+    const location = this.directory;
+    const store = new RetryingStore(this.store, { location, clock: new StoreClock() });
+    const root = new BackupFolder(location, store, keys);
     this.folder = root.ofCluster('quorate', String(this.client.clusterId));
     this.replaceShipper();
   }
@@ -119,12 +128,14 @@ export class ShippedCluster {
       {
         folder,
         wallMillis,
+        monotonicMillis: wallMillis,
         readLog: async (from) => {
           if (from > this.droppedUpTo) return this.client.readLog(from);
           throw new QuorateError('TRIMMED', 'dropped', { expected: this.droppedUpTo + 1 });
         },
         report: (report) => {
           if ('notDeleted' in report) this.listener.warn(report.notDeleted);
+          if ('fullFailed' in report) this.failures.push(report.fullFailed);
           if ('filesLost' in report) this.listener.warn('files were lost');
         },
         withBackup: async (use) => {
@@ -139,10 +150,18 @@ export class ShippedCluster {
     );
   }
 
-  /** Ships all that is committed, and waits for a full backup if one is due. */
+  /** Ships all that is committed, and waits for a full backup or a check if one is due. */
   async ship(): Promise<void> {
-    while (!(await this.shipper.ship()) || this.shipper.takingFull !== null) {
-      await Promise.race([this.shipper.takingFull, this.client.status()]);
+    const { shipper } = this;
+    for (let isDone = false; !isDone; ) {
+      const isComplete = await shipper.ship();
+      // The result of a check may have come during the round, and counts only in the next one.
+      const hadError = shipper.error;
+      await shipper.checking;
+      const isBusy =
+        shipper.takingFull !== null || /disappeared|a copy|listed/.test(`${shipper.error}`);
+      isDone = isComplete && !isBusy && shipper.error === hadError;
+      if (!isDone) await Promise.race([shipper.takingFull, this.client.status()]);
     }
   }
 
@@ -155,6 +174,11 @@ export class ShippedCluster {
   async restored(target: RecoveryTarget): Promise<readonly string[]> {
     const data = path.join(this.directory, `restored${this.#restores++}`);
     await restoreToPoint(this.folder, { data, target }, this.listener);
+    return this.contentsAt(data);
+  }
+
+  /** What a server on a data directory has. */
+  async contentsAt(data: string): Promise<readonly string[]> {
     await using server = await serverOn(data);
     await using client = await connect({ server });
     return await contentsOf(client);

@@ -28,9 +28,8 @@ const roundMillis = 2000;
  * have the next entries on disk yet. */
 const catchUpMillis = 10;
 
-/** The backup agent ends if one round of uploads takes this long, milliseconds. Not every step has
- * a timeout of its own, and in the next round AWS's SDK would keep waiting for the same
- * credentials. */
+/** The backup agent ends if one round of uploads takes this long, milliseconds. Each call in a
+ * round has a deadline, but a store that answers very slowly meets them all. */
 const roundMillisMax = 600_000;
 
 /** A full backup is aborted when its disk has fewer free bytes than `freeBytesMin`, which is
@@ -59,24 +58,35 @@ export async function runAgent(
     ...deps,
     withBackup: (use) => takeBackup(deps, use),
     wallMillis: () => clock.wallMillis(),
+    monotonicMillis: () => clock.monotonicMillis(),
   });
   let hurry = (): void => {};
   deps.onHurry?.(() => hurry());
   for (;;) {
-    let pause = new Promise<void>((resolve) => {
+    const pause = new Promise<void>((resolve) => {
       hurry = resolve;
       setTimeout(resolve, roundMillis);
     });
-    try {
-      const isComplete = await withDeadline(clock, roundMillisMax, () => shipper.ship());
-      const { fullAt, error, index } = shipper;
-      if (isComplete) deps.report({ fullAt, error, index });
-      else pause = sleep(catchUpMillis);
-    } catch (error) {
-      if (!hasCode(error, 'DISK_FAILED')) throw error;
-      deps.report({ fullAt: shipper.fullAt, error: error.message });
-    }
-    await pause;
+    const isBehind = await withDeadline(clock, roundMillisMax, () =>
+      runRound(shipper, deps.report),
+    );
+    await (isBehind ? sleep(catchUpMillis) : pause);
+  }
+}
+
+/** Lets a shipper upload once, and reports what can be restored then.
+ * @returns whether more of the log is waiting, and the store works
+ * @throws QuorateError for all errors but those of the store */
+export async function runRound(shipper: Shipper, report: ShipperDeps['report']): Promise<boolean> {
+  try {
+    const isComplete = await shipper.ship();
+    const { fullAt, ageMillis, error, index } = shipper;
+    report({ fullAt, ageMillis, error, index });
+    return !isComplete;
+  } catch (error) {
+    if (!hasCode(error, 'DISK_FAILED')) throw error;
+    report({ fullAt: shipper.fullAt, ageMillis: null, error: error.message });
+    return false;
   }
 }
 

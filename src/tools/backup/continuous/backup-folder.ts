@@ -2,11 +2,13 @@
  * The backups of one cluster in an object store. The names of the files say what they contain, so
  * there is no catalogue that two servers would have to agree on. Source: docs/adr/0031.
  *
- *     CLUSTER-ID/full/LAST-1-REVISION-TIME.backup      a file as `quorate snapshot save` writes it
- *     CLUSTER-ID/log/LAST-FIRST-REVISION-TIME.log.gz   a line of JSON, then entries as in the log
+ *     CLUSTER-ID/full/LAST-01-REVISION-TIME.backup     a file as `quorate snapshot save` writes it
+ *     CLUSTER-ID/log/LAST-0FIRST-REVISION-TIME.log.gz  a line of JSON, then entries as in the log
+ *     CLUSTER-ID/end.json                              how far the log goes (recorded-end.ts)
  *
  * FIRST and LAST are log indexes. Encrypted files end with `.age`. A file of the log may begin with
- * the entry before FIRST, which shows whose log it continues.
+ * the entry before FIRST, which shows whose log it continues. The 0 before FIRST says that the
+ * writer keeps `end.json`. Version 0.1.0 writes neither, and reads such names like its own.
  *
  * Invariant: files contain only committed entries. So they may overlap, and any of them will do.
  */
@@ -17,7 +19,7 @@ import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
-import { invalidInput } from '../../../base/errors.js';
+import { invalidInput, QuorateError } from '../../../base/errors.js';
 import type { Entry, Index } from '../../../raft/types.js';
 import { type BackupKeys, readBackupKeys } from '../../../server/backup/backup-keys.js';
 import { decodeEntries, encodeEntry } from '../../../storage/codecs/entry-codec.js';
@@ -41,7 +43,13 @@ export interface StoredFile extends LogPoint {
   readonly name: string;
   /** The index of the file's first log entry; 1 for a full backup. */
   readonly first: Index;
+  /** Whether the file's writer records the end of the log. If so, a folder without that record is
+   * damaged. */
+  readonly hasRecordedEnd: boolean;
 }
+
+/** What the name of a new file says. */
+type NewFile = LogPoint & Pick<StoredFile, 'first'>;
 
 /** A span of a cluster's history without a gap in the backups: every moment in the span can be
  * restored. */
@@ -63,29 +71,48 @@ const logFormat = 2;
  * files. */
 export class BackupFolder {
   readonly location: string;
-  readonly #plainStore: ObjectStore;
-  /** `#plainStore` with deadlines and retries, and with this folder's location in its errors. */
   readonly #store: RetryingStore;
   readonly #keys: BackupKeys | null;
   /** The path of this folder in the store: empty, or it ends with `/`. */
   readonly #path: string;
 
-  constructor(location: string, store: ObjectStore, keys: BackupKeys | null = null, path = '') {
+  constructor(
+    location: string,
+    store: ObjectStore | RetryingStore,
+    keys: BackupKeys | null = null,
+    path = '',
+  ) {
     this.location = location;
-    this.#plainStore = store;
-    this.#store = new RetryingStore(store, location);
+    this.#store = store instanceof RetryingStore ? store : new RetryingStore(store, { location });
     this.#keys = keys;
     this.#path = path;
   }
 
   /** Opens the folder at an `s3://` location or in a directory.
+   * @param patience how long a failing call is repeated, milliseconds
    * @throws QuorateError if the key file cannot be used. */
-  static async open(location: string, keyFile?: string): Promise<BackupFolder> {
+  static async open(given: string, keyFile?: string, patience?: number): Promise<BackupFolder> {
+    const location = given.replace(/(?<=[^:/])\/+$/, '');
     const keys = keyFile === undefined ? null : await readBackupKeys(keyFile);
     const store = location.startsWith('s3://')
       ? new (await import('./s3-store.js')).S3Store(location)
       : new DirectoryStore(location);
-    return new BackupFolder(location.replace(/(?<=.)\/+$/, ''), store, keys);
+    return new BackupFolder(location, new RetryingStore(store, { location, patience }), keys);
+  }
+
+  /** Whether a call to the store was given up, and has still not returned. */
+  get isHanging(): boolean {
+    return this.#store.isHanging;
+  }
+
+  /** Waits for the store, or for its other users. */
+  pause(millis: number): Promise<void> {
+    return this.#store.pause(millis);
+  }
+
+  /** The names of the files and subfolders that are directly in this folder. */
+  names(): Promise<readonly string[]> {
+    return this.#list('', '');
   }
 
   /** Returns the subfolder for the backups of one cluster. */
@@ -96,17 +123,32 @@ export class BackupFolder {
   /** Returns the folders of clusters: this folder if it holds a cluster's backups itself, else its
    * subfolders that are named after clusters. */
   async clusters(): Promise<readonly BackupFolder[]> {
-    const names = await this.#list('', '');
+    // Two listings are joined. If one left out a cluster, another might pass for the only one.
+    const names = [...new Set([...(await this.names()), ...(await this.names())])];
     if (names.includes('full/')) return [this];
     return names
       .filter((name) => /-[0-9a-f]{16}\/$/.test(name))
       .map((name) => this.#child(name.slice(0, -1)));
   }
 
-  /** The files of a kind that end at entry `from` or later, in the order of their last entries. */
-  async files(kind: FileKind, from: Index = 0): Promise<readonly StoredFile[]> {
+  /** The files of a kind that end at entry `from` or later, in the order of their last entries.
+   * @param known files of an earlier listing, which are added to the result */
+  async files(
+    kind: FileKind,
+    from: Index = 0,
+    known: readonly StoredFile[] = [],
+  ): Promise<readonly StoredFile[]> {
     const names = await this.#list(`${kind}/`, padded(from));
-    return names.flatMap((name) => parseName(kind, name) ?? []);
+    const files = [...known, ...names.flatMap((name) => parseName(kind, name) ?? [])];
+    const byName = new Map(files.map((file) => [file.name, file]));
+    return [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** Downloads the beginning of a file.
+   * @throws QuorateError if the store does not give it out */
+  async tryReading({ name }: StoredFile): Promise<void> {
+    for await (const _ of (await this.#store.get(this.#path + name)) ?? []) return;
+    throw new QuorateError('DISK_FAILED', `${this.location}/${name} is listed, but has no content`);
   }
 
   /** Prevents unencrypted uploads into a folder of encrypted backups.
@@ -120,7 +162,7 @@ export class BackupFolder {
 
   /** Uploads a local backup file as the full backup at `point`. */
   async putFull(point: LogPoint, file: string): Promise<void> {
-    await this.#put('full', { ...point, first: 1 }, createReadStream(file));
+    await this.#put('full', { ...point, first: 1 }, () => createReadStream(file));
   }
 
   /** Downloads a full backup into a local file. @param progress gets the number of bytes so far */
@@ -134,11 +176,11 @@ export class BackupFolder {
 
   /** Compresses log entries and uploads them as one file.
    * @param entries consecutive entries, beginning at `about.first` or at the entry before it */
-  async putLog(about: Omit<StoredFile, 'name'>, clusterId: string, entries: readonly Entry[]) {
+  async putLog(about: NewFile, clusterId: string, entries: readonly Entry[]) {
     const header = Buffer.from(`${JSON.stringify({ format: logFormat, clusterId })}\n`);
     const plain = Buffer.concat([header, ...entries.map(encodeEntry)]);
     const packed = await promisify(zlib.gzip)(plain, { level: zlib.constants.Z_BEST_SPEED });
-    await this.#put('log', about, Readable.from([packed]));
+    await this.#put('log', about, () => Readable.from([packed]));
   }
 
   /** Downloads a file of the log, for `decodeLog`. */
@@ -155,22 +197,27 @@ export class BackupFolder {
   }
 
   /** Reads a small text file that is not encrypted; null if the file does not exist. */
-  async readText(name: string): Promise<string | null> {
-    const body = await this.#store.get(this.#path + name);
-    return body && String(await buffer(body));
+  readText(name: string): Promise<string | null> {
+    return this.#store.readText(this.#path + name);
   }
 
-  /** Writes a small text file without encryption.
-   * @param isNew if true, an existing file is left as it is */
-  async writeText(name: string, text: string, isNew = false): Promise<void> {
-    const path = this.#path + name;
-    if (isNew) await this.#store.create(path, text);
-    else await this.#store.put(path, Readable.from([Buffer.from(text)]));
+  /** Writes a small text file without encryption. */
+  writeText(name: string, text: string): Promise<void> {
+    return this.#store.put(this.#path + name, () => Readable.from([Buffer.from(text)]));
+  }
+
+  /** Like `writeText`, with the condition and the result of `ObjectStore.create`. */
+  createText(name: string, text: string): Promise<boolean | null> {
+    return this.#store.create(this.#path + name, text);
+  }
+
+  deleteText(name: string): Promise<void> {
+    return this.#store.delete(this.#path + name);
   }
 
   #child(name: string): BackupFolder {
     const path = `${this.#path}${name}/`;
-    return new BackupFolder(`${this.location}/${name}`, this.#plainStore, this.#keys, path);
+    return new BackupFolder(`${this.location}/${name}`, this.#store, this.#keys, path);
   }
 
   async #list(folder: string, after: string): Promise<readonly string[]> {
@@ -187,16 +234,16 @@ export class BackupFolder {
     }
   }
 
-  async #put(kind: FileKind, about: Omit<StoredFile, 'name'>, plain: Readable): Promise<void> {
+  async #put(kind: FileKind, about: NewFile, open: () => Readable): Promise<void> {
     const { index, first, revision, timeMillis } = about;
     const time = new Date(timeMillis).toISOString().replace(/[-:]/g, '');
     const suffix = suffixes[kind] + (this.#keys === null ? '' : '.age');
-    const name = `${this.#path}${kind}/${padded(index)}-${first}-${revision}-${time}${suffix}`;
-    try {
-      await this.#store.put(name, (await this.#keys?.encrypt(plain)) ?? plain);
-    } finally {
-      plain.destroy();
-    }
+    const name = `${this.#path}${kind}/${padded(index)}-0${first}-${revision}-${time}${suffix}`;
+    await this.#store.put(name, async () => {
+      const plain = open();
+      const body = (await this.#keys?.encrypt(plain)) ?? plain;
+      return body.on('close', () => plain.destroy());
+    });
   }
 
   async #get(name: string): Promise<Readable> {
@@ -277,5 +324,5 @@ function parseName(kind: FileKind, name: string): StoredFile | null {
   const timeMillis = Date.parse(iso);
   if (Number.isNaN(timeMillis)) return null;
   const numbers = { index: Number(index), first: Number(first), revision: Number(revision) };
-  return { name: `${kind}/${name}`, ...numbers, timeMillis };
+  return { name: `${kind}/${name}`, ...numbers, timeMillis, hasRecordedEnd: first?.[0] === '0' };
 }

@@ -13,7 +13,16 @@ import type { Readable } from 'node:stream';
 /** Matches the suffix that the name of an object has until its upload is complete. */
 export const temporaryPattern = /\.[0-9a-f]+\.tmp$/;
 
-/** A bucket of S3 with a prefix, or a directory. Its methods reject with the system's errors. */
+/** What `RetryingStore` gives to an upload. */
+export interface UploadControl {
+  /** Aborted when the upload has been given up. It must then not replace a later upload. */
+  readonly signal: AbortSignal;
+  /** Makes one of the upload's requests, with retries. */
+  readonly repeat: <T>(request: () => Promise<T>) => Promise<T>;
+}
+
+/** A bucket of S3 with a prefix, or a directory. Its methods reject with the system's errors, and
+ * may hang. So only `RetryingStore` calls them. */
 export interface ObjectStore {
   /** Yields the names in a folder that sort after `after`, in order and without the folder's path.
    * The names of subfolders end with `/`.
@@ -22,12 +31,18 @@ export interface ObjectStore {
   /** Opens an object for reading; null if there is no such object.
    * @param from the offset of the first byte @default 0 */
   get(name: string, from?: number): Promise<Readable | null>;
-  put(name: string, body: Readable): Promise<void>;
-  /** Writes an object unless it exists. Of several callers, at most one gets true. */
-  create(name: string, body: string): Promise<boolean>;
+  put(name: string, body: Readable, control: UploadControl): Promise<void>;
+  /** Writes an object unless it exists. Some stores ignore that condition: see write-once.ts.
+   * @returns whether it was written; null if the store refuses such writes */
+  create(name: string, body: string): Promise<boolean | null>;
   /** Deletes an object. Succeeds also if there is no such object. */
   delete(name: string): Promise<void>;
+  /** Makes the next call read the credentials and the other settings anew. */
+  renew?(): void;
 }
+
+/** The errors of file systems that lack an operation, as SMB, exFAT and many of FUSE do. */
+const unsupported = ['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM', 'EINVAL'];
 
 /** An object store in a local directory. The directory itself is never created, because it may be
  * the mount point of a missing disk. */
@@ -54,12 +69,20 @@ export class DirectoryStore implements ObjectStore {
     return file?.createReadStream({ start }) ?? null;
   }
 
-  put(name: string, body: Readable): Promise<void> {
-    return this.#write(name, body, fs.rename);
+  put(name: string, body: Readable, { signal }: UploadControl): Promise<void> {
+    return this.#write(name, body, (temporary, file) => {
+      signal.throwIfAborted();
+      return fs.rename(temporary, file);
+    });
   }
 
-  async create(name: string, body: string): Promise<boolean> {
-    return (await this.#write(name, body, fs.link).catch(ignoring('EEXIST'))) !== null;
+  create(name: string, body: string): Promise<boolean | null> {
+    return this.#write(name, body, (temporary, file) =>
+      fs
+        .link(temporary, file)
+        .then(() => true, ignoring('EEXIST'))
+        .then(Boolean, ignoring(...unsupported, 'EACCES', 'EMLINK')),
+    );
   }
 
   delete(name: string): Promise<void> {
@@ -70,18 +93,23 @@ export class DirectoryStore implements ObjectStore {
     return path.join(this.#root, name);
   }
 
-  async #write(name: string, body: Readable | string, giveName: typeof fs.link): Promise<void> {
+  async #write<T>(
+    name: string,
+    body: Readable | string,
+    giveName: (temporary: string, file: string) => Promise<T>,
+  ): Promise<T> {
     const file = this.#path(name);
     // The temporary name is random, because two servers may write the same object at once.
     const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;
     await this.#makeFolder(path.dirname(file));
     try {
       await fs.writeFile(temporary, body, { mode: 0o600, flush: true });
-      await giveName(temporary, file);
+      const result = await giveName(temporary, file);
+      await sync(path.dirname(file));
+      return result;
     } finally {
       await fs.rm(temporary, { force: true });
     }
-    await sync(path.dirname(file));
   }
 
   async #makeFolder(folder: string): Promise<void> {
@@ -94,14 +122,17 @@ export class DirectoryStore implements ObjectStore {
 
 async function sync(directory: string): Promise<void> {
   const handle = await fs.open(directory);
-  await handle.sync().finally(() => handle.close());
+  await handle
+    .sync()
+    .catch(ignoring(...unsupported))
+    .finally(() => handle.close());
 }
 
-/** Returns a handler for `catch` that turns an error with this code into null, and throws other
- * errors again. */
-function ignoring(code: string): (error: NodeJS.ErrnoException) => null {
+/** Returns a handler for `catch` that turns an error with one of these codes into null, and
+ * throws other errors again. */
+function ignoring(...codes: readonly string[]): (error: NodeJS.ErrnoException) => null {
   return (error) => {
-    if (error.code !== code) throw error;
+    if (!codes.includes(error.code ?? '')) throw error;
     return null;
   };
 }

@@ -4,7 +4,7 @@
  *
  * Invariant: the result is exactly the state that the cluster had at the target. If a file that is
  * needed to reach the target is missing or damaged, the result is an error, and never an earlier
- * state.
+ * state. The end of the backups is the entry that they record (recorded-end.ts), or a later one.
  */
 
 import * as fs from 'node:fs/promises';
@@ -36,6 +36,7 @@ import {
   endOfLog,
   type StoredFile,
 } from './backup-folder.js';
+import { endName, logsAfter, type RecordedEnd, readEnd } from './recorded-end.js';
 
 /** The maximum number of log files that are downloaded at once. Most files are small, so round
  * trips dominate the time. After a large file there are fewer downloads, which together take about
@@ -49,6 +50,10 @@ const batchBytes = 8 * mebibyte;
 
 const lateWarning =
   'only a full backup has this revision: its records and znodes may be from a later moment';
+
+const unrecordedWarning =
+  'an earlier version has written the last backups, and has not recorded where they end: ' +
+  'check the time of the last write';
 
 /** The point at which a recovery stops. Without either field, it stops at the end of the log. */
 export interface RecoveryTarget {
@@ -98,7 +103,10 @@ export async function restoreToPoint(
 ): Promise<RestoredCluster<BackupSummary>> {
   const { target } = options;
   checkArguments(options);
-  const fulls = await folder.files('full');
+  // The record is read before any listing, so that it is not ahead of a cluster's new files.
+  const recorded = isEnd(target) ? await readEnd(folder) : null;
+  // Two listings are joined, because a missing full backup may be the only exact way to the target.
+  const fulls = await folder.files('full', 0, await folder.files('full'));
   using temporary = temporaryPath(await temporaryDirectory(options.data));
   const file = path.join(temporary.path, 'full.backup');
   for (const full of await startingPoints(folder, fulls, target)) {
@@ -109,7 +117,7 @@ export async function restoreToPoint(
       if (loaded === null || isPast(loaded.machine, target)) return null;
       if (full.revision === target.revision) listener.warn(lateWarning);
       const replay = new Replay(loaded, target, { folder, store, directory: temporary.path });
-      const from = await replay.run(fulls, listener);
+      const from = await replay.run(fulls, recorded, listener);
       const { clusterId, index, revision } = from;
       // A recovery to a revision may apply its last log entry only in part, so that entry does not
       // count as shared with the old cluster.
@@ -154,8 +162,12 @@ async function startingPoints(
   const early = usable.filter((full) => !late.includes(full)).reverse();
   const [[before], [after]] = [early, late];
   if (before === undefined || after === undefined) return [...early, ...late];
-  const end = endOfLog(before, await folder.files('log', before.index));
+  const end = endOfLog(before, await logsAfter(folder, before.index));
   return end.index >= after.index ? [...early, ...late] : late;
+}
+
+function isEnd({ timeMillis, revision }: RecoveryTarget): boolean {
+  return timeMillis === undefined && revision === undefined;
 }
 
 function isPast(point: Required<RecoveryTarget>, target: RecoveryTarget): boolean {
@@ -224,10 +236,14 @@ class Replay {
   /** Applies the log up to the target.
    * @returns the summary of the state at the target
    * @throws QuorateError if the target cannot be reached. */
-  async run(fulls: readonly StoredFile[], { progress }: RecoveryListener): Promise<BackupSummary> {
+  async run(
+    fulls: readonly StoredFile[],
+    recorded: RecordedEnd | null,
+    { progress, warn }: RecoveryListener,
+  ): Promise<BackupSummary> {
     const { folder } = this.#deps;
     const machine = this.#machine;
-    const logs = await folder.files('log', machine.appliedIndex + 1);
+    const logs = await logsAfter(folder, machine.appliedIndex, recorded?.index);
     const total = logs.findIndex((log) => isPast(log, this.#target)) + 1 || logs.length;
     const downloads: Promise<Buffer>[] = [];
     let damage: string | null = null;
@@ -242,33 +258,51 @@ class Replay {
       }
       const download = downloads.shift() as Promise<Buffer>;
       if (!isNeeded(log)) continue;
-      // A damaged file does not end the recovery yet, because another file may have the same
-      // entries.
+      // A damaged file does not end the recovery yet. A second download may be intact, or another
+      // file may have the same entries.
       damage = await this.#applyFile(log, download);
+      if (damage !== null) damage = await this.#applyFile(log, folder.getLog(log));
       progress('replayed', Math.min(at + 1, total), total);
     }
-    const { appliedIndex: index, appliedTerm: term, revision } = machine;
-    // A full backup at the last applied entry proves that nothing was written until the backup's
-    // time, so times up to then can be restored.
-    const idle = fulls.filter((full) => full.index === index).map((full) => full.timeMillis);
-    const timeMillis = Math.max(machine.timeMillis, ...idle);
-    const end = Math.max(logs.at(-1)?.index ?? 0, fulls.at(-1)?.index ?? 0);
-    const wanted = this.#target;
-    const isEnough =
-      wanted.timeMillis === undefined
-        ? wanted.revision === undefined && index >= end
-        : wanted.timeMillis <= timeMillis;
-    if (!this.#isReached && !isEnough) {
-      const missing =
-        index < end ? `the log after entry ${index} is missing` : 'the log ends there';
-      const last = `the last time that can be restored is ${pointText({ timeMillis, revision })}`;
-      throw new QuorateError(
-        index < end ? 'DAMAGED' : 'NOT_FOUND',
-        `${last}: ${damage ?? missing}`,
-      );
+    const { appliedIndex: index, appliedTerm: term } = machine;
+    if (!this.#isReached) this.#checkEnd({ fulls, logs, recorded }, damage);
+    const isRecorded = (file: StoredFile): boolean => file.hasRecordedEnd && file.index === index;
+    if (isEnd(this.#target) && recorded?.index !== index && ![...fulls, ...logs].some(isRecorded)) {
+      warn(unrecordedWarning);
     }
     const time = new Date(machine.timeMillis).toISOString();
     return { ...this.#summary, ...countsOf(machine), file: folder.location, index, term, time };
+  }
+
+  /** Checks that the target is reached, although the log has no more entries to apply.
+   * @param damage why the next file cannot be used; null if there is no next file
+   * @throws QuorateError if the target is later, or may be later. */
+  #checkEnd(
+    found: {
+      fulls: readonly StoredFile[];
+      logs: readonly StoredFile[];
+      recorded: RecordedEnd | null;
+    },
+    damage: string | null,
+  ): void {
+    const { fulls, logs, recorded } = found;
+    const { appliedIndex: index, revision } = this.#machine;
+    // A full backup at the last applied entry proves that nothing was written until the backup's
+    // time, so times up to then can be restored.
+    const idle = fulls.filter((full) => full.index === index).map((full) => full.timeMillis);
+    const timeMillis = Math.max(this.#machine.timeMillis, ...idle);
+    if ((this.#target.timeMillis ?? Number.POSITIVE_INFINITY) <= timeMillis) return;
+    const fail = (code: 'DAMAGED' | 'NOT_FOUND', reason: string): never => {
+      const last = `the last time that can be restored is ${pointText({ timeMillis, revision })}`;
+      throw new QuorateError(code, `${last}: ${damage ?? reason}`);
+    };
+    const end = Math.max(logs.at(-1)?.index ?? 0, fulls.at(-1)?.index ?? 0, recorded?.index ?? 0);
+    if (index < end) fail('DAMAGED', `the log after entry ${index} is missing`);
+    if (!isEnd(this.#target)) fail('NOT_FOUND', 'the log ends there');
+    if (recorded === null && [...fulls, ...logs].some((file) => file.hasRecordedEnd)) {
+      const file = `${this.#deps.folder.location}/${endName}`;
+      fail('DAMAGED', `${file} is missing or damaged, so there may have been later writes`);
+    }
   }
 
   /** Yields the applied entries that hold records which the streams still have. */

@@ -24,6 +24,7 @@ import {
   type RecoveryTarget,
   restoreToPoint,
 } from './recovery.js';
+import { writeOnce } from './write-once.js';
 
 /** The content of the file by which a server claims a restore request. */
 const claimSchema = v.object({
@@ -63,12 +64,12 @@ export async function restoreOnce(
   const file = `${location}/${name}`;
   const own = { server, data: resolve(data), time: new Date().toISOString(), done: false };
   let text = await folder.readText(name);
-  while (text === null) {
+  if (text === null) {
     // The data directory must be empty before the claim. Then everything in it later comes from
     // this request, and may be removed for a retry.
     checkArguments(options);
-    await folder.writeText(name, JSON.stringify({ ...own, incarnation: randomHex() }), true);
-    text = await folder.readText(name);
+    const wanted = JSON.stringify({ ...own, incarnation: randomHex() });
+    text = await writeOnce(folder, { name, text: wanted, writer: server });
   }
   const claim = parseClaim(text, file);
   if (claim.done || claim.server !== server) return { ...claim, file, hasRestored: false };

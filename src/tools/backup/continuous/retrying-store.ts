@@ -1,56 +1,86 @@
 /**
- * Gives every operation on an object store a deadline, and repeats the operation after a transient
- * error. A restore may need ten thousand files, and must not fail because one download breaks off.
+ * Every call to an object store passes this class. It limits the time without progress, repeats a
+ * call that has failed, and renews the credentials. A restore may need ten thousand files, and must
+ * not fail because of a short outage.
  *
  * Invariants: no call, and no read of a stream, waits for ever. Each fails with the code
  * DISK_FAILED, so that a broken download is not mistaken for a damaged file.
  */
 
 import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import type { Clock } from '../../../base/clock.js';
-import { QuorateError } from '../../../base/errors.js';
+import { hasCode, QuorateError } from '../../../base/errors.js';
 import { nodeClock } from '../../../base/node-clock.js';
+import { mebibyte } from '../../../base/text/units.js';
 import type { ObjectStore } from './object-store.js';
+import { type FailureKind, failureText, kindOf } from './store-failures.js';
 
-/** The longest time that an operation may make no progress, milliseconds. `usual` leaves room for
- * the three attempts of ten seconds that AWS's SDK makes. An upload shows progress only with each
- * part of 16 MiB. */
-const idleMillisMax = { usual: 40_000, upload: 600_000 };
+/** The longest time that a call may make no progress, milliseconds. An upload shows progress only
+ * with each part of 16 MiB, and a disk shows none while it syncs. So an upload gets `perMebibyte`
+ * more for what it has sent, up to `upload`. */
+export const idleMillisMax = { usual: 40_000, perMebibyte: 35_000, upload: 600_000 };
 
-/** The pauses before the retries, milliseconds. After any progress, the next failure starts again
- * with the first pause. */
-const pausesMillis = [250, 1000, 4000];
+/**
+ * How long a failing call is repeated, milliseconds.
+ * - `long` outlasts the restart of a store. It is for work that would otherwise begin anew.
+ * - `short` is for the backup agent. It tries again in its next round anyway, and the alarm should
+ *   name the reason.
+ * - `unknown` is for a store that has never answered, whose address is probably wrong.
+ */
+export const patienceMillis = { long: 60_000, unknown: 10_000, short: 4000 };
 
-const transientCodes = /^(ECONNRESET|ECONNABORTED|EPIPE|ETIMEDOUT|TIMEOUT|EAI_AGAIN|EIO|ESTALE)$/;
+/** The pause before a retry doubles from `first` to `max`, milliseconds. Chance shortens it by up
+ * to a half, so that parallel downloads do not return to a busy store all at once. */
+const pauseMillis = { first: 200, max: 4000 };
 
-/** Wraps an object store, and adds deadlines and retries. */
-export class RetryingStore implements ObjectStore {
+/** The options of a `RetryingStore`. */
+export interface RetryingOptions {
+  /** Begins the message of each error. */
+  readonly location: string;
+  /** How long a failing call is repeated, milliseconds. @default patienceMillis.long */
+  readonly patience?: number | undefined;
+  readonly clock?: Pick<Clock, 'after' | 'monotonicMillis'>;
+}
+
+/** Wraps an object store, and adds deadlines, retries and fresh credentials. */
+export class RetryingStore {
   readonly #store: ObjectStore;
   readonly #location: string;
-  readonly #clock: Pick<Clock, 'after'>;
+  readonly #patience: number;
+  readonly #clock: Pick<Clock, 'after' | 'monotonicMillis'>;
+  /** Whether a call has succeeded, or the store has said that it is busy. */
+  #hasAnswered = false;
+  #openCalls = 0;
 
-  /** @param location begins the message of each error */
-  constructor(store: ObjectStore, location: string, clock: Pick<Clock, 'after'> = nodeClock) {
+  constructor(store: ObjectStore, options: RetryingOptions) {
     this.#store = store;
-    this.#location = location;
-    this.#clock = clock;
+    this.#location = options.location;
+    this.#patience = options.patience ?? patienceMillis.long;
+    this.#clock = options.clock ?? nodeClock;
   }
 
+  /** Whether a call has passed its deadline, and has still not returned. */
+  get isHanging(): boolean {
+    return this.#openCalls > 0;
+  }
+
+  /** As `ObjectStore.list`. A listing that breaks off continues after its last name. */
   async *list(folder: string, after: string): AsyncGenerator<string> {
     let last = after;
     const open = () => this.#store.list(folder, last);
     for await (last of this.#resuming(open(), open)) yield last;
   }
 
-  /** Opens an object for reading. A download that breaks off continues at the byte where it
-   * stopped. */
+  /** Opens an object for reading; null if there is no such object. A download that breaks off
+   * continues at the byte where it stopped. */
   async get(name: string): Promise<Readable | null> {
-    let body = await this.#retried(() => this.#inTime(this.#store.get(name)));
+    let body = await this.#call(() => this.#store.get(name));
     if (body === null) return null;
     let bytes = 0;
     const reopen = async (): Promise<AsyncIterable<Uint8Array>> => {
       body?.destroy();
-      body = await this.#inTime(this.#store.get(name, bytes));
+      body = await this.#store.get(name, bytes);
       if (body === null) throw new Error(`${name} was deleted during its download`);
       return body;
     };
@@ -60,26 +90,51 @@ export class RetryingStore implements ObjectStore {
     return chunks.on('close', () => body?.destroy());
   }
 
-  /** Uploads an object. A failed upload is not retried here, because a stream can be read only
-   * once; the `Shipper` repeats it. */
-  put(name: string, body: Readable): Promise<void> {
-    const upload = (progressed: () => void) => this.#store.put(name, tapped(body, progressed));
-    return withDeadline(this.#clock, idleMillisMax.upload, upload).catch((error) =>
-      this.#fail(error),
-    );
+  /** Reads a small object; null if there is no such object. A retry begins at the first byte,
+   * because the object may have been replaced. */
+  readText(name: string): Promise<string | null> {
+    return this.#call(async () => {
+      const body = await this.#store.get(name);
+      return body && String(await buffer(body));
+    });
   }
 
-  /** Writes an object unless it exists. After a retry, the result may be false although this call
-   * has written the object. */
-  create(name: string, body: string): Promise<boolean> {
-    return this.#retried(() => this.#inTime(this.#store.create(name, body)));
+  /** Uploads an object. @param open returns the content anew for each attempt */
+  put(name: string, open: () => Readable | Promise<Readable>): Promise<void> {
+    return this.#retried(async () => {
+      const body = await open();
+      let bytes = 0;
+      const repeat = <T>(request: () => Promise<T>): Promise<T> =>
+        // A large upload would have to begin anew, so it outlasts an outage as a restore does.
+        this.#retried(request, bytes > 16 * mebibyte ? patienceMillis.long : this.#patience);
+      const upload = (signal: AbortSignal, progressed: (millis: number) => void) => {
+        const chunks = tapped(body, ({ length }) => {
+          bytes += length;
+          const { usual, perMebibyte, upload: max } = idleMillisMax;
+          progressed(Math.min(usual + (perMebibyte * bytes) / mebibyte, max));
+        });
+        return this.#store.put(name, chunks, { signal, repeat });
+      };
+      await this.#inTime(upload).finally(() => body.destroy());
+    });
+  }
+
+  /** As `ObjectStore.create`. After a retry, the result may be false although this call has written
+   * the object. */
+  create(name: string, body: string): Promise<boolean | null> {
+    return this.#call(() => this.#store.create(name, body));
   }
 
   delete(name: string): Promise<void> {
-    return this.#retried(() => this.#inTime(this.#store.delete(name)));
+    return this.#call(() => this.#store.delete(name));
   }
 
-  /** Yields all items of `source`, and continues with a new source after a transient error.
+  /** Waits on this store's clock. */
+  pause(millis: number): Promise<void> {
+    return new Promise((resolve) => this.#clock.after(millis, resolve));
+  }
+
+  /** Yields all items of `source`, and continues with a new source after an error.
    * @param reopen must begin after the last item that was yielded */
   async *#resuming<Item>(
     source: AsyncIterable<Item>,
@@ -88,58 +143,91 @@ export class RetryingStore implements ObjectStore {
     let items = source[Symbol.asyncIterator]();
     for (;;) {
       const next = await this.#retried(async (isRetry) => {
-        if (isRetry) items = (await reopen())[Symbol.asyncIterator]();
-        return this.#inTime(items.next());
+        if (isRetry) items = (await this.#inTime(async () => reopen()))[Symbol.asyncIterator]();
+        return this.#inTime(() => items.next());
       });
       if (next.done) return;
       yield next.value;
     }
   }
 
-  /** Repeats `attempt` after a transient error, until no pause is left. */
-  async #retried<T>(attempt: (isRetry: boolean) => Promise<T>): Promise<T> {
+  #call<T>(work: () => Promise<T>): Promise<T> {
+    return this.#retried(() => this.#inTime(work));
+  }
+
+  /** Repeats `attempt` once after any error, and for longer if waiting may help. */
+  async #retried<T>(attempt: (isRetry: boolean) => Promise<T>, patience = this.#patience) {
+    let failedAt = 0;
     for (let failures = 0; ; failures++) {
       try {
-        return await attempt(failures > 0);
+        const result = await attempt(failures > 0);
+        this.#hasAnswered = true;
+        return result;
       } catch (error) {
-        const { code = '', name } = error as NodeJS.ErrnoException;
-        const isTransient = transientCodes.test(code) || name === 'TimeoutError';
-        const millis = pausesMillis[failures];
-        if (millis === undefined || !isTransient) this.#fail(error);
-        await new Promise<void>((resolve) => this.#clock.after(millis, resolve));
+        // With this code, a request within the attempt has had its retries.
+        if (hasCode(error, 'DISK_FAILED')) throw error;
+        const [kind, now] = [kindOf(error), this.#clock.monotonicMillis()];
+        if (kind === 'busy') this.#hasAnswered = true;
+        else this.#store.renew?.();
+        if (failures === 0) failedAt = now;
+        else if (now - failedAt >= Math.min(patience, this.#patienceFor(kind))) {
+          throw new QuorateError('DISK_FAILED', `${this.#location}: ${failureText(error)}`);
+        }
+        const millis = Math.min(pauseMillis.first * 2 ** failures, pauseMillis.max);
+        if (kind !== 'refused') await this.pause(millis * (1 - Math.random() / 2));
       }
     }
   }
 
-  #inTime<T>(work: Promise<T>): Promise<T> {
-    return withDeadline(this.#clock, idleMillisMax.usual, () => work);
+  #patienceFor(kind: FailureKind): number {
+    if (kind === 'refused') return 0;
+    if (this.#hasAnswered) return patienceMillis.long;
+    return kind === 'login' ? 0 : patienceMillis.unknown;
   }
 
-  #fail(error: unknown): never {
-    // Node's error for a failed connection to several addresses has no message, so its code is
-    // shown instead.
-    const { message, code } = error as NodeJS.ErrnoException;
-    throw new QuorateError('DISK_FAILED', `${this.#location}: ${message || code}`);
+  #inTime<T>(work: Work<T>): Promise<T> {
+    return withDeadline(this.#clock, idleMillisMax.usual, (signal, progressed) => {
+      const working = work(signal, progressed);
+      const returned = (): void => void this.#openCalls--;
+      signal.addEventListener('abort', () => {
+        this.#openCalls++;
+        working.then(returned, returned);
+      });
+      return working;
+    });
   }
 }
 
-/** Waits for work on an object store. The work is not cancelled at the deadline.
- * @param work gets a function that it may call after progress, to get `millis` anew
+/** Work with a deadline. `signal` is aborted at the deadline, and `progressed` moves the deadline
+ * to this many milliseconds from now. */
+type Work<T> = (signal: AbortSignal, progressed: (millis: number) => void) => Promise<T>;
+
+/** Waits for work on an object store.
  * @throws QuorateError TIMEOUT after `millis` without progress */
 export function withDeadline<T>(
   clock: Pick<Clock, 'after'>,
   millis: number,
-  work: (progressed: () => void) => Promise<T>,
+  work: Work<T>,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const expire = (): void => reject(new QuorateError('TIMEOUT', 'the store does not answer'));
-    let deadline = clock.after(millis, expire);
-    const progressed = (): void => {
-      deadline.cancel();
-      deadline = clock.after(millis, expire);
+    const late = new AbortController();
+    let hasEnded = false;
+    const expire = (): void => {
+      hasEnded = true;
+      const error = new QuorateError('TIMEOUT', 'the store does not answer');
+      reject(error);
+      late.abort(error);
     };
-    work(progressed)
-      .finally(() => deadline.cancel())
+    let deadline = clock.after(millis, expire);
+    const progressed = (more: number): void => {
+      deadline.cancel();
+      if (!hasEnded) deadline = clock.after(more, expire);
+    };
+    work(late.signal, progressed)
+      .finally(() => {
+        hasEnded = true;
+        deadline.cancel();
+      })
       .then(resolve, reject);
   });
 }

@@ -7,7 +7,7 @@
  * Invariants: the log in the folder has a gap only where the cluster has dropped entries before
  * they were shipped, or before they were shipped again after the store lost them. A full backup
  * follows each gap. The newest full backups and the log after them are never deleted. No
- * unencrypted file is put among encrypted files.
+ * unencrypted file is put among encrypted files. No check of the folder delays an upload.
  */
 
 import { EventEmitter, once } from 'node:events';
@@ -17,7 +17,10 @@ import { mebibyte } from '../../../base/text/units.js';
 import type { Entry, Index } from '../../../raft/types.js';
 import type { LogRead } from '../../../replica/api.js';
 import type { AgentReport } from '../../../server/backup/commands.js';
-import { type BackupFolder, endOfLog, type LogPoint } from './backup-folder.js';
+import { type BackupFolder, endOfLog, type LogPoint, type StoredFile } from './backup-folder.js';
+import { FolderCheck } from './folder-check.js';
+import { type RecordedEnd, readEnd, recordEnd } from './recorded-end.js';
+import { deleteOld, type Schedule } from './retention.js';
 
 /** An uploaded log file ends at about this size, bytes before compression. */
 const fileBytesMax = 8 * mebibyte;
@@ -25,10 +28,6 @@ const fileBytesMax = 8 * mebibyte;
 /** The pause after a failed full backup, milliseconds. The pause doubles with each failure, up to
  * `max`. */
 const retryMillis = { first: 60_000, max: 3_600_000 };
-
-/** A running full backup is reported as an error when the next backup is due, but not before this
- * time has passed, milliseconds. */
-const fullMillisMin = 3_600_000;
 
 /** How often the folder is checked for lost files, and for files that a copy of this cluster has
  * written, milliseconds. */
@@ -39,12 +38,8 @@ const checkMillis = 30_000;
 const skewMillisMax = 60_000;
 
 /** Which cluster is backed up, how often, and how long the backups are kept. */
-export interface ShippingPlan {
+export interface ShippingPlan extends Schedule {
   readonly clusterId: string;
-  /** The time between full backups, milliseconds. */
-  readonly everyMillis: number;
-  /** Every moment up to this far in the past stays restorable, milliseconds. */
-  readonly retentionMillis: number;
 }
 
 export interface ShipperDeps {
@@ -57,6 +52,7 @@ export interface ShipperDeps {
   /** Sends a report to the server that runs the shipper. */
   readonly report: (report: AgentReport) => void;
   readonly wallMillis: () => number;
+  readonly monotonicMillis: () => number;
 }
 
 /** The last log entry that is uploaded, with the revision there. */
@@ -72,8 +68,11 @@ export class Shipper {
   fullAt = 0;
   /** The full backup in progress; null if there is none. The promise never rejects. */
   takingFull: Promise<void> | null = null;
+  /** The check of the folder in progress; null if there is none. The promise never rejects. */
+  checking: Promise<void> | null = null;
   readonly #plan: ShippingPlan;
   readonly #deps: ShipperDeps;
+  readonly #check: FolderCheck;
   readonly #events = new EventEmitter();
   #position: Position | null = null;
   /** The last index of a gap in the uploaded log that no full backup follows yet; null if there is
@@ -87,12 +86,25 @@ export class Shipper {
    * written. `#checkedAt` is the time of the last check, milliseconds since 1970. */
   #checkedIndex: Index = 0;
   #checkedAt = 0;
-  /** The times in the names of the log files that this shipper has written since the last check.
-   * They tell its own files from the files of other writers. */
-  readonly #ownTimes = new Set<number>();
+  /** Why the last check has failed; null if it has passed. */
+  #checkError: Error | null = null;
+  /** Whether the last check has missed files. The next round then looks for the first hole. */
+  #hasLostFiles = false;
+  /** After a loss of files, and in a folder without a full backup, uploads count only when a check
+   * has found the log up to `index`. A store that keeps losing files would otherwise seem to work
+   * between two checks. That check comes early, but only once. Null: there is no such doubt. */
+  #doubt: { readonly index: Index; isChecked: boolean } | null = null;
+  /** The record of the end as this shipper has last read or written it; null: it must be written. */
+  #recorded: RecordedEnd | null = null;
+  /** An entry that was the newest at a moment (monotonic milliseconds), and is not uploaded yet. */
+  #awaited: { readonly index: Index; readonly at: number } | null = null;
+  /** The last such moment whose entry is uploaded; null if there is none yet. */
+  #shippedAt: number | null = null;
+  /** The indexes of the log files that this shipper has written since the last check, by the times
+   * in their names. They tell its own files from the files of other writers. */
+  readonly #ownFiles = new Map<number, Index>();
   /** Why the last full backup failed, or why another full backup is needed; null if all is well. */
   #fullError: string | null = null;
-  #fullBeganAt = 0;
   #failedAt = 0;
   #pauseMillis = 0;
   /** When old files were last deleted because an upload had failed, milliseconds since 1970. */
@@ -101,6 +113,7 @@ export class Shipper {
   constructor(plan: ShippingPlan, deps: ShipperDeps) {
     this.#plan = plan;
     this.#deps = deps;
+    this.#check = new FolderCheck(deps.folder, deps.report);
   }
 
   /** The index of the last log entry in the folder; 0 if it is not known yet. */
@@ -108,38 +121,62 @@ export class Shipper {
     return this.#position?.index ?? 0;
   }
 
-  /** A problem with full backups, although the log is being uploaded; null if there is none. The
-   * gap before a cluster's first full backup is no problem. */
+  /** Why the uploaded log cannot be restored; null if it can. */
   get error(): string | null {
-    const deadline = this.#fullBeganAt + Math.max(this.#plan.everyMillis, fullMillisMin);
-    if (this.takingFull !== null && this.#deps.wallMillis() > deadline) {
-      return `a full backup has been running since ${new Date(this.#fullBeganAt).toISOString()}`;
+    if (this.#checkError !== null) return this.#checkError.message;
+    if (this.#hasLostFiles) return 'files have disappeared from the store';
+    if (this.#fullIndex === null) return this.#fullError ?? 'the first full backup is not complete';
+    if (this.#gapEnd !== null) {
+      return this.#fullError ?? 'the log has a gap: a full backup is being taken';
     }
-    const hasGap = this.#gapEnd !== null && this.fullAt > 0;
-    return this.#fullError ?? (hasGap ? 'the log has a gap: a full backup is being taken' : null);
+    return this.#doubt && 'the newest files have not been listed by the store';
+  }
+
+  /** How long ago the cluster had the newest state that can be restored, milliseconds; null if this
+   * shipper knows of no such state. */
+  get ageMillis(): number | null {
+    if (this.#shippedAt === null || this.error !== null) return null;
+    return this.#deps.monotonicMillis() - this.#shippedAt;
   }
 
   /**
-   * Uploads one log file, if there are new entries, and begins a full backup if one is due. May be
-   * called again after an error.
+   * Uploads one log file, if there are new entries, and begins a full backup or a check if one is
+   * due. May be called again after an error.
    * @returns whether the folder now has all entries that were committed before the call
    * @throws QuorateError when the store fails, or is used by a copy of this cluster
    */
   async ship(): Promise<boolean> {
-    this.#position ??= await this.#find();
-    if (await this.#hasLostFiles(this.#position)) {
-      this.#deps.report({ filesLost: true });
-      this.#position = null;
-      this.#fullIndex = null;
-      this.#position = await this.#find();
-    }
-    const isComplete = await this.#shipAfter(this.#position).catch(async (error: unknown) => {
+    const failure = this.#checkError;
+    if (failure !== null && !hasCode(failure, 'DISK_FAILED')) throw failure;
+    if (this.#position === null || this.#hasLostFiles) this.#position = await this.#find();
+    return this.#upload(this.#position).catch(async (error: unknown) => {
       if (hasCode(error, 'DISK_FAILED')) await this.#makeSpace();
       throw error;
     });
+  }
+
+  async #upload(position: Position): Promise<boolean> {
+    if (this.#recorded === null) await this.#record();
+    // The check begins before the upload, because some stores list a new file late.
+    if (this.#isCheckDue()) this.checking ??= this.#checkFolder();
+    const isComplete = await this.#shipAfter(position);
     this.#events.emit('shipped');
     if (this.takingFull === null && this.#isFullDue()) this.takingFull = this.#takeFull();
+    const { index = 0, hasGap } = this.#recorded ?? {};
+    // While lost files are shipped again, the record stays at the end that the log has had.
+    const hasMoved = this.index > index || (isComplete && this.index < index);
+    if (hasMoved || (isComplete && hasGap !== (this.#gapEnd !== null))) await this.#record();
+    const awaited = this.#awaited;
+    if (awaited !== null && this.index >= awaited.index) {
+      [this.#shippedAt, this.#awaited] = [awaited.at, null];
+    }
     return isComplete;
+  }
+
+  async #record(): Promise<void> {
+    const end = { index: this.index, hasGap: this.#gapEnd !== null };
+    await recordEnd(this.#deps.folder, end);
+    this.#recorded = end;
   }
 
   /** Finds the end of the log in the folder. */
@@ -148,34 +185,74 @@ export class Shipper {
     const fulls = await folder.files('full');
     const newest = fulls.at(-1);
     folder.checkEncryption(fulls);
-    if (newest === undefined) return this.#skipToEnd();
+    // If the store refuses downloads, the check reports that, and uploads go on.
+    this.#recorded = await readEnd(folder).catch(() => null);
+    if (newest === undefined) {
+      [this.#fullIndex, this.#hasLostFiles] = [null, false];
+      this.#doubt ??= { index: 0, isChecked: false };
+      return this.#skipToEnd();
+    }
     const times = fulls.map(({ timeMillis }) => timeMillis);
     this.fullAt = Math.max(0, ...times.filter((at) => at < wallMillis() + futureBackupMillisMax));
-    const end = endOfLog(newest, await folder.files('log', newest.index));
+    const { start, logs } = await this.#lastLogs(newest);
+    folder.checkEncryption(logs);
+    const end = endOfLog(start, logs);
     const read = await this.#read(end.index);
     const entry = typeof read === 'number' ? undefined : read.entries[0];
     const differs = entry !== undefined && end !== newest && entry.timeMillis !== end.timeMillis;
     if (differs || !(await this.#isPast(end, read))) throw this.#usedByCopy();
-    [this.#fullIndex, this.#checkedIndex] = [newest.index, end.index];
+    await this.#checkForCopy(logs.filter(({ index }) => index > end.index));
+    [this.#fullIndex, this.#checkedIndex, this.#hasLostFiles] = [newest.index, end.index, false];
+    [this.#shippedAt, this.#awaited] = [null, null];
     return { index: end.index, revision: end.revision, entry };
   }
 
-  /** Whether uploaded entries can no longer be restored from the newest full backup, because a disk
-   * was unmounted or a file was deleted. Checks only every `checkMillis`. The check also makes an
-   * idle cluster notice a failing store. */
-  async #hasLostFiles({ index }: Position): Promise<boolean> {
-    const { folder, wallMillis } = this.#deps;
-    if (Math.abs(wallMillis() - this.#checkedAt) < checkMillis) return false;
-    const fullIndex = this.#fullIndex;
-    const newest = (await folder.files('full', fullIndex ?? 0)).at(-1);
-    // The check begins after a known gap. That gap is reported already, until the next full backup.
-    const from = { index: Math.max(this.#gapEnd ?? 0, newest?.index ?? fullIndex ?? 0) };
-    const logs = await folder.files('log', Math.min(from.index, this.#checkedIndex) + 1);
-    folder.checkEncryption(logs);
-    await this.#checkForCopy(logs.filter((log) => log.index > this.#checkedIndex));
-    const end = endOfLog(from, logs);
-    [this.#checkedIndex, this.#checkedAt] = [index, wallMillis()];
-    return end.index < index || (fullIndex !== null && newest === undefined);
+  /** Lists the log from a file up to which it is believed to have no gap. That is the recorded end
+   * if possible, so that a new leader need not list a day's log before its first upload. */
+  async #lastLogs(newest: LogPoint): Promise<{ start: LogPoint; logs: readonly StoredFile[] }> {
+    const { folder } = this.#deps;
+    const { index = 0, hasGap } = this.#recorded ?? {};
+    if (!this.#hasLostFiles && !hasGap && index > newest.index) {
+      const logs = await folder.files('log', index);
+      if (logs[0]?.index === index) return { start: logs[0], logs };
+    }
+    return { start: newest, logs: await folder.files('log', newest.index) };
+  }
+
+  #isCheckDue(): boolean {
+    if (this.#doubt?.isChecked === false && this.#mayEndDoubt()) return true;
+    return Math.abs(this.#deps.wallMillis() - this.#checkedAt) >= checkMillis;
+  }
+
+  /** Whether all that is in doubt has been uploaded again. */
+  #mayEndDoubt(): boolean {
+    const hasFull = this.#fullIndex !== null && this.#gapEnd === null;
+    return hasFull && this.index >= (this.#doubt?.index ?? 0);
+  }
+
+  /** Checks the folder. That also makes an idle cluster notice a failing store. */
+  async #checkFolder(): Promise<void> {
+    const [index, recorded] = [this.index, this.#recorded?.index ?? 0];
+    const [fullIndex, gapEnd, checkedIndex] = [this.#fullIndex, this.#gapEnd, this.#checkedIndex];
+    const mayEndDoubt = this.#mayEndDoubt();
+    if (mayEndDoubt && this.#doubt !== null) this.#doubt.isChecked = true;
+    try {
+      const found = await this.#check.run({ index, fullIndex, gapEnd, checkedIndex });
+      await this.#checkForCopy(found.newLogs);
+      for (const [time, last] of this.#ownFiles) if (last <= index) this.#ownFiles.delete(time);
+      if ((found.recordedIndex ?? -1) < recorded) this.#recorded = null;
+      if (found.hasLostFiles) {
+        this.#deps.report({ filesLost: true });
+        this.#doubt = { index, isChecked: this.#doubt?.isChecked ?? false };
+      } else if (mayEndDoubt) this.#doubt = null;
+      this.#hasLostFiles = found.hasLostFiles;
+      this.#checkedIndex = Math.max(this.#checkedIndex, index);
+      this.#checkedAt = this.#deps.wallMillis();
+      this.#checkError = null;
+    } catch (error) {
+      this.#checkError = error as Error;
+    }
+    this.checking = null;
   }
 
   /**
@@ -185,18 +262,16 @@ export class Shipper {
    * files.
    */
   async #checkForCopy(logs: readonly LogPoint[]): Promise<void> {
-    const other = logs.findLast(({ timeMillis }) => !this.#ownTimes.has(timeMillis));
-    if (other !== undefined) {
-      const read = await this.#read(other.index);
-      if (!(await this.#isPast(other, read))) throw this.#usedByCopy();
-      // The shipper of an earlier leader may have written the file. The file is from a copy only if
-      // its time differs from the time of our entry at that index.
-      if (typeof read !== 'number' && read.entries[0]?.timeMillis !== other.timeMillis) {
-        this.#gapEnd = read.appliedIndex;
-        this.#fullError = this.#usedByCopy().message;
-      }
+    const other = logs.findLast(({ timeMillis }) => !this.#ownFiles.has(timeMillis));
+    if (other === undefined) return;
+    const read = await this.#read(other.index);
+    if (!(await this.#isPast(other, read))) throw this.#usedByCopy();
+    // The shipper of an earlier leader may have written the file. The file is from a copy only if
+    // its time differs from the time of our entry at that index.
+    if (typeof read !== 'number' && read.entries[0]?.timeMillis !== other.timeMillis) {
+      this.#gapEnd = read.appliedIndex;
+      this.#fullError = this.#usedByCopy().message;
     }
-    this.#ownTimes.clear();
   }
 
   #usedByCopy(): QuorateError {
@@ -232,6 +307,7 @@ export class Shipper {
 
   async #shipAfter(position: Position): Promise<boolean> {
     const entries: Entry[] = [];
+    const at = this.#deps.monotonicMillis();
     let { index, revision } = position;
     let [bytes, wanted] = [0, Number.POSITIVE_INFINITY];
     while (index < wanted && bytes < fileBytesMax) {
@@ -254,10 +330,11 @@ export class Shipper {
     if (entry !== undefined) {
       const about = { first: position.index + 1, index, revision, timeMillis: entry.timeMillis };
       if (position.entry !== undefined) entries.unshift(position.entry);
-      this.#ownTimes.add(entry.timeMillis);
+      this.#ownFiles.set(entry.timeMillis, index);
       await this.#deps.folder.putLog(about, this.#plan.clusterId, entries);
       this.#position = { index, revision, entry };
     }
+    if (index >= wanted || this.#awaited === null) this.#awaited = { index: wanted, at };
     return index >= wanted;
   }
 
@@ -272,7 +349,6 @@ export class Shipper {
 
   async #takeFull(): Promise<void> {
     const { folder, withBackup, report, wallMillis } = this.#deps;
-    this.#fullBeganAt = wallMillis();
     try {
       await withBackup(async (file, point) => {
         // The next shipper continues at the newest full backup. If the backup were uploaded before
@@ -290,6 +366,7 @@ export class Shipper {
       const { first, max } = retryMillis;
       this.#pauseMillis = Math.min(2 * this.#pauseMillis || first, max);
       this.#fullError = (error as Error).message;
+      report({ fullFailed: this.#fullError });
       await this.#makeSpace();
     }
     this.takingFull = null;
@@ -305,19 +382,7 @@ export class Shipper {
     await this.#prune().catch(() => {});
   }
 
-  /** Deletes old backups. Keeps the last full backup before the retention period, and all files
-   * after it. The clock may be wrong, so at least as many full backups are kept as the schedule
-   * takes in that period. */
-  async #prune(): Promise<void> {
-    const { folder, wallMillis } = this.#deps;
-    const fulls = await folder.files('full');
-    const now = wallMillis();
-    const isRetained = ({ timeMillis }: LogPoint): boolean =>
-      timeMillis > now - this.#plan.retentionMillis && timeMillis < now + futureBackupMillisMax;
-    const scheduled = Math.ceil(this.#plan.retentionMillis / this.#plan.everyMillis);
-    const first = fulls.some(isRetained) ? fulls.findIndex(isRetained) : fulls.length;
-    const before = Math.min(first, fulls.length - scheduled) - 1;
-    const oldest = fulls[before];
-    if (oldest !== undefined) await folder.prune(fulls.slice(0, before), oldest.index);
+  #prune(): Promise<void> {
+    return deleteOld(this.#deps.folder, this.#plan, this.#deps.wallMillis());
   }
 }

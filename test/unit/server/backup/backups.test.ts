@@ -32,6 +32,8 @@ class Stage {
   dead: readonly number[] = [];
   clusterId = 'first';
   fullAt = this.clock.wallMillis();
+  /** The age of the newest restorable state, as agents without an error report it. */
+  ageMillis = 0;
   starts = 0;
   hurries = 0;
 
@@ -48,7 +50,8 @@ class Stage {
       this.clock.pass(250);
       for (const [id, { printed }] of this.agents) {
         const error = this.errors.get(id);
-        if (error !== null) printed({ fullAt: this.fullAt, error: error ?? null });
+        const ageMillis = error === undefined ? this.ageMillis : null;
+        if (error !== null) printed({ fullAt: this.fullAt, ageMillis, error: error ?? null });
       }
       await nextTurn();
     }
@@ -121,6 +124,35 @@ test('a store that fails or hangs is an alarm after ten seconds, until it works'
   }
 });
 
+test('uploads that succeed, but only with an old state, are an alarm', async () => {
+  const stage = new Stage();
+  stage.ageMillis = 9000;
+  await stage.pass(30);
+  assert.is(stage.backup.error, null);
+  stage.ageMillis = 11_000;
+  await stage.pass(1);
+  assert.match(String(stage.backup.error), /too slow/);
+});
+
+test('changes of the leader neither prevent the alarm nor clear it', async () => {
+  const stage = new Stage();
+  for (const id of ids) stage.errors.set(id, 'away');
+  for (let turn = 0; turn < 12; turn++) {
+    stage.leader = 1 + (turn % 2);
+    await stage.pass(4);
+    if (turn >= 4) assert.is(stage.backup.error, 'away', `turn ${turn}`);
+  }
+  stage.leader = 4;
+  await stage.pass(0.25);
+  assert.is(stage.backup.error, 'away');
+  // Once another server has shipped, an old alarm does not come back.
+  stage.errors.delete(4);
+  await stage.pass(15);
+  stage.leader = 1;
+  await stage.pass(5);
+  assert.is(stage.backup.error, null);
+});
+
 test('where the leader cannot ship, the next living members try after a minute each', async () => {
   const stage = new Stage();
   stage.dead = [2];
@@ -176,10 +208,10 @@ test('a server that stops waits until its last entry is shipped, but not for lon
       hasFinished = true;
     });
     stage.leader = null;
-    stage.agents.get(1)?.printed({ fullAt: 0, error: null, index: 6 });
+    stage.agents.get(1)?.printed({ fullAt: 0, ageMillis: 0, error: null, index: 6 });
     await stage.pass(4);
     assert.equal([hasFinished, stage.hurries], [false, 2]);
-    if (isShipped) stage.agents.get(1)?.printed({ fullAt: 0, error: null, index: 7 });
+    if (isShipped) stage.agents.get(1)?.printed({ fullAt: 0, ageMillis: 0, error: null, index: 7 });
     await stage.pass(isShipped ? 0.25 : 1);
     const hasWarned = stage.log.lines.some(({ level }) => level === 'warn');
     assert.equal([hasFinished, hasWarned], [true, !isShipped]);

@@ -20,7 +20,8 @@ const faults = { 'breaks off': () => Promise.reject(reset), stalls: never };
 function retrying(store: Partial<ObjectStore>) {
   const clock = new VirtualClock();
   const until = <T>(work: Promise<T>): Promise<T> => clock.until(work, 3_600_000);
-  return { until, store: new RetryingStore(store as ObjectStore, 's3://b', clock) };
+  const options = { location: 's3://b', clock };
+  return { clock, until, store: new RetryingStore(store as ObjectStore, options) };
 }
 
 for (const [what, fault] of Object.entries(faults)) {
@@ -41,18 +42,47 @@ for (const [what, fault] of Object.entries(faults)) {
   });
 }
 
-test('every operation ends, and only an error of the network is repeated', async () => {
-  let attempts = 0;
-  const counted = (fault: () => Promise<never>) => (): Promise<never> => {
-    attempts += 1;
-    return fault();
-  };
-  const denied = () => Promise.reject(new Error('Access Denied'));
-  const { until, store } = retrying({ delete: counted(never), get: counted(denied), put: never });
-  const ends = [store.delete('a'), store.get('a'), store.put('a', Readable.from(['b']))];
+test('every call ends, although the store is silent', async () => {
+  const { until, store } = retrying({ delete: never, get: never, put: never, create: never });
+  const upload = store.put('a', () => Readable.from(['b']));
+  const ends = [
+    store.delete('a'),
+    store.get('a'),
+    store.readText('a'),
+    store.create('a', ''),
+    upload,
+  ];
   const messages = await until(Promise.all(ends.map((end) => end.catch(({ message }) => message))));
-  const silence = 's3://b: the store does not answer';
-  assert.equal([messages, attempts], [[silence, 's3://b: Access Denied', silence], 5]);
+  assert.equal(messages, Array(5).fill('s3://b: the store does not answer'));
+  assert.ok(store.isHanging);
+});
+
+test('a call is repeated for as long as waiting may help', async () => {
+  const reply = (httpStatusCode: number, name: string) => ({ name, $metadata: { httpStatusCode } });
+  // The error, whether the store has worked, the seconds, and whether credentials are renewed.
+  for (const [fields, hasWorked, seconds, isRenewed] of [
+    [reply(503, 'SlowDown'), false, 60, false],
+    [reply(429, 'TooManyRequests'), false, 60, false],
+    [{ code: 'ECONNREFUSED' }, true, 60, true],
+    [{ code: 'ECONNREFUSED' }, false, 10, true],
+    [{ code: 'ESTALE' }, true, 60, true],
+    [reply(400, 'ExpiredToken'), true, 60, true],
+    [reply(403, 'InvalidAccessKeyId'), false, 0, true],
+    [reply(403, 'AccessDenied'), true, 0, true],
+    [reply(507, 'StorageFull'), true, 0, true],
+    [{ code: 'ENOSPC' }, true, 0, true],
+  ] as const) {
+    let renewals = 0;
+    const { clock, until, store } = retrying({
+      create: async () => true,
+      delete: () => Promise.reject(Object.assign(new Error('failed'), fields)),
+      renew: () => renewals++,
+    });
+    if (hasWorked) await store.create('a', '');
+    assert.match(await until(store.delete('a').then(String, String)), 's3://b: failed');
+    const tens = Math.floor(clock.monotonicMillis() / 10_000);
+    assert.equal([10 * tens, renewals > 0], [seconds, isRenewed], JSON.stringify(fields));
+  }
 });
 
 test('a process that makes no progress is killed', async () => {
