@@ -38,6 +38,7 @@ export type { ConnectionEvent, ConnectOptions, LocalServer, TlsOptions } from '.
 export type * from './client/types/calls.js';
 export type * from './client/types/group-shapes.js';
 export type * from './client/types/key-shapes.js';
+export type * from './client/types/member-shapes.js';
 export type * from './client/types/top-shapes.js';
 export { asJson, asText } from './client/values.js';
 export type { CertificateExpiry } from './proto/client/certificate-expiry.js';
@@ -60,7 +61,9 @@ export type {
   StreamRecord,
   WhyReport,
 } from './proto/client/client-messages.js';
+export type { ClusterMember, MemberEvent } from './proto/client/member-events.js';
 export type { DiskFitness, Problem } from './proto/client/problems.js';
+export type { Tags } from './proto/client/tags.js';
 export { createServer, type ServerOptions } from './server/embed.js';
 export type { ReadyOptions } from './server/readiness.js';
 export type { Server } from './server/server.js';

@@ -238,7 +238,7 @@ export function unknownOption(name: string, known: readonly string[]): string {
 
 /** Whether the value is a plain object, even from another JavaScript context. Instances of classes
  * are rejected, because no options could be read from an object such as a promise or a map. */
-function isPlain(value: unknown): value is object {
+export function isPlain(value: unknown): value is object {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Object.prototype || prototype === null) return true;

@@ -91,6 +91,8 @@ export const errorTable = {
   /** Some members run a version that does not support the request yet. The message names these
    * members. */
   UPGRADE_PENDING: { number: 24, retry: 'same' },
+  /** The handler of a call between members has thrown an error, which is the `cause`. */
+  HANDLER_FAILED: { number: 40, retry: 'never' },
   /** The disk is full, or an operation on it failed. */
   DISK_FAILED: { number: 20, retry: 'same' },
 } as const satisfies Record<string, { readonly number: number; readonly retry: Retry }>;

@@ -98,6 +98,7 @@ import type {
   TransactionOptions,
   WatchOptions,
 } from './types/key-shapes.js';
+import type { WatchMembersOptions } from './types/member-shapes.js';
 import type { DisconnectOptions, TopOptions } from './types/top-shapes.js';
 
 /** Longest text of a membership policy, bytes. */
@@ -419,6 +420,7 @@ export const takes = {
     options: optionsOf<ObserveOptions>()({ signal: v.optional(signal) }),
   }),
   status: call({ options: callOptions }),
+  watchMembers: call({ options: optionsOf<WatchMembersOptions>()({ signal: v.optional(signal) }) }),
   members: call({ options: callOptions }),
   transferLeader: call({ name: successor, options: callOptions }),
   removeMember: call({

@@ -23,6 +23,7 @@ import type {
   WatchRequest,
   WatchRow,
 } from '../proto/client/client-messages.js';
+import type { ClusterMember } from '../proto/client/member-events.js';
 import type {
   OperatorMethod,
   OperatorRequest,
@@ -352,6 +353,11 @@ export interface ReplicaApi {
   /** Creates the key watches of one client. They report changes as this server applies them. */
   watches(listener: WatchListener): ClientWatches;
   status(): ClusterStatus;
+  /** The members as gossip knows them. `members` stays the same object while nothing changes. */
+  readonly roster: {
+    readonly members: Outcome<readonly ClusterMember[]>;
+    onChanged(listener: () => void): () => void;
+  };
   details(): ReplicaDetails;
   /** How much of each limit of this member is used. */
   usages(): readonly Usage[];

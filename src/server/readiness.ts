@@ -22,9 +22,11 @@ export interface ReadyOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const readyOptions = optionsOf<ReadyOptions>()({
-  signal: v.optional(having<AbortSignal>('an AbortSignal', { aborted: 'boolean' })),
-});
+/** The schema of a signal that a program gives its server. @internal */
+export const anySignal = having<AbortSignal>('an AbortSignal', { aborted: 'boolean' });
+
+/** Checks options that have only a signal. @internal */
+export const signalOption = optionsOf<ReadyOptions>()({ signal: v.optional(anySignal) });
 
 /** Checks once whether a replica is ready. A linearizable read proves both the leader and the
  * state, whereas the status may still name a leader that has died. @internal */
@@ -39,7 +41,7 @@ export async function isReady(replica: ReplicaApi): Promise<boolean> {
  * @throws QuorateError STOPPING if the server ends first; the signal's reason if it is aborted
  * @internal */
 export async function whenReady(server: Supervisor, options: ReadyOptions = {}): Promise<void> {
-  const { signal = new AbortController().signal } = readyOptions(options);
+  const { signal = new AbortController().signal } = signalOption(options);
   for (;;) {
     let wasReady = false;
     await until(signal, async (done) => {

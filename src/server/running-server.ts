@@ -198,6 +198,7 @@ export class RunningServer implements ServerRun {
       zone: config.zone,
       host: config.hostId ?? detectHostId(),
       role: config.role,
+      messageBytesMax: memoryBudget(config.memoryBytesMax).messages,
       seeds: former === undefined ? config.peers : seedsOf(config, directory, others),
       seedSources: seedSources(config),
       addressBook: directory.addresses,

@@ -14,17 +14,25 @@ export type PeerId = string;
 
 /**
  * The channels between two peers: one stream for each purpose. Frames of a channel stay in order.
- * `entries`, `forward` and `snapshot` may be large, so they have their own connection and never
- * delay the other channels.
+ * `entries`, `forward`, `snapshot` and `messages` may be large, so they have their own connection
+ * and never delay the other channels.
  *  - `consensus`  Raft messages except appends; a full queue drops the oldest frame (Raft sends
  *                 again what is needed),
  *  - `entries`    Raft's appends; a full queue drops the oldest frame,
  *  - `forward`    client requests forwarded to the leader, and their replies; a full queue rejects,
  *  - `control`    handshakes, joining, addresses; small; a full queue rejects,
  *  - `gossip`     probes and gossip messages; small; a full queue drops the oldest frame,
- *  - `snapshot`   snapshots for members that are too far behind for entries; a full queue rejects.
+ *  - `snapshot`   snapshots for members that are too far behind for entries; a full queue rejects,
+ *  - `messages`   broadcasts and calls of programs; a full queue rejects. Version 0.1.0 lacks it.
  */
-export type Channel = 'consensus' | 'entries' | 'forward' | 'control' | 'gossip' | 'snapshot';
+export type Channel =
+  | 'consensus'
+  | 'entries'
+  | 'forward'
+  | 'control'
+  | 'gossip'
+  | 'snapshot'
+  | 'messages';
 
 /** How much gossip a server has sent since its transport was created, on the channel `gossip` and
  * as broadcasts. A broadcast counts once for each link on which it is sent. */

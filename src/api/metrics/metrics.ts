@@ -46,7 +46,7 @@ function processMetrics(): Registry {
 /** All metrics, in Prometheus' text format. */
 export async function metricsText(values: MetricValues): Promise<string> {
   const page = new Exposition();
-  for (const add of [addCluster, addMembers, addWork, addLimits, addGrpc, addEtcd]) {
+  for (const add of [addCluster, addMembers, addWork, addMessages, addLimits, addGrpc, addEtcd]) {
     add(page, values);
   }
   return page.text + (await ofProcess.metrics());
@@ -178,6 +178,19 @@ function addWork(page: Exposition, { meters }: MetricValues): void {
     [{ direction: 'received' }, meters.peerBytesReceived],
     [{ direction: 'sent' }, meters.peerBytesSent],
   ]);
+}
+
+function addMessages(page: Exposition, { meters: { messages } }: MetricValues): void {
+  page.counter('quorate_messages_total', 'Broadcasts, calls and answers between programs', [
+    [{ action: 'sent' }, messages.sent],
+    [{ action: 'received' }, messages.received],
+    [{ action: 'dropped' }, messages.dropped],
+  ]);
+  page.counter(
+    'quorate_message_handler_errors_total',
+    'Handlers of messages that have thrown',
+    messages.handlerErrors,
+  );
 }
 
 function addLimits(page: Exposition, { usages }: MetricValues): void {

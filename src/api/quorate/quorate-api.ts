@@ -27,6 +27,7 @@ import { streamMethods } from './stream-methods.js';
 import { topMethods } from './top-methods.js';
 import { treeMethods } from './tree-methods.js';
 import { userMethods } from './user-methods.js';
+import { watchMembersMethod } from './watch-members.js';
 import { watchMethod } from './watch-method.js';
 import { znodeMethods } from './znode-methods.js';
 
@@ -54,6 +55,7 @@ export function quorateApi(backend: Backend, options: QuorateOptions): Api {
     ...groupMethods(backend),
     ...keyMethods(backend, operations),
     watch: watchMethod(backend),
+    watchMembers: watchMembersMethod(backend),
     ...treeMethods({ ...backend, log }),
     ...znodeMethods({ ...backend, log }),
     ...leaseMethods(backend),

@@ -96,6 +96,8 @@ export class Meters {
   cleanerCopiedBytes = 0;
   /** Bytes of old log segments that the cleaner has deleted after copying their records. */
   cleanerFreedBytes = 0;
+  /** The broadcasts, calls and answers of programs. A broadcast counts once as sent. */
+  readonly messages = { sent: 0, received: 0, dropped: 0, handlerErrors: 0 };
   readonly activity: Activity;
   /** Receives the events for request traces; undefined: tracing is off. */
   readonly tracer: Tracer | undefined;

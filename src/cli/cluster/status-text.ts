@@ -6,6 +6,7 @@ import { printable } from '../../base/text/one-line.js';
 import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.js';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
 import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
+import { tagsText } from '../../proto/client/tags.js';
 import { toleranceText } from '../../proto/client/tolerance-text.js';
 import { counted, cut, folded } from '../text/folded.js';
 import { table } from '../text/table.js';
@@ -167,6 +168,7 @@ const allColumns: readonly Column[] = [
     cell: ({ version }) => printable(version ?? '') || '-',
   },
   { head: 'ADDRESSES', cell: ({ addresses }) => printable(addresses.join(' ')) || '-' },
+  { head: 'TAGS', isDetail: true, cell: ({ tags }) => printable(tagsText(tags)) || '-' },
 ];
 
 /** The health, for how long the member has been silent, and any other trouble. */

@@ -11,6 +11,7 @@ import { printable } from '../../base/text/one-line.js';
 import type { Client } from '../../client/client.js';
 import type { CallOptions } from '../../client/types/calls.js';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
+import { tagsText } from '../../proto/client/tags.js';
 import { anyCluster, type CommandContext, outputFlushed, warn } from '../common/context.js';
 import { describeError } from '../common/error-text.js';
 import { failures, membersText, statusText, troubles } from './status-text.js';
@@ -138,7 +139,8 @@ function memberLine(member: MemberStatus, status: ClusterStatus): string {
   const where = addresses.length === 0 ? '' : `, at ${addresses.join(' ')}`;
   const stands = zone === null ? '' : `, zone ${zone}`;
   const how = `${health}${troubles(member)}${stands}`;
-  return printable(`${name} (member ${memberId}): ${role}${leads}, ${how}${where}`);
+  const tags = tagsText(member.tags).replace(/^./, ', tags $&');
+  return printable(`${name} (member ${memberId}): ${role}${leads}, ${how}${where}${tags}`);
 }
 
 function statusLine({ leader, term, members, faultTolerance, joint, self }: ClusterStatus): string {

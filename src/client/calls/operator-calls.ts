@@ -24,7 +24,9 @@ import {
   type TransferPosition,
 } from '../../transport/messages/transfer-position.js';
 import { takes } from '../arguments.js';
+import { MemberLists } from '../readers/member-lists.js';
 import type { BackupOptions, CallOptions, CanStopOptions, RemoveOptions } from '../types/calls.js';
+import type { MemberWatch, WatchMembersOptions } from '../types/member-shapes.js';
 import type { DisconnectOptions, TopOptions, TopReport } from '../types/top-shapes.js';
 import { type Caller, unexpectedReply } from './caller.js';
 
@@ -53,6 +55,21 @@ export class OperatorCalls {
    */
   async status(options?: CallOptions): Promise<ClusterStatus> {
     return statusOf(await this.#caller.ask(methods.status, {}, takes.status.options(options)));
+  }
+
+  /**
+   * Returns a `join` for each member that runs now, and then all changes, as the server in use sees
+   * them. Works without a leader. A loop that falls behind skips to the present state.
+   * @throws UPGRADE_PENDING while a member runs version 0.1.0.
+   * @example
+   * for await (const { type, member } of client.watchMembers()) {
+   *   console.log(type, member.name, member.tags);
+   * }
+   */
+  watchMembers(options?: WatchMembersOptions): MemberWatch {
+    const { signal } = takes.watchMembers.options(options);
+    this.#caller.begin();
+    return new MemberLists(this.#caller.core, signal).events;
   }
 
   /**

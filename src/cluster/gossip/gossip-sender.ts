@@ -133,6 +133,8 @@ export interface UpdatesDeps {
   readonly probeNext: (peer: PeerId) => void;
   /** A member's name, for messages. */
   readonly nameOf: (peer: PeerId) => string;
+  /** Called when an update has changed the state of a member. */
+  readonly changed: () => void;
 }
 
 /**
@@ -221,6 +223,7 @@ export class Updates {
   #announce(update: MembershipUpdate): void {
     const { log, sender, nameOf } = this.#deps;
     sender.passOn(update);
+    this.#deps.changed();
     const fields = { server: nameOf(update.subject), by: nameOf(update.reporter) };
     if (update.kind === 'dead') log.info(fields, 'a member was declared dead');
     else log.debug(fields, 'a member is suspected to be dead');

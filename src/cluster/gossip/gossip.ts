@@ -15,10 +15,11 @@ import { WireError } from '../../base/encoding/wire-error.js';
 import type { Log } from '../../base/log.js';
 import type { DiskFitness } from '../../proto/client/problems.js';
 import { addressesForRemote } from '../../proto/client/remote-view.js';
-import type { Configuration, MemberId } from '../../raft/types.js';
+import type { Tags } from '../../proto/client/tags.js';
+import type { Configuration, MemberId, MemberInfo } from '../../raft/types.js';
 import { ClusterClock } from '../../replica/leases/cluster-clock.js';
 import type { Peers } from '../../replica/links/peers.js';
-import { probeTopology } from '../../replica/links/probe-topology.js';
+import { ProbeGraph } from '../../replica/links/probe-topology.js';
 import { decodeGossip, type GossipBody } from '../../transport/messages/gossip-codec.js';
 import type {
   MemberRecord,
@@ -42,6 +43,10 @@ import { RecordTable } from './rules/table.js';
 /** A shorter delay of the event loop is not reported, milliseconds: every busy server has one. */
 const loopDelayReportedMillis = 64;
 
+/** The shortest time between two records with new tags, milliseconds. Each record costs every
+ * member the check of a signature. */
+const tagsMillis = 100;
+
 /** The fields of a server's gossip record that do not change while the process runs. */
 type GossipSelf = Pick<
   MemberRecord,
@@ -57,6 +62,8 @@ export interface GossipDeps extends GossipPorts {
   >;
   readonly peers: Pick<Peers, 'isOfCluster' | 'recorded'>;
   readonly others: OtherClusters;
+  /** Called when `members`, or the record or health of one, may have changed. @default ignored */
+  readonly changed?: () => void;
 }
 
 /** One server's gossip: spreads the members' signed records, and detects failures (SWIM). */
@@ -77,6 +84,12 @@ export class Gossip implements GossipOfMembers, RecordSource {
    * them too. */
   readonly #crashes = new RecentEvents<PeerId>();
   #configuration: Configuration | null = null;
+  #graph: ProbeGraph | null = null;
+  /** The peers that the prober has, joined by spaces. */
+  #watched = '';
+  /** Runs while new tags must wait; null: they may be sent at once. */
+  #tagsTimer: Timer | null = null;
+  #nextTags: Tags | null = null;
   #compareTimer: Timer | null = null;
   #running = false;
 
@@ -117,13 +130,14 @@ export class Gossip implements GossipOfMembers, RecordSource {
       refute: () => this.#refute(),
       probeNext: (peer) => this.#prober.next(peer),
       nameOf: (peer) => this.#nameOf(peer),
+      changed: () => this.#changed(),
     });
     this.#prober = new Prober({
       ...shared,
       rng,
       loopDelayMillis,
       roundTripMillis: (peer) => deps.transport.roundTripMillis(peer),
-      relays: (target) => this.#relays(target),
+      relays: (target) => this.relays(target),
       failed: (target) => this.#updates.suspectMember(target),
       clockRead: (...read) => this.clock.measured(...read),
     });
@@ -155,6 +169,8 @@ export class Gossip implements GossipOfMembers, RecordSource {
     this.#prober.stop();
     this.#compareTimer?.cancel();
     this.#updates.stop();
+    this.#tagsTimer?.cancel();
+    this.#deps.changed?.();
   }
 
   /** Puts the cluster id and the member id into this server's record, once it has become a
@@ -183,7 +199,21 @@ export class Gossip implements GossipOfMembers, RecordSource {
       return [peerId, { sequence, leaving: record?.leaving ?? false }];
     });
     this.#liveness.configured(new Map(held), this.#deps.clock.monotonicMillis());
-    this.#prober.watch(probeTopology(configuration, self).watched);
+    this.#graph = new ProbeGraph(configuration);
+    this.#changed();
+  }
+
+  /** Replaces this server's tags. Of tags that change faster than `tagsMillis`, the last count. */
+  setTags(tags: Tags): void {
+    this.#nextTags = tags;
+    if (this.#tagsTimer !== null) return;
+    this.#nextTags = null;
+    if (!this.#running) return this.updateRecord({ tags });
+    this.#tellAll({ tags });
+    this.#tagsTimer = this.#deps.clock.after(tagsMillis, () => {
+      this.#tagsTimer = null;
+      if (this.#nextTags !== null) this.setTags(this.#nextTags);
+    });
   }
 
   /** Publishes the state of this server's disk in its gossip record. */
@@ -202,6 +232,11 @@ export class Gossip implements GossipOfMembers, RecordSource {
   }
 
   // ---- questions ----
+
+  /** The members of the active configuration; none unless gossip runs. */
+  get members(): readonly MemberInfo[] {
+    return (this.#running && this.#configuration?.members) || [];
+  }
 
   isDiskFull(peer: PeerId): boolean {
     return this.#table.get(peer)?.record.disk === 'full';
@@ -234,6 +269,15 @@ export class Gossip implements GossipOfMembers, RecordSource {
    * others. */
   localHealthGood(): boolean {
     return this.#health.isGood;
+  }
+
+  /** Peers that can reach the target for this server: alive, and linked with both. */
+  relays(target: PeerId): readonly PeerId[] {
+    if (this.#graph === null) return [];
+    const { links } = this.#graph.of(target);
+    return this.#sender
+      .linkedMembers()
+      .filter((peer) => links.has(peer) && !this.#liveness.isGone(peer));
   }
 
   // ---- the transport's events ----
@@ -304,7 +348,21 @@ export class Gossip implements GossipOfMembers, RecordSource {
   // ---- records ----
 
   #publish(): void {
-    if (this.#running) this.#deps.transport.publish(encodeSignedRecord(this.#own.signed));
+    if (!this.#running) return;
+    this.#deps.transport.publish(encodeSignedRecord(this.#own.signed));
+    this.#deps.changed?.();
+  }
+
+  /** Chooses the peers to probe again, after the members or their states have changed. */
+  #changed(): void {
+    const running = this.#sender.members.filter((peer) => {
+      return this.#liveness.stateOf(peer) !== 'unknown' && !this.#liveness.isGone(peer);
+    });
+    const watched = this.#graph?.watchedBy(this.#deps.transport.self, new Set(running)) ?? [];
+    // New peers begin a new round. With one for each record, some peer might never get its turn.
+    if (watched.join(' ') !== this.#watched) this.#prober.watch(watched);
+    this.#watched = watched.join(' ');
+    this.#deps.changed?.();
   }
 
   /** Changes this server's record, and also sends it directly, which is faster than the
@@ -336,6 +394,7 @@ export class Gossip implements GossipOfMembers, RecordSource {
     }
     if (record.clusterId === null) return;
     const refuted = this.#liveness.recorded(record.peerId, record, clock.monotonicMillis());
+    this.#changed();
     if (!refuted) return;
     log.debug({ server: record.name }, 'a suspected member is alive');
     this.#sender.passOnRefutation(signed);
@@ -395,15 +454,6 @@ export class Gossip implements GossipOfMembers, RecordSource {
 
   #nameOf(peer: PeerId): string {
     return this.#configuration?.members.find(({ peerId }) => peerId === peer)?.name ?? peer;
-  }
-
-  /** Peers that can ping the target for this server: alive, and linked with both. */
-  #relays(target: PeerId): readonly PeerId[] {
-    if (this.#configuration === null) return [];
-    const { links } = probeTopology(this.#configuration, target);
-    return this.#sender
-      .linkedMembers()
-      .filter((peer) => links.has(peer) && !this.#liveness.isGone(peer));
   }
 }
 

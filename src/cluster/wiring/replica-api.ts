@@ -33,6 +33,7 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
   readonly gossip: Pick<Gossip, 'suspectedBy' | 'record'>;
   readonly leaders: Pick<LeaderTracker, 'leaderless' | 'longOutages'>;
   readonly changes: ChangeNotifier;
+  readonly roster: ReplicaApi['roster'];
   readonly operator: Operator;
   readonly control: Pick<Control, 'askMember' | 'memberMethods'>;
   readonly meters?: Meters | undefined;
@@ -133,6 +134,7 @@ function reports(deps: ReplicaApiDeps) {
   const { member, peers, transport } = deps;
   return {
     status: deps.status,
+    roster: deps.roster,
     details: () => detailsOf(deps),
     usages: () => member()?.usages() ?? [],
     // A server that joins again after an eviction has set its users aside, but still has metrics of

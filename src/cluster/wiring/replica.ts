@@ -14,6 +14,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Rng } from '../../base/rng.js';
 import type { ClusterStatus, SecurityStatus } from '../../proto/client/client-messages.js';
+import type { Tags } from '../../proto/client/tags.js';
 import type { Configuration, Index, Membership } from '../../raft/types.js';
 import { noMember } from '../../raft/types.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
@@ -55,9 +56,11 @@ import { type SeedSource, Seeds } from '../discovery/seeds.js';
 import { Gossip } from '../gossip/gossip.js';
 import type { GossipPorts } from '../gossip/gossip-options.js';
 import { OtherClusters } from '../gossip/other-clusters.js';
+import { Roster } from '../gossip/roster.js';
 import { SelfReport, type SelfReportDeps } from '../gossip/self-report.js';
 import { CatchUp } from '../join/catch-up.js';
 import { OrderlyStop } from '../membership/orderly-stop.js';
+import { Messenger } from '../messages/messenger.js';
 import { Control } from '../operator/control.js';
 import { Operator } from '../operator/operator.js';
 import { Member, type MemberDeps, type MemberListener, type MemberOptions } from './member.js';
@@ -94,6 +97,9 @@ export interface ReplicaOptions
    * @default the server creates none with others
    */
   readonly bootstrap?: BootstrapPlan;
+  /** The limit for messages of programs that wait to be sent, and again for those that wait to be
+   * handled, bytes. @default 16 MiB */
+  readonly messageBytesMax?: number;
   /** A random id of this start of the server, shown in its status. @default not reported */
   readonly run?: string;
 }
@@ -154,6 +160,8 @@ interface Part {
 /** Connects one server's transport, gossip, search for a cluster, and Raft member. */
 export class Replica {
   readonly api: ReplicaApi;
+  readonly roster: Roster;
+  readonly messenger: Messenger;
   readonly #options: ReplicaOptions;
   readonly #deps: ReplicaDeps;
   readonly #space: SpaceWaiter;
@@ -203,8 +211,13 @@ export class Replica {
     const reported = { ...self, zone, host, role };
     this.#others = new OtherClusters({ clock, log, self: () => peers.self });
     const world = { ...deps.gossip, clock, log, transport, peers, others: this.#others };
-    this.#gossip = new Gossip(reported, world);
+    this.#gossip = new Gossip(reported, { ...world, changed: () => this.roster.changed() });
     const gossip = this.#gossip;
+    const activeVersion = (): number => this.#member?.machine.version ?? 0;
+    this.roster = new Roster({ clock, self: transport.self, gossip, peers, activeVersion });
+    const { messageBytesMax = 16 * 1024 * 1024 } = options;
+    const messaging = { ...world, gossip, roster: this.roster, meters: deps.meters };
+    this.messenger = new Messenger(messageBytesMax, messaging);
     const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
     const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
     this.seeds = seeds;
@@ -243,6 +256,7 @@ export class Replica {
       peers: this.#peers,
       gossip: this.#gossip,
       leaders: this.#leaders,
+      roster: this.roster,
       changes: this.#changes,
       operator: new Operator({ control: this.#control, member, status }),
       control: this.#control,
@@ -259,6 +273,7 @@ export class Replica {
       this.#peers,
       this.#gossip,
       this.#report,
+      this.messenger,
       this.#control,
       this.#search,
       this.#bootstrapRunner,
@@ -317,6 +332,11 @@ export class Replica {
     if (entering !== null) await entering;
     for (const part of this.#parts.toReversed()) await part.stop?.();
     this.#isStopped = true;
+  }
+
+  /** Replaces the tags in this server's gossip record. */
+  setTags(tags: Tags): void {
+    this.#gossip.setTags(tags);
   }
 
   #makeBootstrapRunner(clusterId: string | null): BootstrapRunner | null {
@@ -443,6 +463,7 @@ export class Replica {
   #frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {
     try {
       if (channel === 'gossip') this.#gossip.frames(peer, frames);
+      else if (channel === 'messages') this.messenger.frames(peer, frames);
       else if (channel === 'control') for (const frame of frames) this.#control.frame(peer, frame);
       else this.#member?.frames(peer, channel, frames);
     } catch (error) {

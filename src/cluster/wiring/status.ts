@@ -195,6 +195,7 @@ function memberStatus(
     silentMillis: isSelf ? 0 : wholeMillis(peers.silentForMillis(peerId)),
     zone: record?.zone ?? null,
     host: record?.host ?? null,
+    tags: { ...record?.tags },
     disk: record?.disk ?? null,
     version: isSelf ? peers.self.version : (record?.version ?? null),
     clockOffsetMillis: sources.clock.offsetMillis(peerId),

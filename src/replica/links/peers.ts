@@ -109,6 +109,8 @@ export class Peers {
    */
   #wanted: ReadonlySet<PeerId> = new Set();
   #members: ReadonlySet<PeerId> = new Set();
+  /** Members to which programs have sent messages, and to which a link is kept for that. */
+  readonly #messaged = new Set<PeerId>();
   /** Peers that sent their own addresses since this process started. Addresses that others report
    * for these peers are ignored. */
   readonly #located = new Set<PeerId>();
@@ -457,6 +459,13 @@ export class Peers {
     for (const member of configuration.members) this.#directory.set(member.id, member);
   }
 
+  /** Keeps a link to a member for as long as it is one, although Raft and gossip may need none. */
+  want(peer: PeerId): void {
+    if (!this.#members.has(peer)) return;
+    this.#messaged.add(peer);
+    this.#keep(peer);
+  }
+
   #keep(peer: PeerId): void {
     if (peer === this.#deps.transport.self || this.#kept.has(peer)) return;
     this.#kept.add(peer);
@@ -469,6 +478,8 @@ export class Peers {
     this.#later(releaseDelayMillis, () => {
       for (const peer of [...this.#kept]) {
         if (staying.has(peer) || this.#wanted.has(peer)) continue;
+        if (this.#messaged.has(peer) && this.#members.has(peer)) continue;
+        this.#messaged.delete(peer);
         this.#kept.delete(peer);
         this.#deps.transport.release(peer);
         if (!this.#deps.transport.isLinked(peer)) this.#forgetLater(peer);

@@ -35,6 +35,36 @@ export function probeTopology(configuration: Configuration, self: string): Probe
   return { links, watched };
 }
 
+/** The neighbours of all members of one configuration. */
+export class ProbeGraph {
+  readonly #configuration: Configuration;
+  readonly #known = new Map<string, ProbeTopology>();
+
+  constructor(configuration: Configuration) {
+    this.#configuration = configuration;
+  }
+
+  of(peer: string): ProbeTopology {
+    const topology = this.#known.get(peer) ?? probeTopology(this.#configuration, peer);
+    if (this.#configuration.members.some(({ peerId }) => peerId === peer)) {
+      this.#known.set(peer, topology);
+    }
+    return topology;
+  }
+
+  /** The peers that `self` must probe: its neighbours, and the `running` members to which no chain
+   * of running neighbours leads. Nobody else would tell `self` of their failure, for example in a
+   * minority whose members have lost all their neighbours. */
+  watchedBy(self: string, running: ReadonlySet<string>): readonly string[] {
+    const { watched } = this.of(self);
+    const reached = new Set([self]);
+    for (const peer of reached) {
+      for (const next of this.of(peer).watched) if (running.has(next)) reached.add(next);
+    }
+    return [...watched, ...[...running].filter((peer) => !reached.has(peer))];
+  }
+}
+
 /** The peers that are 1, 2, 4, 8 … places away from `self`, in both directions, on the ring of
  * `peers` ordered by hash. */
 function ringPeers(peers: readonly string[], self: string): readonly string[] {

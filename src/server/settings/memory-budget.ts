@@ -41,6 +41,9 @@ export interface MemoryBudget {
   readonly logTail: number;
   /** The limit for each send queue of entries or of forwarded commands to another server. */
   readonly peerQueue: number;
+  /** The limit for each of: messages of programs that wait to be sent, those that wait to be
+   * handled, and those whose handlers run. */
+  readonly messages: number;
   /** The limit for the requests, replies and watches of all clients. `ClientMemory` enforces it. */
   readonly clients: number;
 }
@@ -71,6 +74,7 @@ export function memoryBudget(wanted: number | null, memory = availableMemory()):
     uncommitted: buffer(1 / 16, 64),
     logTail: buffer(1 / 64, 16),
     peerQueue: buffer(1 / 32, 64),
+    messages: buffer(1 / 32, 32),
     clients: Math.min(onHeap(1 / 4), 2048 * mebibyte),
   };
 }

@@ -5,6 +5,7 @@
 
 import * as v from 'valibot';
 import { addressOf } from '../../api/etcd/listed-members.js';
+import { isPlain } from '../../base/arguments.js';
 import { addressesMax } from '../../base/encoding/address-list.js';
 import {
   type Address,
@@ -13,6 +14,7 @@ import {
   parseTypedAddress,
 } from '../../base/encoding/addresses.js';
 import { formatDuration, formatSize, parseDuration, parseSize } from '../../base/text/units.js';
+import { type Tags, whyNoTags } from '../../proto/client/tags.js';
 import { listingLimits } from '../../state/commands/cluster-commands.js';
 
 /** A kind of value that a setting can have, such as a duration or a file: how it is parsed, and how
@@ -190,6 +192,34 @@ export function listOf(
       v.array(item.schema),
     ),
   };
+}
+
+/** The tags of a server: names with their values, or text such as `http=8080,version=2`. */
+export const tags: SettingKind<Tags> = {
+  placeholder: 'name=value,...',
+  schema: v.pipe(
+    v.unknown(),
+    v.rawTransform(({ dataset: { value }, addIssue, NEVER }) => {
+      const read = isPlain(value) ? { ...value } : tagsIn(value);
+      const error = typeof read === 'string' ? read : whyNoTags(read);
+      if (error === null) return Object.freeze(read) as Tags;
+      addIssue({ message: error });
+      return NEVER;
+    }),
+  ),
+};
+
+/** Reads `name=value,…`. @returns the names and values, or an error in one line */
+function tagsIn(given: unknown): Readonly<Record<string, string>> | string {
+  const pairs = typeof given === 'string' ? given.split(',') : [''];
+  const found = new Map<string, string>();
+  for (const pair of pairs) {
+    const [, name, value = ''] = /^\s*([^=]*)=(.*)$/s.exec(pair) ?? [];
+    if (name === undefined) return 'give names with values, such as http=8080,version=2';
+    if (found.has(name)) return 'a name is given twice';
+    found.set(name, value);
+  }
+  return Object.fromEntries(found);
 }
 
 const accountNames = listOf(

@@ -37,6 +37,7 @@ import {
   serverCount,
   shellCommand,
   size,
+  tags,
   text,
   urls,
   whole,
@@ -139,6 +140,10 @@ const server = {
     help: 'follower: vote, but do not lead; replica: never vote',
     details:
       'See [the leader](../guides/placement.md#the-leader) and [read replicas](../guides/placement.md#read-replicas)',
+  }),
+  tags: setting(tags, null, {
+    help: '[tags](members.md#tags) that all members and clients see',
+    details: 'In a file, also a map',
   }),
   leaveOnStop: setting(yesOrNo, 'no', {
     help: 'leave the cluster at each stop',

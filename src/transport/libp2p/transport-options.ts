@@ -4,6 +4,7 @@
 
 import type { Address } from '../../base/encoding/addresses.js';
 import { frameBytesMax } from '../../base/limits.js';
+import { envelopeBytesMax } from '../messages/envelope-codec.js';
 import type { NetworkSecret } from '../network/network-secret.js';
 import { type Admission, anyAccount } from '../port/admission.js';
 import type { Certificates } from '../port/http-access.js';
@@ -137,6 +138,7 @@ const channelRules: Readonly<Record<Channel, QueueRules>> = {
   control: { frameBytesMax: 256 * kibibyte, queuedBytesMax: 4 * mebibyte, overflow: 'reject' },
   gossip: { frameBytesMax: 64 * kibibyte, queuedBytesMax: mebibyte, overflow: 'dropOldest' },
   snapshot: { frameBytesMax, queuedBytesMax: 8 * mebibyte, overflow: 'reject' },
+  messages: { frameBytesMax: envelopeBytesMax, queuedBytesMax: 8 * mebibyte, overflow: 'reject' },
 };
 
 /** The names of all channels, the separate streams between two servers. */
@@ -144,7 +146,12 @@ export const channels = Object.keys(channelRules) as readonly Channel[];
 
 /** Channels with large frames. They use a second connection, so that they never delay
  * heartbeats. */
-export const bulkChannels: ReadonlySet<Channel> = new Set(['entries', 'forward', 'snapshot']);
+export const bulkChannels: ReadonlySet<Channel> = new Set([
+  'entries',
+  'forward',
+  'snapshot',
+  'messages',
+]);
 
 /** The limits of a channel's send queue, with the size from the options if they have one. */
 export function rulesOf(channel: Channel, { queuedBytesMax }: CompleteOptions): QueueRules {

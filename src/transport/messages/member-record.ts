@@ -11,6 +11,7 @@ import {
   zoneBytesMax,
 } from '../../base/encoding/text-limits.js';
 import { diskFitnesses, problems } from '../../proto/client/problems.js';
+import { type Tags, whyNoTags } from '../../proto/client/tags.js';
 import { addresses, hexId, name, peerId, version } from '../../proto/peer/rare-messages.js';
 
 /** The values of the setting `role`. A `follower` votes, but gives the leadership away at once. A
@@ -113,6 +114,8 @@ export const memberRecord = v.object({
   /** `stopping`: the server gives its vote away before it exits. `leaving`: its membership too.
    * @default the server is of version 0.1.0, and knows no such handover */
   phase: v.optional(v.picklist(['running', 'stopping', 'leaving'])),
+  /** What the server's program or operator says about it. @default no tags */
+  tags: v.optional(v.custom<Tags>((tags) => whyNoTags(tags as Tags) === null, 'are not valid')),
   /** True in the last record before a normal exit. */
   leaving: v.boolean(),
 });

@@ -34,8 +34,13 @@ export function encodeRecord(record: MemberRecord): Uint8Array {
   let cut = withAddressList(record);
   // Very long addresses may not all fit beside a leader's lists of members. Dropping the last
   // addresses keeps the record within the size that peers accept.
-  while (cut.addresses.length > 1 && encode(message.type, cut).length > recordBytesMax) {
+  const isTooLong = (): boolean => encode(message.type, cut).length > recordBytesMax;
+  while (cut.addresses.length > 1 && isTooLong()) {
     cut = { ...cut, addresses: cut.addresses.slice(0, -1) };
+  }
+  // Beside the longest tags, even the longest list of unhealthy members may not fit.
+  while (cut.unhealthy.length > 0 && isTooLong()) {
+    cut = { ...cut, unhealthy: cut.unhealthy.slice(0, -1) };
   }
   const payload = encodeRare(message, cut);
   decodeRecord(payload);
@@ -45,7 +50,9 @@ export function encodeRecord(record: MemberRecord): Uint8Array {
 /** Decodes the payload of a member record.
  * @throws WireError if it is malformed or exceeds a limit */
 export function decodeRecord(payload: Uint8Array): MemberRecord {
-  return validated(memberRecord, decodeRare(message, payload), message.name);
+  const { tags, ...rest } = decodeRare(message, payload);
+  const hasTags = Object.keys(tags).length > 0;
+  return validated(memberRecord, hasTags ? { ...rest, tags } : rest, message.name);
 }
 
 /** The bytes that a signature of `payload` covers. */

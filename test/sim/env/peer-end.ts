@@ -78,6 +78,7 @@ export class PeerEnd implements EndEvents, RunConnection {
     forward: { frames: [], bytes: 0, underWayBytes: 0 },
     control: { frames: [], bytes: 0, underWayBytes: 0 },
     gossip: { frames: [], bytes: 0, underWayBytes: 0 },
+    messages: { frames: [], bytes: 0, underWayBytes: 0 },
     snapshot: { frames: [], bytes: 0, underWayBytes: 0 },
   };
 

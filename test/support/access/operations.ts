@@ -98,6 +98,7 @@ export const quorateMethods: Readonly<Record<string, Row<object>>> = {
   Status: ['a login', {}],
   ConfirmedStatus: ['a login', {}],
   Members: ['a login', {}],
+  WatchMembers: ['a login', {}],
   Plan: ['a login', {}],
   Why: ['a login', nobody],
   History: ['a login', {}],

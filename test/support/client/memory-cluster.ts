@@ -354,6 +354,7 @@ export class MemoryCluster implements ClientDialer {
         return clusterId();
       },
       memberId: 1,
+      roster: { members: { ok: true, value: [] }, onChanged: () => () => {} },
       term: 1,
       state: machine,
       usages: () => [],
@@ -534,6 +535,7 @@ export class MemoryCluster implements ClientDialer {
         silentMillis: 0,
         clockOffsetMillis: 0,
         zone: null,
+        tags: {},
         host: null,
         problem: null,
         drained: false,

@@ -132,6 +132,9 @@ export class PeerConnection implements RunConnection {
   #theyRetired = false;
   /** Why we rejected the other side; null: we have not. The connection closes once this is sent. */
   #rejectReason: string | null = null;
+  /** The channel `messages` opens only with its first frame. A server of 0.1.0 lacks its protocol,
+   * and a stream that fails ends the connection. */
+  #hasMessages = false;
   #ended = false;
 
   constructor(connection: Connection, origin: LinkPath, deps: PeerConnectionDeps) {
@@ -227,6 +230,10 @@ export class PeerConnection implements RunConnection {
   /** Queues frames for sending.
    * @returns false: the channel's full queue has rejected them, or the connection has ended */
   send(channel: Channel, frames: readonly Uint8Array[]): boolean {
+    if (channel === 'messages' && !this.#hasMessages) {
+      this.#hasMessages = true;
+      if (this.#bulk !== null) this.#open(channel, this.#bulk);
+    }
     return !this.#ended && this.writers[channel].push(frames);
   }
 
@@ -384,7 +391,9 @@ export class PeerConnection implements RunConnection {
       this.#bulk = null;
       this.end('its second connection closed');
     });
-    for (const channel of bulkChannels) this.#open(channel, connection);
+    for (const channel of bulkChannels) {
+      if (channel !== 'messages' || this.#hasMessages) this.#open(channel, connection);
+    }
     this.#deps.changed();
   }
 

@@ -167,6 +167,7 @@ function member(name: string, more: Partial<MemberStatus> = {}): MemberStatus {
     matchIndex: 5,
     silentMillis: 0,
     zone: null,
+    tags: {},
     host: null,
     problem: null,
     drained: false,

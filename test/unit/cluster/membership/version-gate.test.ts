@@ -115,7 +115,7 @@ test('once the last member knows it, a newer version becomes active by one entry
   assert.equal(stage.gate.status(), { version: 2, waitsFor: null });
 });
 
-test('clients of a new cluster retry while records are on their way, but not for a dead member', () => {
+test('clients of a new cluster wait for records, but not for a dead member', () => {
   const stage = new Stage([2, 2, null]);
   assert.is(stage.gate.error(put)?.code, 'CHANGE_IN_PROGRESS');
   stage.pass(5000);

@@ -103,7 +103,7 @@ function member(name: string, memberId: number, silentMillis: number | null): Me
   const health = 'suspect' as const;
   const unknown = { matchIndex: null, disk: null, version: null, snapshot: null };
   const place = { peerId: '', addresses: [], clockOffsetMillis: null, zone: 'eu', host: null };
-  const well = { problem: null, drained: false };
+  const well = { problem: null, drained: false, tags: {} };
   return { name, memberId, role, health, silentMillis, ...place, ...unknown, ...well };
 }
 

@@ -119,6 +119,7 @@ test('nothing said gives the defaults', () => {
     memoryBytesMax: null,
     oldEtcdClients: false,
     leaveOnStop: false,
+    tags: null,
   });
 });
 

@@ -70,6 +70,7 @@ const codes: [ErrorCode, number][] = [
   ['UNAUTHENTICATED', 33],
   ['LOGIN_EXPIRED', 34],
   ['PERMISSION_DENIED', 35],
+  ['HANDLER_FAILED', 40],
 ];
 
 test('every error code has its number for ever', () => {

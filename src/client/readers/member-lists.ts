@@ -1,0 +1,45 @@
+/**
+ * A client's watch of the members: gets their lists from the server in use, and from the next
+ * server after a loss. member-watch.ts makes events of the lists.
+ */
+
+import type { ErrorInfo } from '../../base/errors.js';
+import { callOf, type EncodedCall, methods, responseOf } from '../../proto/client/api.js';
+import type { ClusterMember } from '../../proto/client/member-events.js';
+import type { Reply } from '../connection/link.js';
+import { MemberEvents } from './member-watch.js';
+import { Reader, type ReaderDeps } from './reader.js';
+
+/** Takes the place of BAD_REQUEST. The request is empty, so only its method can be unknown. */
+const tooOld: ErrorInfo = {
+  code: 'UPGRADE_PENDING',
+  message: 'the server in use has no events of members yet: upgrade it',
+};
+
+export class MemberLists extends Reader<never> {
+  readonly events: MemberEvents;
+
+  constructor(deps: ReaderDeps, signal: AbortSignal | undefined) {
+    super(deps, undefined);
+    this.events = new MemberEvents(signal, () => this.close());
+    // A reader without items answers `next` only when it ends.
+    this.next().then(
+      () => this.events.close(),
+      (error) => this.events.close(error),
+    );
+    this.ask();
+  }
+
+  override replied(reply: Reply, id: number): void {
+    super.replied(reply.error?.code === 'BAD_REQUEST' ? { ...reply, error: tooOld } : reply, id);
+  }
+
+  protected request(): EncodedCall {
+    return callOf(methods.watchMembers, {});
+  }
+
+  protected take(response: Uint8Array): void {
+    const { members } = responseOf(methods.watchMembers.responseType, response);
+    this.events.update(members as readonly ClusterMember[]);
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * The members as programs see them: the configuration says who is a member, and gossip says who
+ * runs, and with which tags. Neither needs a majority.
+ *
+ * Invariant: a member is shown as dead only after it had time to refute that. A server that returns
+ * from a partition reports all others as dead, and each of them would otherwise fail for a moment.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { ClusterMember } from '../../proto/client/member-events.js';
+import type { MemberInfo } from '../../raft/types.js';
+import type { Outcome } from '../../replica/api.js';
+import type { Peers } from '../../replica/links/peers.js';
+import type { PeerId } from '../../transport/transport.js';
+import type { Gossip } from './gossip.js';
+import { gossipTiming } from './gossip-options.js';
+
+/** The version of the state machine whose programs have tags, events and messages. */
+export const fleetVersion = 2;
+
+/** How long a member keeps the health that is shown, although gossip doubts it, milliseconds. The
+ * first is a little less than the shortest suspicion, so that a real failure is not delayed. The
+ * second is for the records of running members to arrive after this server's start. */
+const doubtMillis = { alive: gossipTiming.suspicionMillisMin - 100, unknown: 5000 };
+
+const noCluster: ErrorInfo = {
+  code: 'NOT_MEMBER',
+  message: 'this server is not a running member of a cluster: wait until it is ready',
+};
+
+/** The members, each name once, or why programs cannot use them now. */
+export type Members = Outcome<readonly ClusterMember[]>;
+
+export interface RosterDeps {
+  readonly clock: Clock;
+  readonly self: PeerId;
+  readonly gossip: Pick<Gossip, 'members' | 'health' | 'record'>;
+  readonly peers: Pick<Peers, 'addressesOf'>;
+  /** The active version of the state machine. After a restart without a majority it may be an
+   * earlier one. */
+  readonly activeVersion: () => number;
+}
+
+export class Roster {
+  readonly #deps: RosterDeps;
+  readonly #listeners = new Set<() => void>();
+  /** The health that is shown for each member, and since when gossip has not had it as alive. */
+  #shown = new Map<PeerId, { health: ClusterMember['health']; doubtedAt: number | null }>();
+  #members: Members = { ok: false, error: noCluster };
+  /** The members of the last notification. */
+  #notified: Members | null = null;
+  #isOutdated = false;
+  #isScheduled = false;
+  #timer: Timer | null = null;
+
+  constructor(deps: RosterDeps) {
+    this.#deps = deps;
+  }
+
+  get members(): Members {
+    if (!this.#isOutdated) return this.#members;
+    this.#isOutdated = false;
+    const members = this.#build();
+    // Most records change nothing that is shown, and then nobody is to be told.
+    if (JSON.stringify(members) !== JSON.stringify(this.#members)) this.#members = members;
+    return this.#members;
+  }
+
+  /** Calls `listener` after each turn of the event loop in which `members` has changed.
+   * @returns a function that removes the listener */
+  onChanged(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Called when gossip has started or stopped, or may know something new about a member. */
+  changed(): void {
+    this.#isOutdated = true;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#deps.clock.afterTurn(() => {
+      this.#isScheduled = false;
+      if (this.members === this.#notified) return;
+      this.#notified = this.members;
+      for (const listener of [...this.#listeners]) listener();
+    });
+  }
+
+  #build(): Members {
+    const { self, gossip, activeVersion } = this.#deps;
+    this.#timer?.cancel();
+    // A new member first replays configurations that are older than its admission.
+    if (!gossip.members.some(({ peerId }) => peerId === self))
+      return { ok: false, error: noCluster };
+    this.#judge(gossip.members);
+    const older = gossip.members.filter(({ peerId }) => {
+      return (gossip.record(peerId)?.machineVersion ?? fleetVersion) < fleetVersion;
+    });
+    if (older.length > 0 && activeVersion() < fleetVersion) {
+      const names = older.map(({ name }) => name).join(', ');
+      const message = `tags, member events and messages wait for ${names}: upgrade or remove them`;
+      return { ok: false, error: { code: 'UPGRADE_PENDING', message } };
+    }
+    // A server that has lost its disk is a new member, beside a dead one of the same name.
+    const byName = new Map<string, ClusterMember>();
+    for (const info of gossip.members.toSorted((one, other) => one.id - other.id)) {
+      const member = this.#memberOf(info);
+      const isReplaced = member.health === 'alive' || byName.get(info.name)?.health !== 'alive';
+      if (isReplaced) byName.set(info.name, member);
+    }
+    return { ok: true, value: [...byName.values()] };
+  }
+
+  /** Decides which health to show for each member, and when to decide again. */
+  #judge(members: readonly MemberInfo[]): void {
+    const { clock, gossip } = this.#deps;
+    const now = clock.monotonicMillis();
+    const before = this.#shown;
+    this.#shown = new Map();
+    let dueMillis = Number.POSITIVE_INFINITY;
+    for (const { peerId } of members) {
+      const { update } = gossip.health(peerId);
+      const { health: was = 'unknown', doubtedAt: since = null } = before.get(peerId) ?? {};
+      const doubtedAt = update === 'alive' ? null : (since ?? now);
+      let health = update === 'suspect' ? 'alive' : update;
+      if (update === 'unknown' || (update === 'dead' && was === 'alive')) {
+        const kept = update === 'dead' ? 'alive' : update;
+        const leftMillis = (doubtedAt ?? now) + doubtMillis[kept] - now;
+        health = leftMillis > 0 ? kept : 'dead';
+        if (leftMillis > 0) dueMillis = Math.min(dueMillis, Math.ceil(leftMillis));
+      }
+      this.#shown.set(peerId, { health, doubtedAt });
+    }
+    if (Number.isFinite(dueMillis)) this.#timer = clock.after(dueMillis, () => this.changed());
+  }
+
+  #memberOf({ id: memberId, name, peerId }: MemberInfo): ClusterMember {
+    const { gossip, peers } = this.#deps;
+    const { zone = null, tags = {}, startedAt = 0 } = gossip.record(peerId) ?? {};
+    const health = this.#shown.get(peerId)?.health ?? 'unknown';
+    const addresses = peers.addressesOf(peerId);
+    return { name, memberId, peerId, addresses, zone, tags, startedAt, health };
+  }
+}

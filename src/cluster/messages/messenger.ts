@@ -1,0 +1,180 @@
+/**
+ * Carries the messages of programs between members, without the log. A message goes straight to
+ * each receiver. Where two members have no link, one is dialled, and a third member relays
+ * meanwhile. outbox.ts and inbox.ts keep the order and the limits; server/fleet knows what the
+ * bytes mean.
+ *
+ * Invariant: only members send and relay messages, and none goes to a server of 0.1.0, which would
+ * close the link.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import { Meters } from '../../base/metrics/meters.js';
+import type { Usage } from '../../base/metrics/usage.js';
+import type { Rng } from '../../base/rng.js';
+import type { Peers } from '../../replica/links/peers.js';
+import {
+  decodeEnvelope,
+  type Envelope,
+  encodeEnvelope,
+  type MessageEnvelope,
+} from '../../transport/messages/envelope-codec.js';
+import type { PeerId, Transport } from '../../transport/transport.js';
+import type { Gossip } from '../gossip/gossip.js';
+import { fleetVersion, type Members, type Roster } from '../gossip/roster.js';
+import { Inbox } from './inbox.js';
+import { Outbox, type Outgoing } from './outbox.js';
+
+/** The most members that relay one frame. The first may lack a link too. */
+const hopsMax = 2;
+
+/** The windows of all senders to one receiver together, bytes. A receiver may have to decrypt that
+ * much in one turn of its event loop. */
+const windowsBytes = 4 * 1024 * 1024;
+
+export interface MessengerDeps {
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly transport: Pick<Transport, 'self' | 'isLinked' | 'send'>;
+  readonly peers: Pick<Peers, 'self' | 'want' | 'peerHandshake' | 'maySpeakFor'>;
+  readonly gossip: Pick<Gossip, 'members' | 'relays' | 'record'>;
+  readonly roster: Pick<Roster, 'members' | 'onChanged'>;
+  readonly meters?: Meters | undefined;
+}
+
+export class Messenger {
+  /** Receives each message for this server. It must not throw. */
+  onMessage: (envelope: MessageEnvelope) => void = () => {};
+  readonly #deps: MessengerDeps;
+  readonly #bytesMax: number;
+  readonly #counts: Meters['messages'];
+  readonly #outbox: Outbox;
+  readonly #inbox: Inbox;
+  /** The last members that were compared, and when each live one had started. */
+  #seen: Members | null = null;
+  #runs: ReadonlyMap<PeerId, number> = new Map();
+  #overflows = 0;
+  #isStopped = false;
+
+  /** @param bytesMax the limit of the outbox, and that of the inbox */
+  constructor(bytesMax: number, deps: MessengerDeps) {
+    const { clock, rng, transport, peers, gossip } = deps;
+    const from = transport.self;
+    this.#deps = deps;
+    this.#bytesMax = bytesMax;
+    this.#counts = (deps.meters ?? new Meters(clock)).messages;
+    const dropped = (): void => {
+      this.#counts.dropped += 1;
+    };
+    this.#outbox = new Outbox({
+      clock,
+      rng,
+      dropped,
+      windowBytes: () => windowsBytes / Math.max(4, gossip.members.length),
+      transmit: (to, part) => {
+        peers.want(to);
+        const sender = peers.self.name;
+        return this.#route({ type: 'message', from, to, hops: 0, sender, ...part }, from);
+      },
+    });
+    this.#inbox = new Inbox({
+      clock,
+      bytesMax,
+      deliver: (envelope) => {
+        this.#counts.received += 1;
+        this.onMessage(envelope);
+      },
+      ack: (to, stream, position) => {
+        this.#route({ type: 'ack', from, to, hops: 0, stream, position }, from);
+      },
+      dropped,
+    });
+    deps.roster.onChanged(() => this.#membersChanged());
+  }
+
+  /**
+   * Sends a message to members, which may include this server. Answers may fill the outbox twice as
+   * far as other messages, so that a program that floods still answers calls.
+   * @returns false: the outbox is full, and nothing was sent
+   */
+  send(peers: readonly PeerId[], outgoing: Outgoing): boolean {
+    const isAnswer = outgoing.message.kind === 'reply' || outgoing.message.kind === 'failure';
+    if (this.#isStopped) return false;
+    if (this.#outbox.bytes >= this.#bytesMax * (isAnswer ? 2 : 1)) {
+      this.#overflows += 1;
+      return false;
+    }
+    // A member that has just restarted must get this message on its new stream.
+    this.#membersChanged();
+    this.#counts.sent += 1;
+    this.#outbox.send(peers, outgoing);
+    return true;
+  }
+
+  /** Handles frames of the channel `messages`. @throws WireError for bytes that are no frame */
+  frames(peer: PeerId, frames: readonly Uint8Array[]): void {
+    const { peers, transport } = this.#deps;
+    const memberId = peers.peerHandshake(peer)?.memberId ?? null;
+    if (memberId === null || !peers.maySpeakFor(peer, memberId)) return;
+    for (const frame of frames) {
+      const envelope = decodeEnvelope(frame);
+      if (envelope.to === transport.self) this.#received(envelope);
+      else if (!this.#route({ ...envelope, hops: envelope.hops + 1 }, peer)) {
+        this.#counts.dropped += 1;
+      }
+    }
+  }
+
+  usages(): readonly Usage[] {
+    const common = { unit: 'bytes', limit: this.#bytesMax } as const;
+    const { bytes, overflows } = this.#inbox;
+    return [
+      { name: 'messages-out', ...common, used: this.#outbox.bytes, overflows: this.#overflows },
+      { name: 'messages-in', ...common, used: bytes, overflows },
+    ];
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#outbox.close(() => true);
+    this.#inbox.stop();
+  }
+
+  #received(envelope: Envelope): void {
+    if (this.#isStopped) return;
+    if (envelope.type === 'message') this.#inbox.received(envelope);
+    else this.#outbox.acked(envelope.from, envelope.stream, envelope.position);
+  }
+
+  /** Sends a frame to its receiver, or to a member that should have a link to the receiver.
+   * @param previous the peer from which the frame came. @returns false: there is no way */
+  #route(envelope: Envelope, previous: PeerId): boolean {
+    const { clock, transport, gossip } = this.#deps;
+    const { from, to, hops } = envelope;
+    if (to === transport.self) {
+      clock.afterTurn(() => this.#received(envelope));
+      return true;
+    }
+    const mayRelay = (peer: PeerId): boolean =>
+      peer !== from &&
+      peer !== previous &&
+      (gossip.record(peer)?.machineVersion ?? 0) >= fleetVersion;
+    const next = transport.isLinked(to) ? to : gossip.relays(to).find(mayRelay);
+    if (next === undefined || (next !== to && hops >= hopsMax)) return false;
+    return transport.send(next, 'messages', [encodeEnvelope(envelope)]);
+  }
+
+  /** Ends the streams to members that have stopped or restarted: nobody would acknowledge them. */
+  #membersChanged(): void {
+    const { members } = this.#deps.roster;
+    if (!members.ok || members === this.#seen) return;
+    this.#seen = members;
+    const before = this.#runs;
+    const alive = members.value.filter(({ health }) => health === 'alive');
+    const runs = new Map(alive.map(({ peerId, startedAt }) => [peerId, startedAt]));
+    this.#runs = runs;
+    const hasRestarted = (peer: PeerId) => before.has(peer) && before.get(peer) !== runs.get(peer);
+    this.#outbox.close((peer) => !runs.has(peer) || hasRestarted(peer));
+    this.#inbox.forget((peer) => !members.value.some(({ peerId }) => peerId === peer));
+  }
+}

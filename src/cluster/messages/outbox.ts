@@ -1,0 +1,179 @@
+/**
+ * The messages that this server sends. Each receiver has a stream with a window, as in TCP: only so
+ * much is on its way or waits there, and the rest waits here. So a flood slows its sender down, and
+ * fills no other server's memory. Nothing is sent twice.
+ *
+ * Invariant: a receiver that takes nothing holds up the others for at most `stalledMillis`.
+ */
+
+import type { Clock, Timer } from '../../base/clock.js';
+import { Queue } from '../../base/collections/queue.js';
+import type { Rng } from '../../base/rng.js';
+import {
+  costOf,
+  type Message,
+  type MessageEnvelope,
+} from '../../transport/messages/envelope-codec.js';
+import type { PeerId } from '../../transport/transport.js';
+import { TurnBudget } from './turn-budget.js';
+
+/** How often a receiver with a full window is asked for an acknowledgement, milliseconds. The last
+ * messages or their acknowledgement may have been lost with a link. */
+const probeMillis = 250;
+
+/** A receiver that acknowledges nothing for this long misses its messages, milliseconds. Gossip
+ * notices a death sooner, so this concerns a member that runs but cannot be served. */
+const stalledMillis = 5000;
+
+const probe: Message = { kind: 'probe', id: 0, topic: '', data: new Uint8Array() };
+
+/** A receiver to which a message was not sent. `stalled`: it takes no messages. `unreachable`:
+ * there is no way to it, or it has stopped. */
+export interface Miss {
+  readonly peer: PeerId;
+  readonly reason: 'stalled' | 'unreachable';
+}
+
+/** A message to send. */
+export interface Outgoing {
+  readonly message: Message;
+  /** Called once, when the message has left for all its receivers, except for `misses`. */
+  readonly done?: (misses: readonly Miss[]) => void;
+  /** Whether a message that had to wait is still to be sent. @default it is */
+  readonly isWanted?: () => boolean;
+}
+
+interface Item {
+  readonly outgoing: Outgoing;
+  readonly misses: Miss[];
+  /** The number of streams in which the message still waits. */
+  waits: number;
+}
+
+interface Stream {
+  readonly id: number;
+  readonly peer: PeerId;
+  readonly queue: Queue<Item>;
+  /** Positions in the stream: of the next message, of the last acknowledgement, and of the last
+   * request for one. */
+  sent: number;
+  acked: number;
+  asked: number;
+  /** How long the window has been full without progress, milliseconds. */
+  blockedMillis: number;
+  timer: Timer | null;
+}
+
+export interface OutboxDeps {
+  readonly clock: Clock;
+  readonly rng: Rng;
+  /** Called for each receiver that misses a message. */
+  readonly dropped: () => void;
+  /** The most cost of unacknowledged messages to one receiver. One message may exceed it. */
+  readonly windowBytes: () => number;
+  /** Hands a message to the network. @returns false: there is no way to the peer */
+  readonly transmit: (
+    peer: PeerId,
+    part: Pick<MessageEnvelope, 'stream' | 'position' | 'wantsAck' | 'message'>,
+  ) => boolean;
+}
+
+export class Outbox {
+  /** The cost of all messages that wait. A broadcast counts once. */
+  bytes = 0;
+  readonly #deps: OutboxDeps;
+  readonly #streams = new Map<PeerId, Stream>();
+  readonly #budget: TurnBudget;
+
+  constructor(deps: OutboxDeps) {
+    this.#deps = deps;
+    this.#budget = new TurnBudget(deps.clock, () => this.#resume());
+  }
+
+  /** Sends a message to each of `peers`, at least one, after all earlier messages to that peer. */
+  send(peers: readonly PeerId[], outgoing: Outgoing): void {
+    const item = { outgoing, misses: [], waits: peers.length };
+    this.bytes += costOf(outgoing.message);
+    for (const peer of peers) {
+      const stream = this.#streams.get(peer) ?? this.#open(peer);
+      stream.queue.push(item);
+      this.#flush(stream);
+    }
+  }
+
+  acked(peer: PeerId, id: number, position: number): void {
+    const stream = this.#streams.get(peer);
+    if (stream?.id !== id || position <= stream.acked) return;
+    stream.acked = position;
+    stream.blockedMillis = 0;
+    this.#flush(stream);
+  }
+
+  /** Ends the streams to the peers for which `isOver` holds, and drops their messages. */
+  close(isOver: (peer: PeerId) => boolean): void {
+    for (const stream of [...this.#streams.values()].filter(({ peer }) => isOver(peer))) {
+      this.#streams.delete(stream.peer);
+      stream.timer?.cancel();
+      for (const item of stream.queue.drain()) this.#left(item, stream, 'unreachable');
+    }
+  }
+
+  #open(peer: PeerId): Stream {
+    const start = { sent: 0, acked: 0, asked: 0, blockedMillis: 0, timer: null };
+    const stream = { id: this.#deps.rng.uint32(), peer, queue: new Queue<Item>(), ...start };
+    this.#streams.set(peer, stream);
+    return stream;
+  }
+
+  /** Continues with the longest queue. In a fixed order, the first streams could take all turns. */
+  #resume(): void {
+    const streams = [...this.#streams.values()].sort((a, b) => b.queue.length - a.queue.length);
+    for (const stream of streams) this.#flush(stream);
+  }
+
+  #flush(stream: Stream): void {
+    const { queue } = stream;
+    for (let item = queue.at(0); item !== undefined; item = queue.at(0)) {
+      if (stream.sent - stream.acked >= this.#deps.windowBytes()) return this.#blocked(stream);
+      const { message, isWanted } = item.outgoing;
+      if (!this.#budget.take(costOf(message))) return;
+      queue.shift();
+      const isLost = isWanted?.() !== false && !this.#transmit(stream, message);
+      this.#left(item, stream, isLost ? 'unreachable' : null);
+    }
+  }
+
+  #blocked(stream: Stream): void {
+    if (stream.blockedMillis >= stalledMillis) {
+      for (const item of stream.queue.drain()) this.#left(item, stream, 'stalled');
+    }
+    stream.timer ??= this.#deps.clock.after(probeMillis, () => {
+      stream.timer = null;
+      if (stream.sent - stream.acked < this.#deps.windowBytes()) return this.#flush(stream);
+      stream.blockedMillis += probeMillis;
+      this.#transmit(stream, probe);
+      this.#blocked(stream);
+    });
+  }
+
+  #transmit(stream: Stream, message: Message): boolean {
+    const { id, peer, sent: position } = stream;
+    const end = position + costOf(message);
+    const wantsAck = message === probe || end - stream.asked >= this.#deps.windowBytes() / 2;
+    if (!this.#deps.transmit(peer, { stream: id, position, wantsAck, message })) return false;
+    stream.sent = end;
+    if (wantsAck) stream.asked = end;
+    return true;
+  }
+
+  /** Notes that an item has left the queue of a stream. @param reason null: it was sent */
+  #left(item: Item, { peer }: Stream, reason: Miss['reason'] | null): void {
+    if (reason !== null) {
+      item.misses.push({ peer, reason });
+      this.#deps.dropped();
+    }
+    if (--item.waits > 0) return;
+    this.bytes -= costOf(item.outgoing.message);
+    item.outgoing.done?.(item.misses);
+  }
+}
