@@ -112,7 +112,7 @@ export async function startServer(
   const security = await securityOf(config, log);
   const traces = await tracesOf(config, log);
   const meters = new Meters(nodeClock, traces?.tracer);
-  const directory = await openWithSecret(secret, { clock: nodeClock, meters, log, fatal });
+  const directory = await openWithSecret(secret, { clock: nodeClock, meters, log, fatal }, giveUp);
   const sockets = socketsMax(log);
   const status = (): ClusterStatus => supervisor.run.status();
   const connection = () => connectionTo(config, supervisor.run);
@@ -172,16 +172,16 @@ export async function startServer(
 }
 
 /** Opens the data directory, and chooses the secret that goes with it. */
-async function openWithSecret(secret: ServerSecret, deps: DirectoryDeps): Promise<OpenDirectory> {
+function openWithSecret(
+  secret: ServerSecret,
+  deps: DirectoryDeps,
+  giveUp: AbortSignal | undefined,
+): Promise<OpenDirectory> {
   const { data: path, id: serverName, cluster: clusterName } = secret.config;
   const { scrubBytesPerSecond, segmentBytesMax } = secret.config;
   const owner = { path, serverName, clusterName, scrubBytesPerSecond, segmentBytesMax };
-  const directory = await openDataDirectory(owner, deps);
-  await secret.settle(directory).catch(async (error) => {
-    await directory.close();
-    throw error;
-  });
-  return directory;
+  const accept = (directory: OpenDirectory) => secret.settle(directory);
+  return openDataDirectory(owner, { ...deps, accept }, giveUp);
 }
 
 function serverOf(supervisor: Supervisor, deps: RunDeps, stop: Server['stop']): Server {

@@ -37,7 +37,7 @@ import { KeyTransactions } from './keys/key-transaction.js';
 import { validateKeyOp } from './keys/key-validation.js';
 import { type KeyStoreView, KeyValues } from './keys/key-values.js';
 import { Leases, type LeaseView } from './leases/leases.js';
-import { numbersBehind } from './new-cluster.js';
+import { floorAt, numbersBehind } from './new-cluster.js';
 import { Groups } from './queues/groups.js';
 import { type RowBatch, Rows } from './rows/rows.js';
 import { StoredRows } from './rows/stored-rows.js';
@@ -226,8 +226,12 @@ export class Machine {
   /** Applies a configuration entry. @throws AssertionError as `apply` does. */
   applyConfiguration(meta: ApplyMeta, configuration: Configuration): void {
     this.#advance(meta);
+    const before = this.configuration().configuration.replaces?.[0]?.clusterId;
     this.#parts.members.configure(meta, configuration);
     if (configuration.members.length > 1) this.#parts.lifecycle.markUsed();
+    // In logs that began in format 9, `force-new-cluster` was an entry that names another replaced
+    // cluster. Later entries use the lease ids and revisions that begin here.
+    if (configuration.replaces?.[0]?.clusterId !== before) this.beginAnew(floorAt(meta.timeMillis));
   }
 
   /**

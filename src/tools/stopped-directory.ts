@@ -3,14 +3,61 @@
  * server would change.
  */
 
+import * as fs from 'node:fs';
+import { join, resolve } from 'node:path';
 import { QuorateError } from '../base/errors.js';
 import { silentLog } from '../base/log.js';
 import { nodeClock } from '../base/node-clock.js';
 import type { Membership } from '../raft/types.js';
 import { directoryAt } from '../server/data-directory/directory-access.js';
-import { type Identity, loadIdentity } from '../storage/directory/directory-files.js';
+import { shortageIn } from '../server/data-directory/full-disk.js';
+import {
+  migrateDirectory,
+  olderFormatOf,
+  peekIdentity,
+} from '../server/migrations/migrate-directory.js';
+import type { MigrationProgress } from '../server/migrations/migration.js';
+import type { Identity } from '../storage/directory/directory-files.js';
 import { promised } from '../storage/disk/disk-errors.js';
 import { type OpenedWal, openWal } from '../storage/log/open-wal.js';
+import { temporaryDirectoryIn } from './temporary-store.js';
+
+/**
+ * Calls `use` with a locked data directory in the present format: `path` itself, or a stand-in if
+ * an older version has written `path`. That version can then still start on `path`. The stand-in
+ * has links to the subdirectories that no migration changes, and migrated copies of the others.
+ * @param parent the directory for the stand-in
+ * @throws QuorateError if the migration fails; errors of `use`
+ */
+export async function withMigratedDirectory<T>(
+  path: string,
+  parent: string,
+  progress: MigrationProgress,
+  use: (present: string) => Promise<T>,
+): Promise<T> {
+  if ((await olderFormatOf(directoryAt(path))) === null) return await use(path);
+  const names = fs.readdirSync(path);
+  using standIn = await temporaryDirectoryIn(parent, 'migration');
+  try {
+    for (const name of names) {
+      const [from, to] = [resolve(path, name), join(standIn.path, name)];
+      const stats = fs.statSync(from, { throwIfNoEntry: false });
+      // Windows lets every user link directories as junctions, but not files.
+      if (stats?.isDirectory()) fs.symlinkSync(from, to, 'junction');
+      else if (stats?.isFile() && name.endsWith('.json')) fs.copyFileSync(from, to);
+    }
+    await migrateDirectory(directoryAt(standIn.path), { progress }).catch((error: unknown) => {
+      if (shortageIn(error) === null) throw error;
+      const advice = 'free some space there, or start the server once, which migrates it';
+      const message = `${parent} has no room for a migrated copy of ${path}: ${advice}`;
+      throw new QuorateError('DISK_FAILED', message);
+    });
+    return await use(standIn.path);
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    throw new QuorateError(error.code, error.message.replaceAll(standIn.path, path));
+  }
+}
 
 /** Loads the identity of a stopped member, and checks that its data may be copied.
  * @param consequence the end of the error message for a server that is no member
@@ -19,7 +66,7 @@ export async function memberIdentity(
   path: string,
   consequence: string,
 ): Promise<Identity & { readonly membership: Membership }> {
-  const identity = await promised<Identity | null>((done) => loadIdentity(directoryAt(path), done));
+  const identity = await peekIdentity(directoryAt(path));
   if (!identity?.membership) {
     throw new QuorateError('NOT_MEMBER', `${path} belongs to no cluster: ${consequence}`);
   }

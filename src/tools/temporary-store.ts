@@ -36,18 +36,28 @@ export async function withStoreIn<T>(
   parent: string,
   use: (store: Store) => Promise<T>,
 ): Promise<T> {
-  const fail = ({ message }: Error): never => {
-    const advice = `make ${parent} writable, with space for the data`;
-    throw new QuorateError('DISK_FAILED', `no temporary store (${message}): ${advice}`);
-  };
-  const prefix = path.join(parent, 'quorate-store-');
-  using directory = temporaryPath(await fs.promises.mkdtemp(prefix).catch(fail));
-  const store = await openStore(directory.path).catch(fail);
+  using directory = await temporaryDirectoryIn(parent, 'store');
+  const store = await openStore(directory.path).catch(failure(parent, 'store'));
   try {
     return await withDamageCheck(store, use);
   } finally {
     await new Promise<void>((closed) => store.close(closed));
   }
+}
+
+/** Creates a directory in `parent`, which is removed at the end of a `using` block.
+ * @param what what the directory is for, in one word
+ * @throws QuorateError if that fails */
+export async function temporaryDirectoryIn(parent: string, what: string) {
+  const prefix = path.join(parent, `quorate-${what}-`);
+  return temporaryPath(await fs.promises.mkdtemp(prefix).catch(failure(parent, what)));
+}
+
+function failure(parent: string, what: string): (error: Error) => never {
+  return ({ message }) => {
+    const advice = `make ${parent} writable, with space for the data`;
+    throw new QuorateError('DISK_FAILED', `no temporary ${what} (${message}): ${advice}`);
+  };
 }
 
 /**

@@ -53,6 +53,7 @@ export const rewordings: Readonly<Record<string, string>> = {
   'snapshot not sent': 'A snapshot could not be sent to {to}.',
   'snapshot failed': 'A snapshot did not reach {server}.',
   'receiving a snapshot': 'This server is receiving a snapshot.',
+  'migrating the data directory': 'This server is migrating its data. It has done {percent}%.',
   'verifying the snapshot': 'This server is verifying the snapshot that it has received.',
   'snapshot received': 'This server has received a snapshot. Its {bytes} took {millis}.',
   'snapshot not received': 'This server could not receive a snapshot.',

@@ -7,9 +7,8 @@ import { QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { nodeClock } from '../../base/node-clock.js';
 import { ProgressLog } from '../../base/progress-log.js';
-import { type Identity, loadIdentity } from '../../storage/directory/directory-files.js';
-import { attempted } from '../../storage/disk/disk-errors.js';
 import { directoryAt } from '../data-directory/directory-access.js';
+import { peekIdentity } from '../migrations/migrate-directory.js';
 import type { ServerConfig } from '../settings/config.js';
 import { clusterNameDefault } from '../settings/settings.js';
 import { runSnapshotCommand } from './commands.js';
@@ -30,7 +29,7 @@ export async function restoreAtStart(
   signal?: AbortSignal,
 ): Promise<void> {
   if (restoreFrom === null) return;
-  const [, identity] = await attempted<Identity>((done) => loadIdentity(directoryAt(data), done));
+  const identity = await peekIdentity(directoryAt(data)).catch(() => null);
   const { membership = null, restored, former } = identity ?? {};
   if ((membership !== null && restored === undefined) || former !== undefined) return;
   const args = ['restore-once', '--location', restoreFrom];

@@ -29,7 +29,6 @@ import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
 import {
   type Identity,
   loadAddressBook,
-  loadIdentity,
   saveAddressBook,
   saveBootstrap,
   saveIdentity,
@@ -50,6 +49,7 @@ import { installSnapshot } from '../../storage/snapshots/installing.js';
 import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
 import { LmdbStore } from '../../storage/store/lmdb-store.js';
 import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
+import { peekIdentity } from '../migrations/migrate-directory.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
 import { rejectIfCopied } from './copy-mark.js';
 import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
@@ -57,6 +57,7 @@ import { hasMark, type Mark, makeMark, removeMarks, shortageIn, whenSpace } from
 import { asideName, freeBytesAt, setLogAside } from './log-aside.js';
 import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
 import { removeState, stateDirectories, withState } from './snapshots.js';
+import { migrateAtStart } from './start-migration.js';
 import { storeScrub } from './store-scrub.js';
 
 /** The path of a data directory, and the server and cluster to which it must belong. */
@@ -77,21 +78,34 @@ export interface DirectoryDeps extends Pick<WalDeps, 'meters'> {
   readonly log: Log;
   /** Called when the log could not be written. It must end the process at once. */
   readonly fatal: (reason: string) => void;
+  /** Rejects if the server must not start on the directory. It runs before a migration, so that the
+   * older version can still start after a refusal. It must not write the identity. */
+  readonly accept?: (directory: OpenDirectory) => Promise<void>;
 }
 
 /**
- * Opens or creates a data directory, and takes its lock. A server that has run before waits if its
- * disk is full.
- * @param giveUp ends that wait
+ * Opens or creates a data directory, and takes its lock. Migrates a directory of an older version.
+ * A server that has run before waits if its disk is full.
+ * @param giveUp ends that wait, and a migration
  * @throws QuorateError with one line: unreadable, in use, damaged, or of another cluster.
  */
-export function openDataDirectory(
+export async function openDataDirectory(
   options: DirectoryOptions,
   deps: DirectoryDeps,
   giveUp?: AbortSignal,
 ): Promise<OpenDirectory> {
+  const { path, clusterName } = options;
   const open = () => openOnce(options, deps);
-  return fs.existsSync(`${options.path}/identity.json`) ? whenSpace(open, deps, giveUp) : open();
+  const hasRun = fs.existsSync(`${path}/identity.json`);
+  const directory = await (hasRun ? whenSpace(open, deps, giveUp) : open());
+  try {
+    await deps.accept?.(directory);
+    await migrateAtStart(directoryAt(path), clusterName, deps, giveUp);
+    return directory;
+  } catch (error) {
+    await directory.close();
+    throw error;
+  }
 }
 
 async function openOnce(options: DirectoryOptions, deps: DirectoryDeps): Promise<OpenDirectory> {
@@ -136,9 +150,7 @@ async function readDirectory(
   { clock, log }: DirectoryDeps,
 ) {
   const { path, clusterName } = options;
-  const written = await promised<Identity | null>((done) => loadIdentity(checked, done), {
-    DAMAGED: 'restore that file from a copy, or move the directory away and start again',
-  });
+  const written = await peekIdentity(checked, clusterName);
   if (written === null) rejectUnownedFiles(path);
   let identity = written ?? (await newIdentity());
   const belongsTo = identity.membership?.clusterName;

@@ -1,6 +1,7 @@
 /**
  * Access to a data directory: creates it, checks that this user may write to it, and locks it
- * against other processes. Whoever gets the lock finds no half-finished `force-new-cluster`.
+ * against other processes. Whoever gets the lock finds no half-finished migration or
+ * `force-new-cluster`.
  */
 
 import { createHash } from 'node:crypto';
@@ -17,6 +18,7 @@ import { diskErrorOf } from '../../storage/disk/disk-errors.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { finishSwitch, switchPaths } from '../../storage/offline/directory-switch.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
+import { settleMigration } from '../migrations/migrate-directory.js';
 
 /** A directory on this machine, with all that storage/ needs to read and write its files. */
 export function directoryAt(directory: string, disk = new NodeDisk()) {
@@ -98,6 +100,7 @@ async function locked(
     throw new QuorateError(code, `${error.message}: ${advice}`);
   });
   try {
+    await settleMigration(directoryAt(path));
     await settleSwitch(path);
     return lock;
   } catch (error) {

@@ -8,14 +8,11 @@
 
 import { hostname } from 'node:os';
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
-import {
-  type Identity,
-  loadBootstrap,
-  loadIdentity,
-} from '../../storage/directory/directory-files.js';
+import { type Identity, loadBootstrap } from '../../storage/directory/directory-files.js';
 import { attempted } from '../../storage/disk/disk-errors.js';
 import { newestConfiguration } from '../../storage/log/log-store.js';
 import { checkLog } from '../../storage/offline/log-check.js';
+import { peekIdentity } from '../migrations/migrate-directory.js';
 import { settings } from '../settings/settings.js';
 import { randomHex } from './bootstrap.js';
 import { directoryAt } from './directory-access.js';
@@ -34,16 +31,16 @@ export function uniqueServerName(): string {
 
 /** Whether no cluster has a claim on a data directory. Opening it reports any error. */
 export async function isUnclaimed(path: string): Promise<boolean> {
-  const [error, identity] = await attempted<Identity>((done) =>
-    loadIdentity(directoryAt(path), done),
+  return await peekIdentity(directoryAt(path)).then(
+    (identity) => identity?.membership == null && identity?.former === undefined,
+    () => false,
   );
-  return error === null && identity?.membership == null && identity?.former === undefined;
 }
 
 /** The name of the server to which a data directory belongs; null: it belongs to none yet. Errors
  * are ignored, because the start reads the same files and reports them. */
 export async function serverNameIn(path: string): Promise<string | null> {
-  const [, identity] = await attempted<Identity>((done) => loadIdentity(directoryAt(path), done));
+  const identity = await peekIdentity(directoryAt(path)).catch(() => null);
   if (identity === null) return null;
   // Version 0.1.0 and restores do not write the name into the identity.
   return identity.serverName ?? (await nameAmongMembers(path, identity)) ?? settings.id.fallback;

@@ -29,13 +29,14 @@ import {
 } from '../disk/checked-file.js';
 import type { Done } from '../disk/disk.js';
 
-const identityName = 'identity.json';
+/** The name of the identity's file in a data directory. */
+export const identityName = 'identity.json';
 const bootstrapName = 'bootstrap.json';
 const peersName = 'peers.json';
 const format = 1;
 /** The format number of `identity.json`. Raise it whenever any file of the data directory changes
- * its format, so that an older directory gets a clear error. */
-const identityFormat = 11;
+ * its format, and add a step to server/migrations. */
+export const identityFormat = 11;
 
 /** Longest string in the files of this module, bytes. */
 const textBytesMax = 4096;
@@ -45,7 +46,8 @@ const peersMax = 1024;
 const text = line(textBytesMax);
 const texts = list(text, peersMax);
 
-const identitySchema = v.object({
+/** The fields of `identity.json` besides its format. */
+export const identitySchema = v.object({
   /** The private key's bytes, as libp2p's protobuf or raw: opaque here. */
   privateKey: v.pipe(hex(2, textBytesMax), v.regex(/^(..)+$/), v.transform(fromHex)),
   /** The random id that was created with this data directory, in hexadecimal. */
@@ -100,9 +102,7 @@ export function loadIdentity(location: CheckedDirectory, done: CheckedDone<Ident
     if (file === null) return done(error, null);
     const { format: version, ...identity } = file;
     if (version === identityFormat) return done(null, identity);
-    const message =
-      `${location.directory} was written by an older version, and was not changed: use that ` +
-      'version, or start with an empty data directory';
+    const message = `${location.directory} is of an older version, and is not migrated yet`;
     done({ code: 'OLDER_FORMAT', message }, null);
   });
 }

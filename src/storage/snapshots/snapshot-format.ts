@@ -87,6 +87,16 @@ export function validatePreamble(
   return readerMin > format ? 'newer' : 'good';
 }
 
+/** The format of a file with an intact preamble, if it is older than this code's; otherwise null. */
+export function olderFormatIn(
+  preamble: Uint8Array,
+  file: FramedFile,
+  checksum: Checksum,
+): number | null {
+  if (validatePreamble(preamble, file, checksum) !== 'older') return null;
+  return new ByteReader(preamble, file.magic.length).u32();
+}
+
 /** Reads the kind and length of a frame; null when they are impossible in this kind of file. */
 export function readFrameHead(
   bytes: Uint8Array,

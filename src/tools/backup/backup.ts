@@ -16,6 +16,7 @@ import type { Store } from '../../base/store.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { machineSink } from '../../replica/consensus/restore.js';
 import { directoryAt } from '../../server/data-directory/directory-access.js';
+import { migrateBackup, needsMigration } from '../../server/migrations/migrate-backup.js';
 import type { Machine } from '../../state/machine.js';
 import { machineVersions } from '../../state/versions.js';
 import { type BackupAbout, encodeBackup } from '../../storage/backup/backup-format.js';
@@ -27,7 +28,7 @@ import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import type { TransferMessage } from '../../transport/messages/transfer-codec.js';
 import type { TransferPart } from '../../transport/messages/transfer-position.js';
 import { temporaryPath } from '../temporary-path.js';
-import { withTemporaryStore } from '../temporary-store.js';
+import { temporaryDirectoryIn, withTemporaryStore } from '../temporary-store.js';
 import { saveFile } from './save-file.js';
 
 /** Receives the progress of a task: the bytes done, and the total bytes, or 0 if the total is
@@ -108,9 +109,29 @@ export function verifyBackup(
   reported: Reported,
   parent = tmpdir(),
 ): Promise<BackupSummary> {
-  return withTemporaryStore(file, parent, async (store) => {
-    return (await readWhole(file, reported, store)).summary;
-  });
+  return withMigratedBackup(file, parent, reported, (present, original) =>
+    withTemporaryStore(present, parent, async (store) => {
+      return { ...(await readWhole(present, reported, store)).summary, ...original };
+    }),
+  );
+}
+
+/**
+ * Calls `use` with a backup in the present format: `file` itself, or a temporary copy if an older
+ * version has written `file`. `use` then also gets the fields of the summary that describe `file`.
+ * @param parent the directory for the copy
+ * @throws QuorateError if the old file is damaged, or the copy cannot be written; errors of `use`.
+ */
+export async function withMigratedBackup<T>(
+  file: string,
+  parent: string,
+  reported: Reported,
+  use: (present: string, original: Partial<BackupSummary>) => Promise<T>,
+): Promise<T> {
+  if (!needsMigration(file)) return await use(file, {});
+  using directory = await temporaryDirectoryIn(parent, 'migration');
+  const copy = path.join(directory.path, path.basename(file));
+  return await use(copy, { file, ...(await migrateBackup(file, copy, reported)) });
 }
 
 /** Reads a backup into a state machine, and checks that no record of a stream is missing.

@@ -10,6 +10,7 @@
  */
 
 import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
 import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import { invalidInput, QuorateError } from '../../base/errors.js';
 import { silentLog } from '../../base/log.js';
@@ -28,6 +29,7 @@ import {
   settleSwitch,
 } from '../../server/data-directory/directory-access.js';
 import { storeName } from '../../server/data-directory/snapshots.js';
+import { migrateDirectory } from '../../server/migrations/migrate-directory.js';
 import { loadAddressBook } from '../../storage/directory/directory-files.js';
 import type { DirectoryLock } from '../../storage/directory/directory-lock.js';
 import { isOutOfSpace } from '../../storage/disk/disk.js';
@@ -40,7 +42,7 @@ import {
 } from '../../storage/offline/directory-switch.js';
 import type { VerifyOptions } from '../../storage/store/verifier.js';
 import { peerIdOfKey } from '../../transport/libp2p/peer-key.js';
-import { memberIdentity, openStoppedLog } from '../stopped-directory.js';
+import { memberIdentity, openStoppedLog, withMigratedDirectory } from '../stopped-directory.js';
 import { temporaryPath } from '../temporary-path.js';
 import { validateStore } from '../verify/verify.js';
 import type { Reported } from './backup.js';
@@ -77,7 +79,9 @@ export async function openSurvivor(
 ): Promise<SurvivorDirectory> {
   const lock = await lockDataDirectory(path);
   try {
-    return new SurvivorDirectory(await readSurvivor(path, options), lock);
+    const read = (present: string) => readSurvivor(present, options);
+    const parts = await withMigratedDirectory(path, tmpdir(), progressBy(options), read);
+    return new SurvivorDirectory({ ...parts, path }, lock);
   } catch (error) {
     lock.release();
     throw error;
@@ -102,6 +106,15 @@ async function readSurvivor(path: string, options: VerifyOptions) {
     loadAddressBook(directoryAt(path), silentLog, resolve);
   });
   return { path, identity, recovered, book: addressBook };
+}
+
+/** Turns the progress of a migration into that of a verification, which counts steps. */
+function progressBy({ onProgress }: VerifyOptions): Reported {
+  let before = 0;
+  return (bytes) => {
+    onProgress?.(Math.max(0, bytes - before));
+    before = bytes;
+  };
 }
 
 type SurvivorParts = Awaited<ReturnType<typeof readSurvivor>>;
@@ -176,6 +189,7 @@ export class SurvivorDirectory {
     const { error, name } = this.report(answers);
     if (error !== null) throw invalidInput(error);
     const { path } = this.#parts;
+    await migrateDirectory(directoryAt(path), { progress: reported });
     const { work, restored } = switchPaths(path);
     const { clusterId, index } = await this.#restore(name, reported).catch((failure: unknown) => {
       fs.rmSync(work, { recursive: true, force: true });

@@ -43,7 +43,7 @@ import { generatePeerKey, peerIdOfKey } from '../../transport/libp2p/peer-key.js
 import { importEtcd, isEtcdSnapshot } from '../migrate/etcd/etcd-import.js';
 import { ImportRows } from '../migrate/import-rows.js';
 import { withTemporaryStore } from '../temporary-store.js';
-import { type BackupSummary, type Reported, readWhole } from './backup.js';
+import { type BackupSummary, type Reported, readWhole, withMigratedBackup } from './backup.js';
 
 /** The names that a data directory may contain, besides our lock, and still count as empty. The
  * file system creates `lost+found` itself. In the image and the Debian package, the account's own
@@ -107,22 +107,27 @@ export interface RestoredCluster<From = BackupSummary | EtcdSummary> {
 
 /**
  * Creates the data directory of a new cluster's first server from a backup.
- * @param parent the directory for a temporary store
+ * @param parent the directory for temporary files
  * @throws QuorateError when the backup is damaged, or the directory is not empty or fails.
  */
-export function restoreBackup(
+export async function restoreBackup(
   file: string,
   options: RestoreArguments,
   reported: Reported,
   parent = tmpdir(),
 ): Promise<RestoredCluster> {
-  const read = async (store: Store | undefined): Promise<Source> =>
-    isEtcdSnapshot(file)
-      ? fromEtcd(file, options, reported, store)
-      : sourceOf(file, await readWhole(file, reported, store), options);
-  return withTemporaryStore(file, parent, (store) =>
-    restoreFrom(() => read(store), options, reported),
-  );
+  // A migration may take minutes, so a wrong argument is reported before it.
+  checkArguments(options);
+  return await withMigratedBackup(file, parent, reported, (present, original) => {
+    const read = async (store: Store | undefined): Promise<Source> => {
+      if (isEtcdSnapshot(file)) return fromEtcd(file, options, reported, store);
+      const { summary, machine } = await readWhole(present, reported, store);
+      return sourceOf(present, { summary: { ...summary, ...original }, machine }, options);
+    };
+    return withTemporaryStore(present, parent, (store) =>
+      restoreFrom(() => read(store), options, reported),
+    );
+  });
 }
 
 /** Like `restoreBackup`, with the state that `read` returns. */

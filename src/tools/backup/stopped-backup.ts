@@ -4,9 +4,10 @@
  * writes and checks it as for a running server (replica/snapshots/backups.ts).
  *
  * The last entries may not be committed: a single log does not show which of them are. Opening the
- * directory changes only what a start would change.
+ * directory changes only what a start would change, and does not migrate it.
  */
 
+import { dirname, resolve } from 'node:path';
 import { QuorateError } from '../../base/errors.js';
 import { silentLog } from '../../base/log.js';
 import { nodeClock } from '../../base/node-clock.js';
@@ -26,7 +27,7 @@ import {
   isLastPart,
   type TransferPart as Part,
 } from '../../transport/messages/transfer-position.js';
-import { memberIdentity, openStoppedLog } from '../stopped-directory.js';
+import { memberIdentity, openStoppedLog, withMigratedDirectory } from '../stopped-directory.js';
 import { type BackupSummary, type Reported, saveBackup } from './backup.js';
 
 /** The size of the parts in which the data directory is read for a backup, bytes. */
@@ -51,6 +52,13 @@ export async function saveLocked(
   data: string,
   reported: Reported,
 ): Promise<BackupSummary> {
+  const parent = dirname(resolve(file));
+  return await withMigratedDirectory(data, parent, reported, (present) =>
+    savePresent(file, present, reported),
+  );
+}
+
+async function savePresent(file: string, data: string, reported: Reported): Promise<BackupSummary> {
   const { membership } = await memberIdentity(data, 'there is nothing in it');
   const { clusterName: cluster, clusterId, memberId } = membership;
   const log = await openStoppedLog(data, membership);

@@ -98,7 +98,10 @@ function bootstrapRow({ record, signatures }: SignedBootstrap): Row {
 
 function snapshotRow(listed: ListedSnapshot): Row {
   const { file } = listed;
-  if ('error' in listed) return damageRow(listed.error, file);
+  if ('error' in listed) {
+    const isOlder = listed.error.code === 'OLDER_FORMAT';
+    return isOlder ? { type: 'olderSnapshot', file } : damageRow(listed.error, file);
+  }
   const { header, chunks, rows, fileBytes: bytes } = listed.read;
   const { clusterId, timeMillis, base, version } = header;
   const time = new Date(timeMillis).toISOString();

@@ -6,15 +6,17 @@
  * or a snapshot that covers the missing entries.
  *
  * Invariant: verifying changes nothing except the directory's lock, which it holds meanwhile.
- * Taking the lock settles an interrupted `force-new-cluster`.
+ * Taking the lock settles an interrupted migration or `force-new-cluster`.
  */
 
 import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
 import type { Index, Membership } from '../../raft/types.js';
 import { machineIn, truncatedLogAdvice } from '../../replica/checkpoints/open-state.js';
 import { misfit, type SnapshotContext } from '../../replica/consensus/restore.js';
 import { directoryAt, lockDataDirectory } from '../../server/data-directory/directory-access.js';
 import { storeName } from '../../server/data-directory/snapshots.js';
+import { olderFormatOf } from '../../server/migrations/migrate-directory.js';
 import { machineVersions } from '../../state/versions.js';
 import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
 import {
@@ -43,6 +45,7 @@ import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
 import { type VerifyOptions, verifyStore } from '../../storage/store/verifier.js';
+import { withMigratedDirectory } from '../stopped-directory.js';
 
 export type { Finding } from '../../storage/offline/log-check.js';
 
@@ -84,7 +87,19 @@ export async function verifyDirectory(
   listener: VerifyListener,
 ): Promise<VerifiedDirectory> {
   using _lock = await lockDataDirectory(path, ['identity.json', 'log', 'bootstrap.json']);
-  return await new Verification(path, listener).run();
+  const format = await olderFormatOf(directoryAt(path));
+  if (format !== null) {
+    const reason = `an older version has written it (format ${format})`;
+    listener.found(aboutFile('remark', path, reason, 'nothing: the next start migrates it'));
+  }
+  const progress = listener.progress.bind(listener);
+  return await withMigratedDirectory(path, tmpdir(), progress, (present) => {
+    const named = (text: string): string => text.replaceAll(present, () => path);
+    const found = (finding: Finding): void => {
+      listener.found({ ...finding, file: named(finding.file), reason: named(finding.reason) });
+    };
+    return new Verification(present, { found, progress }).run();
+  });
 }
 
 class Verification {
