@@ -83,7 +83,7 @@ test('a writer that was killed during its turn holds up the others, but not itse
   assert.is(await write('b'), 'b');
 });
 
-test("the region and the endpoint come from variables, or else from AWS's config file", async () => {
+test("the region and the endpoint come from variables, or from AWS's config file", async () => {
   using s3 = await OddS3.start();
   delete process.env['AWS_ENDPOINT_URL'];
   const endpoint = `endpoint_url = http://localhost:${s3.port}`;
