@@ -8,6 +8,7 @@
 import type { ServerResponse } from 'node:http';
 import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
+import { printable } from '../../base/text/one-line.js';
 import { descriptors } from '../../proto/descriptors.js';
 import { type GrpcError, statusCode } from '../../proto/grpc/grpc-status.js';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
@@ -20,7 +21,7 @@ import { GrpcCalls, type GrpcOptions } from '../grpc/grpc-calls.js';
 import { checkLogin, isStream, type Method } from '../grpc/methods.js';
 import { ReplyRoom } from '../grpc/reply-room.js';
 import { type Exchange, whenOver } from './http-exchange.js';
-import { bytesOf, type JsonStyle, jsonOf, jsonValues } from './json-messages.js';
+import { bytesOf, type JsonStyle, jsonOf, requestsIn } from './json-messages.js';
 
 const [jsonType, textType] = ['application/json', 'text/plain; charset=utf-8'];
 
@@ -91,7 +92,7 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   const { input, output } = descriptorOf(name);
   let messages: readonly Uint8Array[];
   try {
-    messages = jsonValues(body || '{}').map((json) => bytesOf(input, json, style));
+    messages = requestsIn(body || '{}').map((json) => bytesOf(input, json, style));
     if (messages.length > 1 && 'handle' in method) {
       throw new ProtobufError('this call has only one request');
     }
@@ -161,7 +162,8 @@ function send(
   value: string | object,
   type = textType,
 ): void {
-  if (typeof value !== 'string') return send(response, status, JSON.stringify(value), jsonType);
+  if (typeof value !== 'string')
+    return send(response, status, printable(JSON.stringify(value)), jsonType);
   const body = Buffer.from(`${value}\n`);
   response.writeHead(status, { 'content-type': type, 'content-length': body.length });
   response.end(body);
@@ -196,7 +198,9 @@ class JsonStream implements Http2Stream {
     this.headers = { authorization: exchange.request.headers.authorization };
     this.rawHeaders = exchange.request.rawHeaders;
     this.#exchange = exchange;
-    this.#textOf = (message) => JSON.stringify(jsonOf(output, message, style));
+    // Bytes as text are meant for people, who read them on a terminal.
+    const escaped = style.bytesAs === 'utf8' ? printable : (json: string) => json;
+    this.#textOf = (message) => escaped(JSON.stringify(jsonOf(output, message, style)));
     this.#sendsMany = sendsMany;
   }
 
@@ -288,6 +292,6 @@ class JsonStream implements Http2Stream {
     const { response } = this.#exchange;
     if (!response.headersSent) sendError(response, error);
     else if (this.#closing !== '') response.destroy();
-    else response.end(`${JSON.stringify({ error: errorJson(error) })}\n`);
+    else response.end(`${printable(JSON.stringify({ error: errorJson(error) }))}\n`);
   }
 }

@@ -15,6 +15,7 @@ import {
   toJson,
 } from '@bufbuild/protobuf';
 import { type ReflectMessage, reflect } from '@bufbuild/protobuf/reflect';
+import { hasMoreItems, jsonValues } from '../../base/encoding/json-text.js';
 import { ProtobufError } from '../../proto/protobuf.js';
 
 /** The options for converting the messages of one call to and from JSON. */
@@ -133,41 +134,8 @@ const valuesMax = 1000;
  * hundreds of bytes to convert. A transaction of `txnOpsMax` puts has 66,000. */
 const itemsMax = 100_000;
 
-/**
- * Parses a text with one or more JSON objects in a row. Long whole numbers become strings, because
- * `JSON.parse` would round them, and etcd's clients send ids of 64 bits as numbers.
- * @throws SyntaxError
- */
-export function jsonValues(text: string): readonly unknown[] {
-  const values: unknown[] = [];
-  const tokens = /[{}[,"]|-?\d[\d.eE+-]*/g;
-  let [part, copied, depth, items] = ['', 0, 0, 0];
-  for (let found = tokens.exec(text); found !== null; found = tokens.exec(text)) {
-    const [token] = found;
-    if ('{[,'.includes(token) && ++items > itemsMax) {
-      throw new SyntaxError(`more than ${itemsMax} fields and items: send less, or use gRPC`);
-    }
-    if (token === '"') tokens.lastIndex = endOfString(text, tokens.lastIndex);
-    else if (token === '{') depth += 1;
-    else if (token === '}' && --depth === 0) {
-      values.push(JSON.parse(part + text.slice(copied, tokens.lastIndex)));
-      [part, copied] = ['', tokens.lastIndex];
-      if (values.length > valuesMax) throw new SyntaxError(`more than ${valuesMax} requests`);
-    } else if (/^-?[1-9]\d{15,19}$/.test(token)) {
-      part += `${text.slice(copied, found.index)}"${token}"`;
-      copied = tokens.lastIndex;
-    }
-  }
-  const rest = part + text.slice(copied);
-  return values.length > 0 && rest.trim() === '' ? values : [...values, JSON.parse(rest)];
-}
-
-/** The position after the closing quote of the JSON string whose characters begin at `from`. */
-function endOfString(text: string, from: number): number {
-  const marks = /"|\\./gs;
-  marks.lastIndex = from;
-  for (let found = marks.exec(text); found !== null; found = marks.exec(text)) {
-    if (found[0] === '"') return marks.lastIndex;
-  }
-  return text.length;
+/** Parses the JSON requests in a body. @throws SyntaxError */
+export function requestsIn(text: string): readonly unknown[] {
+  if (!hasMoreItems(text, itemsMax)) return jsonValues(text, valuesMax);
+  throw new SyntaxError(`more than ${itemsMax} fields and items: send less, or use gRPC`);
 }

@@ -33,10 +33,18 @@ function breaksLine(unit: number): boolean {
   return unit <= 0x9f || unit === 0x2028 || unit === 0x2029;
 }
 
-/** Text for a terminal: control characters, except tabs, as \u escapes. */
+/**
+ * Text for a terminal: control characters, except tabs, as \u escapes. That includes those that
+ * change the direction of a line. JSON on one line keeps its meaning.
+ */
 export function printable(text: string): string {
   return text.replace(
-    /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g,
+    /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u061c\u200e\u200f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g,
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
+}
+
+/** Like `printable`, for a text whose line breaks are meant. */
+export function printableLines(text: string): string {
+  return text.split('\n').map(printable).join('\n');
 }

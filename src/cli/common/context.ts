@@ -3,6 +3,7 @@
  * standard output. The time limit includes connecting.
  */
 
+import { printable, printableLines } from '../../base/text/one-line.js';
 import type { Client } from '../../client/client.js';
 import { defaultTargets, splitTargets } from '../../client/default-targets.js';
 import type { CallOptions } from '../../client/types/calls.js';
@@ -177,14 +178,14 @@ export async function credentialsOf(options: GlobalOptions) {
   return { open: options.open, ...(await secretOf(options)), ...(await loginOf(options)) };
 }
 
-/** Writes a line to standard output. */
-export function print(line: string): void {
-  process.stdout.write(`${line}\n`);
+/** Writes lines to standard output, with their control characters escaped. */
+export function print(text: string): void {
+  process.stdout.write(`${printableLines(text)}\n`);
 }
 
-/** Writes a line to standard error. */
+/** Writes one line to standard error, with its control characters escaped. */
 export function warn(line: string): void {
-  process.stderr.write(`quorate: ${line}\n`);
+  process.stderr.write(`quorate: ${printable(line)}\n`);
 }
 
 /** Writes a value as one line of JSON. A bigint becomes a string: parsers would round a number. */

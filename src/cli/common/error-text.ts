@@ -113,6 +113,12 @@ function hintFor({ code, message }: QuorateError): string | null {
   return found === undefined ? (advice[code] ?? null) : found[1];
 }
 
+/** The longest line of an error, characters. A longer message quotes a wrong file or argument. */
+const lineCharsMax = 4000;
+
+/** Joins the lines of a message, and leaves out the middle of a long one: its advice is at the end. */
 function oneLine(text: string): string {
-  return text.replace(/\s*\n\s*/g, ' ').trim();
+  const half = lineCharsMax / 2;
+  const kept = text.length > lineCharsMax ? `${text.slice(0, half)} … ${text.slice(-half)}` : text;
+  return kept.replace(/\s*\n\s*/g, ' ').trim();
 }

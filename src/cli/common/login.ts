@@ -3,10 +3,10 @@
  * token is never an argument, where other users of the machine could see it.
  */
 
-import { readFileSync } from 'node:fs';
 import type { ConnectOptions } from '../../client/options.js';
 import { ask } from '../../server/process/terminal.js';
 import { fileErrorText } from '../../transport/network/file-errors.js';
+import { readSmallFile } from '../../transport/network/small-file.js';
 import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
 import type { GlobalOptions } from './global-options.js';
@@ -36,7 +36,7 @@ function variable(name: string): string | undefined {
 
 function read(flag: string, file: string | undefined): string | undefined {
   try {
-    return file === undefined ? undefined : readFileSync(file, 'utf8');
+    return file === undefined ? undefined : String(readSmallFile(file));
   } catch (error) {
     throw new UsageError(`--${flag}: ${fileErrorText(error)}`);
   }

@@ -3,8 +3,8 @@
  * etcd or ZooKeeper.
  */
 
-import { readFileSync } from 'node:fs';
 import { fileErrorText } from '../../transport/network/file-errors.js';
+import { readSmallFile } from '../../transport/network/small-file.js';
 import { defined } from './arguments.js';
 import { UsageError } from './error-text.js';
 
@@ -18,7 +18,7 @@ export interface TlsFlags {
 /** The contents of the files that are named. @throws UsageError if they cannot be used */
 export async function tlsOf({ cacert, cert, key }: TlsFlags) {
   const { createSecureContext } = await import('node:tls');
-  const read = (file?: string) => (file === undefined ? undefined : readFileSync(file));
+  const read = (file?: string) => (file === undefined ? undefined : readSmallFile(file));
   try {
     const tls = defined({ ca: read(cacert), cert: read(cert), key: read(key) });
     createSecureContext(tls);

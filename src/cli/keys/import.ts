@@ -3,25 +3,24 @@
  *
  * Invariants: unless the operator asks for it, no existing key changes, and no key that had a lease
  * comes back. An error names the lines that failed: all earlier lines are imported, and no later
- * line is.
+ * line is. The one line of etcdctl may take several transactions.
  */
 
 import { createReadStream, statSync } from 'node:fs';
-import { CommandError, hasCode } from '../../base/errors.js';
+import { hasCode } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { commandBytesMax } from '../../base/limits.js';
 import { mebibyte } from '../../base/text/units.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { Client } from '../../client/client.js';
 import type { KeyAction } from '../../client/types/key-shapes.js';
-import { type KeyLine, parseKeyLine } from '../../proto/client/key-lines.js';
+import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.js';
+import type { KeyLine } from '../../proto/client/key-lines.js';
 import { heldFence, kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import type { CommandContext } from '../common/context.js';
 import { oneOf, type Values } from '../common/parameters.js';
 import { withProgress } from '../common/progress.js';
 import { counted } from '../text/folded.js';
-import { type Input, lines, redirectedInput } from '../text/input.js';
+import { type Input, redirectedInput } from '../text/input.js';
 import { base64 } from '../text/printable.js';
 
 /** Limits of a transaction, so that other clients wait only for milliseconds. A larger line is
@@ -29,16 +28,15 @@ import { base64 } from '../text/printable.js';
 const batchKeysMax = 500;
 const batchBytesMax = mebibyte;
 
-/** Longest line of an export. JSON may write one byte as six, and a line also has field names. */
-const lineBytesMax = 7 * commandBytesMax;
-
 /**
  * Time limit of a transaction without --timeout, milliseconds: a failover must not end an import.
  */
 const batchMillisMax = 30_000;
 
 const parameters = {
-  '[file]': kind.name('file of an export; "-" is standard input', { default: '-' }),
+  '[file]': kind.name('file of an export, or of etcdctl get -w json; "-" is standard input', {
+    default: '-',
+  }),
   '--overwrite': kind.flag('replace the keys that exist, instead of skipping them'),
   '--leases <how>': oneOf(['skip', 'keep', 'drop'])(
     'keys that had a lease: skip them, keep the lease if it still exists, or drop the lease',
@@ -58,11 +56,10 @@ export const importKeys = command({
     const open = () => (file === '-' ? redirectedInput(context) : createReadStream(file));
     const writer = new KeyWriter(await context.connect(), options, context);
     await withProgress('imported', async (update) => {
-      let bytes = 0;
-      for await (const batch of batchesOf(open(), writer)) {
+      const input = open();
+      for await (const batch of batchesOf(input, writer)) {
         await writer.write(batch);
-        bytes += batch.bytes;
-        update(bytes, totalBytes, counted(writer.counts.imported, 'key'));
+        update(input.bytesRead, totalBytes, counted(writer.counts.imported, 'key'));
       }
     });
     context.report(writer.counts, writer.summary());
@@ -86,30 +83,28 @@ interface Batch {
  * invalid line, yields the lines before it and then throws.
  */
 async function* batchesOf(input: Input, writer: KeyWriter): AsyncGenerator<Batch> {
-  const after = (lastLine: number): Batch => {
-    return { firstLine: lastLine + 1, lastLine, bytes: 0, pairs: new Map() };
+  const from = (line: number): Batch => {
+    return { firstLine: line, lastLine: line, bytes: 0, pairs: new Map() };
   };
-  let batch = after(0);
+  let batch: Batch | undefined;
   try {
-    for await (const bytes of lines(input, lineBytesMax)) {
-      const text = decodeUtf8(bytes);
-      if (text === null) throw new CommandError('it is not UTF-8');
-      const pair = parseKeyLine(text, base64);
-      const name = pair === null ? '' : base64.encode(pair.key);
-      const isFull = batch.pairs.size >= batchKeysMax || batch.bytes + bytes.length > batchBytesMax;
+    for await (const pair of readKeyFile(input, base64)) {
+      const [name, bytes] = [base64.encode(pair.key), pair.key.length + pair.value.length];
+      batch ??= from(pair.line);
+      const isFull = batch.pairs.size >= batchKeysMax || batch.bytes + bytes > batchBytesMax;
       if (isFull || batch.pairs.has(name)) {
         yield batch;
-        batch = after(batch.lastLine);
+        batch = from(pair.line);
       }
-      if (pair !== null) batch.pairs.set(name, pair);
-      batch.lastLine += 1;
-      batch.bytes += bytes.length + 1;
+      batch.pairs.set(name, pair);
+      batch.lastLine = pair.line;
+      batch.bytes += bytes;
     }
   } catch (error) {
-    yield batch;
-    throw writer.stoppedAt(`line ${batch.lastLine + 1}`, error as Error);
+    if (batch !== undefined) yield batch;
+    throw writer.stoppedAt(`line ${(error as KeyFileError).line}`, error as Error);
   }
-  yield batch;
+  if (batch !== undefined) yield batch;
 }
 
 /** Writes batches, and counts what happens to their keys. */

@@ -2,6 +2,7 @@
  * `quorate put`, `add`, `get`, `delete`, `range`, `watch`, `txn` and `compact`: commands for keys.
  */
 
+import { hasMoreItems } from '../../base/encoding/json-text.js';
 import { CommandError } from '../../base/errors.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
@@ -176,7 +177,7 @@ const range = command({
   alias: 'list',
   parameters: {
     ...listedKeys,
-    '--limit <n>': kind.count('maximum number of keys', { default: 1000 }),
+    '--limit <n>': kind.count('maximum number of keys (default: all)'),
     '--descending': kind.flag('in descending order'),
     '--keys-only': kind.flag('do not print values'),
     '--count': kind.flag('print only the number of keys', {
@@ -206,17 +207,9 @@ const range = command({
       const found = await client.range(keys, { ...options, countOnly: true });
       return report({ count: found.count, revision: found.revision }, String(found.count));
     }
-    const pairs: KeyValue[] = [];
     // One key more than the limit is requested, to find out whether there are more.
-    for await (const pair of client.rangeAll(keys, { ...options, limit: limit + 1 })) {
-      if (pairs.length === limit) {
-        warn(`showing only the first ${limit} keys; use --limit for more`);
-        break;
-      }
-      pairs.push(pair);
-    }
-    if (json) for (const pair of pairs) printJson(pairJson(pair));
-    else print(pairs.length === 0 ? 'no keys' : await keysText(pairs, given.keysOnly === true));
+    const pairs = client.rangeAll(keys, { ...options, ...(limit && { limit: limit + 1 }) });
+    await printRange(pairs, { json, limit, isKeysOnly: given.keysOnly === true });
   },
 });
 
@@ -306,15 +299,36 @@ function revisionJson({ revision, events }: WatchedRevision): object {
   return { revision, events: events.map(plainEvent) };
 }
 
-function keysText(pairs: readonly KeyValue[], isKeysOnly: boolean): Promise<string> {
+/** The most rows of one table of `range`. More keys get more tables, so that they need no memory. */
+const tableRowsMax = 1000;
+
+/** Prints keys as they arrive, up to `limit`. */
+async function printRange(
+  pairs: AsyncIterable<KeyValue>,
+  { json, limit, isKeysOnly }: { json: boolean; limit: number | undefined; isKeysOnly: boolean },
+): Promise<void> {
   const head = ['KEY', ...(isKeysOnly ? [] : ['VALUE']), 'MOD REVISION', 'VERSION'];
-  const rows = pairs.map(({ key, value, modRevision, version }) => [
-    shownKey(key),
-    ...(isKeysOnly ? [] : [shownData(value)]),
-    String(modRevision),
-    String(version),
-  ]);
-  return table(head, rows);
+  const rows: string[][] = [];
+  let [count, tables] = [0, 0];
+  const printRows = async (): Promise<void> =>
+    print(await table(tables++ === 0 ? head : [], rows.splice(0)));
+  for await (const pair of pairs) {
+    if (count++ === limit) {
+      warn(`showing only the first ${limit} keys; use --limit for more`);
+      break;
+    }
+    const { key, value, modRevision, version } = pair;
+    // An empty value in place of a missing one would empty the key in an import.
+    if (json) printJson({ ...pairJson(pair), ...(isKeysOnly && { value: undefined }) });
+    else {
+      const shown = isKeysOnly ? [] : [shownData(value)];
+      rows.push([shownKey(key), ...shown, String(modRevision), String(version)]);
+    }
+    if (rows.length === tableRowsMax) await printRows();
+    await outputFlushed();
+  }
+  if (rows.length > 0) await printRows();
+  if (count === 0 && !json) print('no keys');
 }
 
 /**
@@ -342,6 +356,9 @@ function pairJson(pair: KeyValue): Record<string, unknown> {
 /** Longest JSON of a transaction, bytes. JSON may write one byte as six: `\u0000`. */
 const bytesMax = 6 * commandBytesMax;
 
+/** The most objects, lists and commas in it: several times those of the most operations. */
+const itemsMax = 500_000;
+
 /** The transaction in `argument`, or else in standard input. @throws UsageError */
 async function givenTransaction(
   argument: string | undefined,
@@ -349,6 +366,9 @@ async function givenTransaction(
 ): Promise<Transaction> {
   const text = argument ?? decodeUtf8(await fileBytes('-', context, bytesMax));
   if (text === null) throw new UsageError('the transaction is not UTF-8');
+  if (hasMoreItems(text, itemsMax)) {
+    throw new UsageError(`the transaction has more than ${itemsMax} fields and items: split it`);
+  }
   try {
     const revive = (name: string, value: unknown) =>
       name === 'lease' ? leaseIn(value) : checked(value);

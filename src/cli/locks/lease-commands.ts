@@ -50,12 +50,17 @@ const info = command({
     const lease = formatLeaseId(id);
     if (json) {
       const named = keys.map((key) => jsonBytes('key', key));
-      return printJson({ lease, ttlMillis, remainingMillis, keys: named, more });
+      printJson({ lease, ttlMillis, remainingMillis, keys: named, more });
+    } else {
+      print(`lease    ${lease}`);
+      print(`expires  in ${seconds(remainingMillis)} (TTL ${seconds(ttlMillis)})`);
+      const shown = keys.map((key) => `"${shownKey(key)}"`);
+      print(`keys     ${keys.length === 0 ? 'none' : shown.join(' ')}${more ? ' and more' : ''}`);
     }
-    print(`lease    ${lease}`);
-    print(`expires  in ${seconds(remainingMillis)} (TTL ${seconds(ttlMillis)})`);
-    const shown = keys.map((key) => `"${shownKey(key)}"`);
-    print(`keys     ${keys.length === 0 ? 'none' : shown.join(' ')}${more ? ' and more' : ''}`);
+    if (more)
+      throw new CommandError(
+        'the list of keys is incomplete: range --json has all, with their leases',
+      );
   },
 });
 

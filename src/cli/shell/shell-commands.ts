@@ -16,6 +16,7 @@ import { describeError, type Ending, exitCodes, UsageError } from '../common/err
 import type { GlobalOptions } from '../common/global-options.js';
 import { unlessAborted } from '../common/interruptible.js';
 import { runCommandLine, suggest } from '../common/usage.js';
+import { refuseOtherKind } from '../locks/etcd-lock.js';
 import { streamOption } from '../streams/read.js';
 import { argumentBytes } from '../text/argument-bytes.js';
 import { shownData } from '../text/notation.js';
@@ -212,6 +213,7 @@ export class ShellCommands {
     if (this.#locks.get(name)?.signal.aborted === false) return 'already held';
     const client = await this.#connected();
     const { signal } = this.#lineAbort;
+    await refuseOtherKind(client, { name: readName(name), other: 'etcd' }, { signal });
     try {
       const lock = await client.lock(readName(name), { waitMillis: 0, signal });
       this.#locks.set(name, lock);

@@ -4,11 +4,10 @@
  * the next line. The commands are in shell-commands.ts.
  */
 
-import { appendFileSync, readFileSync } from 'node:fs';
+import { appendFileSync, createReadStream, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
-import { unlessThrown } from '../../base/errors.js';
 import { credentialsOf, openClient, print } from '../common/context.js';
 import { exitCodes } from '../common/error-text.js';
 import type { GlobalOptions } from '../common/global-options.js';
@@ -17,6 +16,9 @@ import { lines } from '../text/input.js';
 import { ShellCommands, type ShellDeps } from './shell-commands.js';
 
 const historyLinesMax = 1000;
+
+/** Only this much of the end of the history file is read, bytes. */
+const historyBytesMax = 1024 * 1024;
 
 /** Runs the shell until `exit`, the end of the input, or Ctrl-C on an empty line.
  * @param program the parser for its lines */
@@ -51,7 +53,7 @@ async function readTerminal(commands: ShellCommands): Promise<void> {
     output: process.stdout,
     terminal: true,
     prompt: 'quorate> ',
-    history: readHistory(),
+    history: await readHistory(),
     historySize: historyLinesMax,
     removeHistoryDuplicates: true,
     completer: (line: string) => commands.complete(line),
@@ -126,9 +128,20 @@ function historyFile(): string {
 /**
  * Reads the history file, the newest line first, as readline expects. Empty if it cannot be read.
  */
-function readHistory(): string[] {
-  const text = unlessThrown(() => readFileSync(historyFile(), 'utf8')) ?? '';
-  return text.split('\n').filter(Boolean).slice(-historyLinesMax).reverse();
+async function readHistory(): Promise<string[]> {
+  try {
+    const start = Math.max(0, statSync(historyFile()).size - historyBytesMax);
+    const tail = createReadStream(historyFile(), { start, end: start + historyBytesMax });
+    const all = String(Buffer.concat(await tail.toArray())).split('\n');
+    // The first line of a part of the file may be cut.
+    return all
+      .slice(start > 0 ? 1 : 0)
+      .filter(Boolean)
+      .slice(-historyLinesMax)
+      .reverse();
+  } catch {
+    return [];
+  }
 }
 
 /** Adds a line to the history. Errors are ignored. */

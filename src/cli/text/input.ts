@@ -7,6 +7,7 @@
 import { createReadStream, fstatSync } from 'node:fs';
 import { CommandError } from '../../base/errors.js';
 import { commandBytesMax } from '../../base/limits.js';
+import { splitLines } from '../../base/text/lines.js';
 import { type DataArgument, kind } from '../common/arguments.js';
 import type { CommandContext } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
@@ -91,28 +92,9 @@ export async function fileBytes(
   return Buffer.concat(parts);
 }
 
-/** The lines of `input`, without the newlines; the last one needs none. */
-export async function* lines(
-  input: Input,
-  bytesMax = commandBytesMax,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  let parts: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of input) {
-    let start = 0;
-    for (let end = chunk.indexOf(10); end >= 0; end = chunk.indexOf(10, start)) {
-      const rest = chunk.subarray(start, end);
-      yield parts.length === 0 ? rest : Buffer.concat([...parts, rest]);
-      parts = [];
-      size = 0;
-      start = end + 1;
-    }
-    if (start === chunk.length) continue;
-    parts.push(chunk.subarray(start));
-    size += chunk.length - start;
-    if (size > bytesMax) throw tooLarge('the line', bytesMax);
-  }
-  if (parts.length > 0) yield Buffer.concat(parts);
+/** The lines of `input`, each within the limit for one write. */
+export function lines(input: Input): AsyncGenerator<Uint8Array, void, undefined> {
+  return splitLines(input, commandBytesMax, () => tooLarge('the line', commandBytesMax));
 }
 
 function tooLarge(name: string, bytesMax: number): CommandError {

@@ -4,7 +4,7 @@
  * a field whose name ends with `Base64`. Keys and values for people are in notation.ts.
  */
 
-import { printable } from '../../base/text/one-line.js';
+import { printableLines } from '../../base/text/one-line.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import type { Base64 } from '../../proto/client/key-lines.js';
 
@@ -15,7 +15,7 @@ import type { Base64 } from '../../proto/client/key-lines.js';
 export function terminalText(bytes: Uint8Array): string {
   const text = decodeUtf8(bytes);
   if (text === null) return `base64:${base64.encode(bytes)}`;
-  return text.replace(/\n$/, '').split('\n').map(printable).join('\n');
+  return printableLines(text.replace(/\n$/, ''));
 }
 
 /** A field for JSON: `{name: text}`, or `{nameBase64: …}` for bytes that are not UTF-8. */

@@ -21,6 +21,7 @@ export const importZnodes = command({
     '<data-dir>': kind.name('the dataDir of a stopped ZooKeeper server'),
     '--log-dir <dir>': kind.name("ZooKeeper's dataLogDir, if it has one"),
     '--without-log': kind.flag('accept a snapshot without any transaction log'),
+    '--without-snapshot': kind.flag("accept the log of an ensemble's server without any snapshot"),
     '--data <dir>': kind.name('data directory to create (default: data/<id>)'),
     '-i, --id <name>': kind.name('name of the server (default: server1)'),
     '--cluster <name>': kind.name('name of the cluster (default: quorate)'),

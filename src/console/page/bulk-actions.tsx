@@ -8,8 +8,8 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
-import { decodeUtf8 } from '../../base/text/utf8.js';
-import { type Base64, formatKeyLine, parseKeyLine } from '../../proto/client/key-lines.js';
+import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.js';
+import { type Base64, formatKeyLine } from '../../proto/client/key-lines.js';
 import type { Selection } from './key-tree.js';
 import { Answer, Button, Confirm, dialog, download, Field, useMayWrite } from './parts.js';
 import type { Live } from './server.js';
@@ -20,6 +20,10 @@ import { counted, nounOf, number, shown, size, textOf } from './text.js';
  * hold without trouble. */
 const keysMax = 200_000;
 const bytesMax = 128 * 1024 * 1024;
+
+const tooLargeFile =
+  `the console imports up to ${number(keysMax)} keys and ${size(2 * bytesMax)} at once: ` +
+  'use quorate import';
 
 /** `changesMax` and `batchBytesMax` limit one transaction of a bulk write. `askedKeysMax` is how
  * many single keys are read in parallel. */
@@ -192,34 +196,29 @@ function save(space: Space, pairs: readonly Pair[]): void {
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }
 
+/** The keys of a file. A key that had a lease is left out, because without its lease a lock would
+ * be held for ever. */
 async function pairsInFile(file: File): Promise<readonly Pair[]> {
-  const text = decodeUtf8(new Uint8Array(await file.arrayBuffer()));
-  if (text === null) throw new Error('this file is not from an export: it is not UTF-8');
-  return pairsOfEtcdctl(text) ?? text.split('\n').flatMap(pairsInLine);
-}
-
-/** Parses the output of `etcdctl get -w json`, without the keys that have leases. Null: the text is
- * not such output. */
-function pairsOfEtcdctl(text: string): readonly Pair[] | null {
+  // Base64 and the names of the fields make the file of the largest export twice as large.
+  if (file.size > 2 * bytesMax) throw new Error(tooLargeFile);
+  const pairs: Pair[] = [];
   try {
-    const { kvs }: { kvs: { key: string; value?: string; lease?: number }[] } = JSON.parse(text);
-    return kvs
-      .filter(({ lease }) => !lease)
-      .map(({ key, value = '' }) => ({ key: atob(key), value: atob(value), revision: 0 }));
-  } catch {
-    return null;
-  }
-}
-
-/** Parses one line of an export file. A key that had a lease is left out, because without its lease
- * a lock would be held for ever. */
-function pairsInLine(line: string, position: number): readonly Pair[] {
-  try {
-    const pair = parseKeyLine(line, base64);
-    if (pair?.lease !== 0) return [];
-    return [{ key: byteText(pair.key), value: byteText(pair.value), revision: 0 }];
+    for await (const { key, value, lease } of readKeyFile(chunksOf(file), base64)) {
+      if (lease === 0) pairs.push({ key: byteText(key), value: byteText(value), revision: 0 });
+      if (pairs.length > keysMax) break;
+    }
   } catch (error) {
-    throw new Error(`line ${position + 1} of the file: ${(error as Error).message}`);
+    const { line, message } = error as KeyFileError;
+    throw new Error(`line ${line} of the file: ${message}`);
+  }
+  if (pairs.length > keysMax) throw new Error(tooLargeFile);
+  return pairs;
+}
+
+/** Reads a file in parts. Safari cannot iterate over `file.stream()`. */
+async function* chunksOf(file: File): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < file.size; at += batchBytesMax) {
+    yield new Uint8Array(await file.slice(at, at + batchBytesMax).arrayBuffer());
   }
 }
 

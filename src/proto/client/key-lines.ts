@@ -5,7 +5,9 @@
  * Invariant: a line means exactly one key and one value, or it is rejected. Nothing is repaired.
  */
 
+import { unlessThrown } from '../../base/errors.js';
 import { formatLeaseId, type LeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
+import { printable } from '../../base/text/one-line.js';
 import { decodeUtf8, utf8Bytes } from '../../base/text/utf8.js';
 
 /** The contents of one line of an export of keys. */
@@ -32,15 +34,14 @@ export function formatKeyLine({ key, value, lease }: KeyLine, base64: Base64): s
   const field = (name: string, bytes: Uint8Array): string => {
     const text = decodeUtf8(bytes);
     if (text === null) return `"${name}Base64":"${base64.encode(bytes)}"`;
-    return `"${name}":${JSON.stringify(text)}`;
+    return `"${name}":${printable(JSON.stringify(text))}`;
   };
   const more = lease === 0 ? '' : `,"lease":"${formatLeaseId(lease)}"`;
   return `{${field('key', key)},${field('value', value)}${more}}\n`;
 }
 
-/** Parses a line of an export; null: the line is blank. @throws Error that says what is wrong */
-export function parseKeyLine(line: string, base64: Base64): KeyLine | null {
-  if (line.trim() === '') return null;
+/** Parses a line of an export. @throws Error that says what is wrong */
+export function parseKeyLine(line: string, base64: Base64): KeyLine {
   const fields = objectIn(line);
   const unknown = Object.keys(fields).find((name) => !knownField.test(name));
   if (unknown !== undefined) {
@@ -70,9 +71,14 @@ function bytesIn(fields: Fields, name: string, base64: Base64): Uint8Array {
   if (typeof encoded !== 'string' || text !== undefined) {
     throw new Error(`it needs either "${name}" or "${name}Base64", as a string`);
   }
-  const bytes = base64.decode(encoded);
-  if (base64.encode(bytes) === encoded) return bytes;
-  throw new Error(`"${name}Base64" is not valid base64`);
+  return bytesOfBase64(encoded, `"${name}Base64"`, base64);
+}
+
+/** Decodes base64 strictly. @throws Error that begins with `what` */
+export function bytesOfBase64(encoded: unknown, what: string, base64: Base64): Uint8Array {
+  const bytes = typeof encoded === 'string' ? unlessThrown(() => base64.decode(encoded)) : null;
+  if (bytes && base64.encode(bytes) === encoded) return bytes;
+  throw new Error(`${what} is not valid base64`);
 }
 
 function leaseIn({ lease = null }: Fields): LeaseId {

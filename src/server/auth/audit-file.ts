@@ -11,6 +11,7 @@ import type { Clock, Timer } from '../../base/clock.js';
 import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Usage } from '../../base/metrics/usage.js';
+import { printable } from '../../base/text/one-line.js';
 
 /** How long audit lines are gathered before a write, and the pause after a failed write,
  * milliseconds. */
@@ -66,7 +67,7 @@ export class AuditFile {
     if (this.#gap > 0 || this.#waiting.length >= this.#charsMax) {
       this.#gap += 1;
       this.#dropped += 1;
-    } else this.#waiting += `${JSON.stringify(line)}\n`;
+    } else this.#waiting += `${printable(JSON.stringify(line))}\n`;
     this.#schedule(gatherMillis);
   };
 

@@ -6,12 +6,12 @@
  */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { invalidInput } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { backgroundClock } from '../../base/node-clock.js';
 import { fileErrorText } from '../../transport/network/file-errors.js';
+import { readSmallFile } from '../../transport/network/small-file.js';
 import type { Certificates } from '../../transport/port/http-access.js';
 import type { ServerConfig } from '../settings/config.js';
 import { readInTime, watchFiles } from './watched-files.js';
@@ -21,7 +21,7 @@ import { readInTime, watchFiles } from './watched-files.js';
 export function readCertificates(config: ServerConfig, log: Log): Certificates | null {
   const { certFile, keyFile, trustedCaFile, certUsers: namesAreUsers } = config;
   if (certFile === null || keyFile === null) return null;
-  const text = (name: string, path: string) => checked(name, () => readFileSync(path, 'utf8'));
+  const text = (name: string, path: string) => checked(name, () => String(readSmallFile(path)));
   const first: Certificates = {
     cert: text('cert-file', certFile),
     key: text('key-file', keyFile),

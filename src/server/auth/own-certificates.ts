@@ -14,6 +14,7 @@ import {
   newSecretText,
   parseSecret,
 } from '../../transport/network/network-secret.js';
+import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.js';
 import type { Certificates } from '../../transport/port/http-access.js';
 import { Authority } from './authority.js';
 import { checked } from './certificate-files.js';
@@ -159,7 +160,7 @@ export function revokeClient(secretText: string, certificate: string, crlFile: s
   const serial = /^01[\da-f]{32}$/i.test(certificate)
     ? certificate.toUpperCase()
     : checked(`${certificate} is no serial number or certificate of this cluster`, () => {
-        const parsed = new X509Certificate(fs.readFileSync(certificate));
+        const parsed = new X509Certificate(readSmallFile(certificate));
         const own = parseSecret(secretText).understood.map((key) => new Authority(key));
         const issuers = own.map((authority) => new X509Certificate(authority.certificate()));
         if (issuers.some(({ publicKey }) => parsed.verify(publicKey))) return parsed.serialNumber;
@@ -168,7 +169,8 @@ export function revokeClient(secretText: string, certificate: string, crlFile: s
   // The file must exist already. If a mistyped name created a new file, that would lack the earlier
   // revocations.
   checked(`${crlFile} cannot be extended (quorate cert crl prints a new list)`, () => {
-    const [before, added] = [fs.readFileSync(crlFile), revocationLists(secretText, [serial])];
+    const before = readSmallFile(crlFile, smallFileBytesMax.revocations);
+    const added = revocationLists(secretText, [serial]);
     if (!before.includes('-----BEGIN')) throw new Error('it is not PEM');
     revokedIds(before);
     fs.appendFileSync(crlFile, added, { flush: true });

@@ -6,10 +6,10 @@
  * changes nothing.
  */
 
-import { readFileSync } from 'node:fs';
 import type { TLSSocket } from 'node:tls';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.js';
 import { remoteAddressOf } from '../../transport/network/socket-path.js';
 import type { Revocations } from '../../transport/port/http-access.js';
 import { checked } from './certificate-files.js';
@@ -31,8 +31,9 @@ export class RevokedClients implements Revocations {
   constructor(path: string, clock: Pick<Clock, 'after' | 'wallMillis'>, log: Log) {
     this.#clock = clock;
     this.#log = log;
-    checked('client-crl-file', () => this.#use(readFileSync(path)));
-    const reload = async (): Promise<void> => this.#use(await readInTime(path, clock));
+    const bytesMax = smallFileBytesMax.revocations;
+    checked('client-crl-file', () => this.#use(readSmallFile(path, bytesMax)));
+    const reload = async (): Promise<void> => this.#use(await readInTime(path, clock, bytesMax));
     this.reloads = watchFiles(clock, reload, (message) => {
       const error = `client-crl-file: ${message}`;
       log.warn({ error }, 'the old list of revoked certificates remains in use');

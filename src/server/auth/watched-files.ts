@@ -6,8 +6,8 @@
  */
 
 import { constants } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import type { Clock, Timer } from '../../base/clock.js';
+import { loadSmallFile } from '../../transport/network/small-file.js';
 
 /** The time between two reads of watched files, and the limit for one, milliseconds. */
 const reloadMillis = 1000;
@@ -23,7 +23,11 @@ let lastRead: Promise<unknown> = Promise.resolve();
 /** Reads a file with a time limit.
  * @throws Error with the code ETIMEDOUT if it takes too long; a read that has begun is not
  * cancelled */
-export function readInTime(path: string, clock: Pick<Clock, 'after'>): Promise<Buffer> {
+export function readInTime(
+  path: string,
+  clock: Pick<Clock, 'after'>,
+  bytesMax?: number,
+): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const state = { isLate: false };
     const late = clock.after(readMillisMax, () => {
@@ -32,7 +36,7 @@ export function readInTime(path: string, clock: Pick<Clock, 'after'>): Promise<B
       reject(Object.assign(new Error(message), { code: 'ETIMEDOUT' }));
     });
     const read = async (): Promise<void> => {
-      if (!state.isLate) resolve(await readFile(path, { flag }));
+      if (!state.isLate) resolve(await loadSmallFile(path, bytesMax, flag));
     };
     lastRead = lastRead
       .then(read)

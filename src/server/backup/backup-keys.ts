@@ -4,10 +4,10 @@
  * Files are encrypted to all of them. So servers need only a public key.
  */
 
-import { readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { invalidInput } from '../../base/errors.js';
 import { fileErrorText } from '../../transport/network/file-errors.js';
+import { loadSmallFile } from '../../transport/network/small-file.js';
 
 /** Encrypts and decrypts backups with the keys of one key file. */
 export interface BackupKeys {
@@ -40,7 +40,7 @@ export function publicKeysIn(text: string): Promise<readonly string[]> {
 export async function readBackupKeys(file: string): Promise<BackupKeys> {
   const age = await import('age-encryption');
   const [encrypter, decrypter] = [new age.Encrypter(), new age.Decrypter()];
-  const text = await readFile(file, 'utf8').catch((error) => {
+  const text = await loadSmallFile(file).then(String, (error) => {
     throw invalidInput(`the key file cannot be read: ${fileErrorText(error)}`);
   });
   try {

@@ -8,6 +8,7 @@ import { writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import pino from 'pino';
 import type { Log } from '../../base/log.js';
+import { printableLines } from '../../base/text/one-line.js';
 import { handleStoreError } from '../../replica/checkpoints/guarded-store.js';
 import { LogOutput } from './log-output.js';
 
@@ -41,7 +42,7 @@ export function createLogger(options: LoggerOptions): ProcessLog {
   });
   const isTerminal = process.stderr.isTTY === true;
   const format = options.format ?? (isTerminal ? 'text' : 'json');
-  const form = format === 'text' ? formForPeople(isTerminal) : (line: string) => line;
+  const form = format === 'text' ? formForPeople(isTerminal) : printableLines;
   const destination = { write: (line: string) => output.write(form(line)) };
   const timestamp = pino.stdTimeFunctions.isoTime;
   const logger = pino({ level, base: { name }, timestamp }, destination);
@@ -89,7 +90,7 @@ function writeNow(text: string): boolean {
  * it is loaded only when needed. */
 function formForPeople(isTerminal: boolean): (line: string) => string {
   const pretty = createRequire(import.meta.url)('pino-pretty') as typeof import('pino-pretty');
-  return pretty.prettyFactory({
+  const format = pretty.prettyFactory({
     colorize: isTerminal && process.env['NO_COLOR'] === undefined,
     ignore: 'name',
     // Times stay in ISO 8601, the same format as in JSON logs.
@@ -97,4 +98,9 @@ function formForPeople(isTerminal: boolean): (line: string) => string {
     messageFormat: '{name}: {msg}',
     singleLine: true,
   });
+  // Texts are escaped before they get their colours. Line breaks, as in the stack of a fatal error,
+  // are indented, so that no text can pass for a line of the log.
+  const escaped = (_name: string, value: unknown): unknown =>
+    typeof value === 'string' ? printableLines(value).replaceAll('\n', '\n  ') : value;
+  return (line) => format(JSON.parse(line, escaped));
 }

@@ -5,6 +5,7 @@
 
 import { Console } from 'node:console';
 import { type Log, type LogFields, silentLog } from '../../base/log.js';
+import { printable } from '../../base/text/one-line.js';
 
 const levels = ['error', 'warn', 'info', 'debug'] as const;
 
@@ -16,7 +17,7 @@ export function stderrLog(name: string, level: string): Log {
   for (const each of levels.slice(0, levels.indexOf(level as keyof Log) + 1)) {
     log[each] = (fields: LogFields, event: string): void => {
       const details = Object.keys(fields).length > 0 ? ` ${JSON.stringify(fields)}` : '';
-      output.error('%s', `quorate ${name}: ${each}: ${event}${details}`);
+      output.error('%s', printable(`quorate ${name}: ${each}: ${event}${details}`));
     };
   }
   return log;

@@ -5,15 +5,16 @@
  * checked and frozen.
  */
 
-import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { unknownOption } from '../../base/arguments.js';
 import { hostOf, isWildcardHost, portOf } from '../../base/encoding/addresses.js';
+import { oneLine } from '../../base/text/one-line.js';
 import { fileErrorText } from '../../transport/network/file-errors.js';
 import { type NetworkSecret, parseSecret } from '../../transport/network/network-secret.js';
 import { readSecretFile } from '../../transport/network/secret-file.js';
+import { readSmallFile, smallFileBytesMax } from '../../transport/network/small-file.js';
 import { nearVariables, variableOf } from './near-variables.js';
 import { hasPeers } from './seed-sources.js';
 import { type Setting, type SettingValues, settingName, settings } from './settings.js';
@@ -64,6 +65,11 @@ export interface ConfigSources {
   readonly secret?: string | undefined;
 }
 
+/** A wrong file gets a few lines of errors: these limit the unknown settings that are named, and
+ * the length of an error that quotes a value. */
+const unknownShownMax = 5;
+const errorBytesMax = 2000;
+
 /** Reads and checks all sources. */
 export function readConfig(sources: ConfigSources): ConfigResult {
   const errors: string[] = [];
@@ -86,7 +92,13 @@ export function readConfig(sources: ConfigSources): ConfigResult {
   const etcd = { asEtcd, isOpenImplied: asEtcd && sources.flags['open'] === true, plainMetrics };
   const config = { ...rest, host: listen.host, port: listen.port, data, secret, ...etcd };
   errors.push(...validateCombinations(config));
-  if (errors.length > 0) return { ok: false, errors: errors, readable: config };
+  if (errors.length > 0) {
+    return {
+      ok: false,
+      errors: errors.map((error) => oneLine(error, errorBytesMax)),
+      readable: config,
+    };
+  }
   return { ok: true, config: Object.freeze(withMissedHeartbeats(config)) };
 }
 
@@ -106,10 +118,14 @@ export function withAbsolutePaths(config: ServerConfig): ServerConfig {
 function validateNames(file: RawConfig, options: RawConfig): string[] {
   const names = Object.keys(settings);
   const keys = names.map(settingName);
+  const unknown = Object.keys(file).filter((key) => !keys.includes(key));
+  const more = unknown.length - unknownShownMax;
   return [
-    ...Object.keys(file)
-      .filter((key) => !keys.includes(key))
-      .map((key) => `config file: unknown setting "${key}" (known: ${keys.join(', ')})`),
+    ...unknown.slice(0, unknownShownMax).map((key, at) => {
+      const known = at === 0 ? ` (known: ${keys.join(', ')})` : '';
+      return `config file: unknown setting "${oneLine(key, 100)}"${known}`;
+    }),
+    ...(more > 0 ? [`config file: ${more} more settings are unknown`] : []),
     ...Object.keys(options)
       .filter((name) => !names.includes(name))
       .map((name) => unknownOption(name, names)),
@@ -170,11 +186,11 @@ function readFile(sources: ConfigSources, errors: string[]): RawConfig {
   const path = configPath(sources);
   if (path === null) return {};
   try {
-    const text = readFileSync(path, 'utf8');
+    const text = String(readSmallFile(path, smallFileBytesMax.settings));
     // The YAML parser is loaded only here, because it has 72 files, and most starts read no config
     // file.
     const yaml = createRequire(import.meta.url)('yaml') as typeof import('yaml');
-    const read: unknown = yaml.parse(text);
+    const read: unknown = yaml.parse(text, { logLevel: 'error' });
     if (read === null) return {};
     if (typeof read !== 'object' || Array.isArray(read)) {
       throw new Error('it should be a list of "setting: value"');

@@ -3,7 +3,6 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { type Credentials, Principal } from '../../api/auth/authorizer.js';
@@ -13,6 +12,7 @@ import { needOfWord } from '../../api/zookeeper/monitoring.js';
 import { ZooKeeperFront } from '../../api/zookeeper/zookeeper-front.js';
 import type { ZooKeeperDeps } from '../../api/zookeeper/zookeeper-ports.js';
 import { portOf } from '../../base/encoding/addresses.js';
+import { readSmallFile } from '../../transport/network/small-file.js';
 import { checked } from '../auth/certificate-files.js';
 import { openFiles } from '../process/open-files.js';
 import type { ServerConfig } from './config.js';
@@ -93,7 +93,7 @@ function processFigures(): Readonly<Record<string, number>> {
 export function readSaslUsers({ zookeeperJaasFile: path }: ServerConfig): Given['saslUsers'] {
   if (path === null) return null;
   return checked('zookeeper-jaas-file', () => {
-    const users = usersOf(readFileSync(path, 'utf8'));
+    const users = usersOf(String(readSmallFile(path)));
     if (users.size > 0) return users;
     throw new Error(`${path} has no line user_NAME="PASSWORD" in a section Server { … }`);
   });
@@ -101,9 +101,11 @@ export function readSaslUsers({ zookeeperJaasFile: path }: ServerConfig): Given[
 
 /** Finds the users in the section `Server` of a JAAS file, as ZooKeeper does. */
 export function usersOf(jaas: string): ReadonlyMap<string, string> {
-  const comment = String.raw`//.*|/\*[^]*?\*/`;
-  const option = String.raw`([\w.@$-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s;]+))`;
-  const parts = new RegExp(String.raw`${comment}|(\w+)\s*\{|${option}`, 'g');
+  // A comment may end with the file, and a name matches only from its start. Otherwise a wrong file
+  // would take quadratic time.
+  const comment = String.raw`//.*|/\*[^]*?(?:\*/|$)`;
+  const option = String.raw`(?<![\w.@$-])([\w.@$-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s;]+))`;
+  const parts = new RegExp(String.raw`${comment}|\b(\w+)\s*\{|${option}`, 'g');
   const users = new Map<string, string>();
   let section = '';
   for (const [, opened, name, quoted, plain = ''] of jaas.matchAll(parts)) {

@@ -11,6 +11,7 @@ import { dirname } from 'node:path';
 import { invalidInput, QuorateError } from '../../base/errors.js';
 import { fileErrorText } from './file-errors.js';
 import { type NetworkSecret, newSecret, parseSecret, secretText } from './network-secret.js';
+import { readUpTo } from './small-file.js';
 
 /** A secret file must be shorter than this, bytes. The maximum of four keys takes only 400. */
 const fileBytesMax = 64 * 1024;
@@ -101,13 +102,8 @@ function rejectOpenToOthers(path: string, { mode, uid }: fs.Stats): void {
 
 /** Reads a file or a pipe, whose size is not known beforehand. */
 export function readBounded(path: string, file: number): string {
-  const bytes = Buffer.alloc(fileBytesMax);
-  let length = 0;
-  while (length < bytes.length) {
-    const count = fs.readSync(file, bytes, length, bytes.length - length, null);
-    if (count === 0) return bytes.toString('utf8', 0, length);
-    length += count;
-  }
+  const bytes = readUpTo(file, fileBytesMax);
+  if (bytes.length < fileBytesMax) return String(bytes);
   throw invalidInput(`${path}: it is too long for a secret`);
 }
 

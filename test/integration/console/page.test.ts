@@ -201,6 +201,9 @@ soak('the console and the command read the exports of each other', async () => {
   await submit.click();
   await page.getByText('2 keys imported').first().waitFor();
   assert.equal([await stored(), faults], [before, []]);
+  const buffer = Buffer.from('{"header":{},"kvs":[{"key":"YS9i"}],"count":1}');
+  await page.locator('[type=file]').setInputFiles({ name: 'keys', mimeType: 'text/plain', buffer });
+  await page.getByText('without --keys-only').waitFor();
 });
 
 test('responses without gzip share one copy of a file', () => {

@@ -150,6 +150,7 @@ const harmless: Readonly<Record<string, (files: Files) => void>> = {
     fs.copyFileSync(snapshots.at(-2) as string, snapshots[0] as string);
     remove(snapshots.slice(1));
   },
+  'no snapshot': ({ snapshots }) => remove(snapshots),
   'an incomplete snapshot': ({ snapshots }) => fs.truncateSync(snapshots.at(-1) as string, 100),
   'a damaged snapshot': ({ snapshots }) => flip(snapshots.at(-1) as string, 500_000),
   'a time to live as version 3.5.3 wrote it': ({ snapshots }) => {
@@ -178,7 +179,10 @@ const harmful: readonly (readonly [RegExp, (files: Files) => void])[] = [
   [/it is damaged at byte 16/, ({ logs }) => flip(logs.at(-1) as string, 24)],
   [/snapshot\.0fffff: /, ({ snapshots }) => fs.writeFileSync(`${snapshots[0]}fffff`, 'ZKSN')],
   [/has no log, .* --log-dir/, ({ logs }) => remove(logs)],
-  [/has no snapshot/, ({ snapshots }) => remove(snapshots.slice(0, 1))],
+  [
+    /has no snapshot, and the log lacks/,
+    (all) => remove([all.snapshots[0], all.logs[0]] as string[]),
+  ],
 ];
 
 async function checkChanges(directory: string): Promise<void> {

@@ -173,6 +173,22 @@ test('an import takes many lines, a key twice, and the output of range --json', 
   assert.equal(await contents(stage), ['a=last']);
 });
 
+test('an import takes the output of etcdctl, and empties no key for a list of keys', async () => {
+  const stage = new CommandStage();
+  const kvs = Array.from({ length: 600 }, (_, at) => ({ key: btoa(`k${at}`), value: btoa('v') }));
+  const whole = fileWith(JSON.stringify({ header: {}, kvs, count: 600 }));
+  assert.equal(await stage.command(`import ${whole}`), ['imported 600 keys']);
+  const lists = [
+    JSON.stringify({ header: {}, kvs: kvs.map(({ key }) => ({ key })) }),
+    (await stage.command('range --json --keys-only')).join('\n'),
+  ];
+  for (const list of lists) {
+    const said = await stage.command(`import ${fileWith(list)} --overwrite`);
+    assert.match(said.join(), 'error: line 1 (before that: imported 0 keys)');
+  }
+  assert.ok((await contents(stage)).every((pair) => pair.endsWith('=v')));
+});
+
 test('an export does not replace a link to a disk that is not mounted', async () => {
   const file = newPath();
   fs.symlinkSync(join(newPath(), 'keys'), file);

@@ -4,10 +4,10 @@
  * etcd, and Go's package `flag`.
  */
 
-import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { invalidInput } from '../../../base/errors.js';
 import { parseDuration, parseSize } from '../../../base/text/units.js';
+import { readSmallFile, smallFileBytesMax } from '../../../transport/network/small-file.js';
 
 /** Environment variables by name. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -146,7 +146,8 @@ function entriesOf(map: unknown): readonly (readonly [string, unknown])[] {
 function readYaml(path: string): unknown {
   try {
     const yaml = createRequire(import.meta.url)('yaml') as typeof import('yaml');
-    const [first] = yaml.parseAllDocuments(readFileSync(path, 'utf8'), {
+    const text = String(readSmallFile(path, smallFileBytesMax.settings));
+    const [first] = yaml.parseAllDocuments(text, {
       version: '1.1',
       uniqueKeys: false,
       customTags: (tags) =>

@@ -41,7 +41,7 @@ const recordBytesMax = 64 * mebibyte;
 const endMark = 0x42;
 
 /** The ACL that allows everything. */
-const openAcl: readonly AclEntry[] = [
+export const openAcl: readonly AclEntry[] = [
   { permissions: permission.all, scheme: 'world', id: 'anyone' },
 ];
 

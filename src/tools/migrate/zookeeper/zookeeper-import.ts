@@ -1,7 +1,7 @@
 /**
  * Reads the data directory of a ZooKeeper server into a state machine: the newest complete
- * snapshot, and the log after it. Nodes keep their zxids, versions and ACLs, and sessions keep
- * their ids and passwords. Source: docs/adr/0026.
+ * snapshot, if it has one, and the log after it. Nodes keep their zxids, versions and ACLs, and
+ * sessions keep their ids and passwords. Source: docs/adr/0026.
  *
  * Invariant: a directory that visibly lacks a transaction is rejected.
  */
@@ -25,6 +25,7 @@ import { ImportRows } from '../import-rows.js';
 import {
   filesOf,
   type NumberedFile,
+  openAcl,
   readLog,
   readSnapshot,
   type StoredState,
@@ -44,14 +45,24 @@ export interface ZooKeeperDirectories {
   /** If true, a snapshot without any transaction log is accepted, although the last writes may be
    * missing. */
   readonly withoutLog?: boolean;
+  /** If true, the log of an ensemble's server is accepted without a snapshot. */
+  readonly withoutSnapshot?: boolean;
 }
+
+/** Fields of the nodes that ZooKeeper creates by itself. */
+const zeros = { czxid: 0, pzxid: 0, ctime: 0, mtime: 0, version: 0, creates: 0, owner: 0 };
 
 const otherServer = 'use the directory of another server';
 
 /** Reads the files of a ZooKeeper server into a new state machine.
  * @throws QuorateError when files are missing or damaged, or their contents exceed the limits. */
 export async function importZooKeeper(
-  { directory, logDir = directory, withoutLog = false }: ZooKeeperDirectories,
+  {
+    directory,
+    logDir = directory,
+    withoutLog = false,
+    withoutSnapshot = false,
+  }: ZooKeeperDirectories,
   rows = new ImportRows(),
 ): Promise<{ readonly summary: ZooKeeperSummary; readonly machine: Machine }> {
   if (!existsSync(directory))
@@ -59,14 +70,13 @@ export async function importZooKeeper(
   if (!existsSync(logDir))
     throw invalidInput(`${logDir} does not exist: name ZooKeeper's dataLogDir`);
   const snapshots = await reading(directory, () => filesOf(directory, 'snapshot'));
-  if (snapshots.length === 0)
-    throw invalidInput(`${directory} has no snapshot: name ZooKeeper's dataDir`);
   const logs = await reading(logDir, () => filesOf(logDir, 'log'));
+  if (snapshots.length === 0) validateWholeLog(directory, logs, withoutSnapshot);
   if (logs.length === 0 && !withoutLog) {
     const advice = "name ZooKeeper's dataLogDir with --log-dir, or accept that with --without-log";
     throw invalidInput(`${logDir} has no log, so the last writes may be missing: ${advice}`);
   }
-  const start = await newestOf(snapshots, rows);
+  const start = snapshots.length > 0 ? await newestOf(snapshots, rows) : emptyStart(rows);
   const zxid = await replay(start, logs, rows);
   const machine = await reading(directory, () => machineOf(start.state, zxid, rows));
   const { tree, sessions } = machine.znodes;
@@ -81,6 +91,32 @@ interface Start {
   readonly state: StoredState;
   readonly zxid: number;
   readonly skipped: readonly { readonly zxid: number; readonly error: unknown }[];
+}
+
+/**
+ * Checks that a log without a snapshot has the whole history. A single server counts its zxids from
+ * 1 on. In an ensemble they jump at each election, so that missing transactions leave no gap.
+ * @throws QuorateError
+ */
+function validateWholeLog(directory: string, logs: readonly NumberedFile[], isTrusted: boolean) {
+  const [first, last] = [logs[0]?.zxid ?? 0, logs.at(-1)?.zxid ?? 0];
+  const missing = `${directory} has no snapshot`;
+  if (first % zxidsPerEpoch !== 1) {
+    const why = first > 0 ? ', and the log lacks the first transactions' : ' and no log';
+    throw invalidInput(`${missing}${why}: name ZooKeeper's dataDir`);
+  }
+  if (last < zxidsPerEpoch || isTrusted) return;
+  const advice = "name ZooKeeper's dataDir; if it has never had one, add --without-snapshot";
+  throw invalidInput(`${missing}, and the log of an ensemble may lack writes: ${advice}`);
+}
+
+/** The state of a ZooKeeper that has had no transaction. Source: the constructor of DataTree. */
+function emptyStart(rows: ImportRows): Start {
+  const nodes = new StoredNodes(rows);
+  for (const path of ['/', '/zookeeper', '/zookeeper/quota']) {
+    nodes.set(path, { ...zeros, mzxid: 0, aversion: 0, acl: openAcl, data: new Uint8Array(0) });
+  }
+  return { state: { sessions: new Map(), nodes }, zxid: 0, skipped: [] };
 }
 
 /** Reads the newest snapshot that is intact. A server that stops while it writes a snapshot leaves
@@ -171,7 +207,6 @@ async function machineOf(state: StoredState, last: number, rows: ImportRows): Pr
  * Creates the node if it is missing, as in ZooKeeper 3.4. */
 function resetConfig({ nodes }: StoredState, zxid: number): void {
   const acl = [{ permissions: permission.read, scheme: 'world', id: 'anyone' }];
-  const zeros = { czxid: 0, pzxid: 0, ctime: 0, mtime: 0, version: 0, creates: 0, owner: 0 };
   const old = nodes.get(configPath) ?? { ...zeros, acl, aversion: -1, mzxid: 0, data: null };
   const mzxid = old.data?.length ? zxid : old.mzxid;
   nodes.set(configPath, { ...old, data: new Uint8Array(0), mzxid });

@@ -5,7 +5,7 @@
 import { type DescMessage, fromBinary, toJson } from '@bufbuild/protobuf';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { jsonOf, jsonValues } from '../../../../src/api/http/json-messages.js';
+import { jsonOf, requestsIn } from '../../../../src/api/http/json-messages.js';
 import { txnOpsMax } from '../../../../src/base/limits.js';
 import { mebibyte } from '../../../../src/base/text/units.js';
 import { descriptors } from '../../../../src/proto/descriptors.js';
@@ -18,14 +18,14 @@ const listOf = (length: number, item: string): string => `{"a":[${Array(length).
 test('a text with very many items is rejected before it is parsed', () => {
   const texts = ['{}', '[]', '0', '""'].map((item) => listOf(200_000, item));
   for (const text of [...texts, '['.repeat(200_000), listOf(500, '0').repeat(500)]) {
-    assert.throws(() => jsonValues(text), /fields and items/);
+    assert.throws(() => requestsIn(text), /fields and items/);
   }
 });
 
 test('the largest transaction is parsed, and so is a string of many commas', () => {
   const largest = listOf(txnOpsMax, '{"put":{"key":"a","value":"b"}}');
   for (const text of [largest, listOf(1, `"${'{[,'.repeat(200_000)}"`)]) {
-    assert.equal(jsonValues(text), [JSON.parse(text)]);
+    assert.equal(requestsIn(text), [JSON.parse(text)]);
   }
 });
 

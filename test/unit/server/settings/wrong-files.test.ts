@@ -1,0 +1,81 @@
+/**
+ * Files that are named by mistake: each reader stops at its limit, and reports in a few lines.
+ */
+
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { silentLog } from '../../../../src/base/log.js';
+import { backgroundClock } from '../../../../src/base/node-clock.js';
+import { loginOf } from '../../../../src/cli/common/login.js';
+import { tlsOf } from '../../../../src/cli/common/tls-flags.js';
+import { readCertificates } from '../../../../src/server/auth/certificate-files.js';
+import { RevokedClients } from '../../../../src/server/auth/revoked-clients.js';
+import { readInTime } from '../../../../src/server/auth/watched-files.js';
+import { readBackupKeys } from '../../../../src/server/backup/backup-keys.js';
+import { readConfig, type ServerConfig } from '../../../../src/server/settings/config.js';
+import { readSaslUsers, usersOf } from '../../../../src/server/settings/zookeeper-settings.js';
+import { loadSmallFile, readSmallFile } from '../../../../src/transport/network/small-file.js';
+
+const directory = fs.mkdtempSync(join(tmpdir(), 'quorate-wrong-'));
+test.after(() => fs.rmSync(directory, { recursive: true }));
+
+function fileWith(text: string): string {
+  const path = join(directory, 'file');
+  fs.writeFileSync(path, text);
+  return path;
+}
+
+function configErrors(config: string): string {
+  const read = readConfig({ flags: { config }, environment: {} });
+  return read.ok ? '' : read.errors.join('\n');
+}
+
+test('a file is read up to its limit, and refused one byte above', async () => {
+  const path = fileWith('x'.repeat(70_000));
+  for (const read of [
+    async (max: number) => readSmallFile(path, max),
+    loadSmallFile.bind(0, path),
+  ]) {
+    assert.is((await read(70_000)).length, 70_000);
+    assert.match(await read(69_999).then(String, String), 'has more than 69999B');
+  }
+});
+
+test('no reader of a named file reads one without an end', async () => {
+  const endless = '/dev/zero';
+  const config = (values: Partial<ServerConfig>) => values as ServerConfig;
+  const readers: readonly (() => unknown)[] = [
+    () => configErrors(endless),
+    () => readCertificates(config({ certFile: endless, keyFile: endless }), silentLog),
+    () => new RevokedClients(endless, backgroundClock, silentLog),
+    () => readInTime(endless, backgroundClock),
+    () => readSaslUsers(config({ zookeeperJaasFile: endless })),
+    () => readBackupKeys(endless),
+    () => loginOf({ tlsCa: endless }),
+    () => tlsOf({ cacert: endless }),
+  ];
+  for (const reader of readers) {
+    const said = await Promise.resolve().then(reader).then(String, String);
+    assert.match(said, /\/dev\/zero has more than \d+[KM]iB/, String(reader));
+  }
+});
+
+test('a wrong file within the limit gets a few lines of errors', () => {
+  const texts = [
+    Array.from({ length: 2000 }, (_, at) => `key${at}: !tag 1`).join('\n'),
+    `voters: ${'x'.repeat(100_000)}`,
+    `? ${'x'.repeat(100_000)}\n: 1`,
+    '['.repeat(20_000),
+  ];
+  for (const text of texts) {
+    const errors = configErrors(fileWith(text));
+    assert.ok(errors.length > 0 && errors.length < 3000, errors.slice(0, 200));
+  }
+  // In quadratic time, these would take longer than this file may.
+  for (const part of ['x', '/* ']) assert.is(usersOf(part.repeat(1_000_000)).size, 0);
+});
+
+test.run();
