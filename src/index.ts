@@ -38,7 +38,9 @@ export type { ConnectionEvent, ConnectOptions, LocalServer, TlsOptions } from '.
 export type * from './client/types/calls.js';
 export type * from './client/types/group-shapes.js';
 export type * from './client/types/key-shapes.js';
+export type * from './client/types/machine-shapes.js';
 export type * from './client/types/member-shapes.js';
+export type * from './client/types/shard-shapes.js';
 export type * from './client/types/top-shapes.js';
 export { asJson, asText } from './client/values.js';
 export type { CertificateExpiry } from './proto/client/certificate-expiry.js';

@@ -67,6 +67,15 @@ export const lockNameBytesMax = 255;
  * response. */
 export const lockHoldersMax = 1000;
 
+/** Most shards in one set. Each is a key, which every participant keeps in memory. */
+export const shardsMax = 16_384;
+
+/** Longest value of a participant in a set of shards, bytes of UTF-8. */
+export const shardValueBytesMax = 1024;
+
+/** Longest name of a state machine, bytes of UTF-8. The names of its streams contain it. */
+export const machineNameBytesMax = 200;
+
 /** Most consumer groups of all streams together. */
 export const groupsMax = 10_000;
 

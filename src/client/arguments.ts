@@ -30,6 +30,9 @@ import {
   leaseTtlMillisDefault,
   lockHoldersMax,
   lockNameBytesMax,
+  machineNameBytesMax,
+  shardsMax,
+  shardValueBytesMax,
   streamNameBytesMax,
   topRowsDefault,
 } from '../base/limits.js';
@@ -98,7 +101,9 @@ import type {
   TransactionOptions,
   WatchOptions,
 } from './types/key-shapes.js';
+import type { MachineOptions, SubmitOptions } from './types/machine-shapes.js';
 import type { WatchMembersOptions } from './types/member-shapes.js';
+import type { ShardHandler, ShardsOptions } from './types/shard-shapes.js';
 import type { DisconnectOptions, TopOptions } from './types/top-shapes.js';
 
 /** Longest text of a membership policy, bytes. */
@@ -177,6 +182,12 @@ const position = v.pipe(
     const stream = take(streamName, parts[4], '');
     return { index: number(1), seq: number(2), beganAt: number(3), stream };
   }),
+);
+
+/** The `apply` of a machine. An async function would change the state at any later time. */
+const machineApply = v.pipe(
+  callback<MachineOptions<object, unknown, unknown>['apply']>(),
+  v.check((apply) => apply.constructor.name !== 'AsyncFunction', 'must not be async'),
 );
 
 const leaseIds = v.pipe(
@@ -419,6 +430,28 @@ export const takes = {
     name: lockName,
     options: optionsOf<ObserveOptions>()({ signal: v.optional(signal) }),
   }),
+  shards: call({
+    name: lockName,
+    options: objectOf<ShardsOptions>()({
+      ...repeating,
+      count: wholeFrom(1, shardsMax),
+      value: v.optional(line(0, shardValueBytesMax)),
+      stopMillis: v.optional(duration, 30_000),
+      onError: v.optional(callback<NonNullable<ShardsOptions['onError']>>()),
+    }),
+    handler: v.optional(callback<ShardHandler>()),
+  }),
+  machine: call({
+    name: v.pipe(line(1, machineNameBytesMax), lockName),
+    options: objectOf<MachineOptions<object, unknown, unknown>>()({
+      ...limits,
+      initial: having<object>('an object, an array or a Map, which apply changes in place', {}),
+      apply: machineApply,
+      version: v.optional(count, 1),
+      snapshotBytes: v.optional(count, 1024 * 1024),
+      onError: repeating.onError,
+    }),
+  }),
   status: call({ options: callOptions }),
   watchMembers: call({ options: optionsOf<WatchMembersOptions>()({ signal: v.optional(signal) }) }),
   members: call({ options: callOptions }),
@@ -455,6 +488,17 @@ export const takes = {
 
 /** The functions that check and parse the arguments of the methods of `Leadership`. */
 export const leadershipTakes = { proclaim: call({ value: bytes, options: callOptions }) };
+
+/** The functions that check and parse the arguments of the methods of `Shards`. */
+export const shardsTakes = call({ key: bytes, options: callOptions });
+
+/** The functions that check and parse the arguments of the methods of `StateMachine`. */
+export const machineTakes = {
+  submit: call({
+    options: optionsOf<SubmitOptions>()({ ...limits, ...once, version: v.optional(count) }),
+  }),
+  read: call({ query: v.optional(callback<(state: object) => unknown>()), options: callOptions }),
+};
 
 /** The functions that check and parse the arguments of the methods of `Job`. */
 export const jobTakes = {

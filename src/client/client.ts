@@ -4,9 +4,11 @@
  * answered. The calls are in calls/*-calls.ts, one class for each group.
  */
 
+import { QuorateError } from '../base/errors.js';
 import { Caller } from './calls/caller.js';
 import { DeadLetterCalls } from './calls/dead-letter-calls.js';
 import { FenceOrigins } from './calls/fence-origins.js';
+import { FleetCalls, type Running } from './calls/fleet-calls.js';
 import { Consumers, GroupCalls } from './calls/group-calls.js';
 import { KeyCalls } from './calls/key-calls.js';
 import { LeaseKeeper } from './calls/lease.js';
@@ -32,7 +34,14 @@ type Methods<Calls> = Pick<Calls, keyof Calls>;
  */
 export interface Client
   extends Methods<
-    StreamCalls & KeyCalls & LeaseCalls & LockCalls & GroupCalls & DeadLetterCalls & OperatorCalls
+    StreamCalls &
+      KeyCalls &
+      LeaseCalls &
+      LockCalls &
+      GroupCalls &
+      DeadLetterCalls &
+      OperatorCalls &
+      FleetCalls
   > {
   /** The id of this client's cluster. Another `connect` with this `clusterId` uses the same
    * cluster. Null: no cluster was reached yet. */
@@ -42,7 +51,8 @@ export interface Client
   /**
    * Closes the client and revokes its leases. Pending calls reject: writes that were sent with
    * DISCONNECTED, as they may still take effect, unsent writes with STOPPING. Loops over `follow`,
-   * `watch` and `observe` end without an error, and so does `consume`.
+   * `watch` and `observe` end without an error, and so does `consume`. The handlers of `shards`
+   * end first, and can use the client meanwhile.
    * @example
    * process.once('SIGTERM', () => void client.close());
    */
@@ -61,15 +71,32 @@ export function createClient(core: ClientCore): Client {
     revoke: (id) => leases.revokeLease(id),
     held: (isHeld) => core.holdProcess(isHeld),
   });
-  core.onMoved = ({ reason }) => keeper.loseAll(reason);
+  let cluster = new AbortController();
+  core.onMoved = ({ reason }) => {
+    keeper.loseAll(reason);
+    cluster.abort(new QuorateError('TRIMMED', reason));
+    cluster = new AbortController();
+  };
   const keys = new KeyCalls(caller, fenceOrigins);
   const leases = new LeaseCalls(caller, keeper);
   const streams = new StreamCalls(caller, fenceOrigins);
   const groups = new GroupCalls(caller, leases, consumers, fenceOrigins);
+  const operator = new OperatorCalls(caller);
+  const running = new Set<Running>();
+  const parts = {
+    keys,
+    leases,
+    streams,
+    operator,
+    closing: consumers.closing,
+    cluster: () => cluster.signal,
+  };
   const close = async (): Promise<void> => {
+    if (running.size > 0) await Promise.all([...running].map((part) => part.stop()));
     const closing = consumers.close();
     if (closing !== null) await closing;
     await core.end(keeper.end());
+    await Promise.all([...running].map((part) => part.ended));
   };
   return {
     ...methodsOf(streams),
@@ -78,7 +105,8 @@ export function createClient(core: ClientCore): Client {
     ...methodsOf(new LockCalls({ caller, keys, leases, keeper }, consumers.closing)),
     ...methodsOf(groups),
     ...methodsOf(new DeadLetterCalls(streams, groups)),
-    ...methodsOf(new OperatorCalls(caller)),
+    ...methodsOf(new FleetCalls(caller, parts, running)),
+    ...methodsOf(operator),
     get clusterId() {
       return core.binding.clusterId;
     },

@@ -2,7 +2,7 @@
  * Permissions as people write them: `write` on the streams with the prefix `orders/`. The command
  * line and the console both translate here, so they show a permission alike.
  *
- * Locks and elections are keys (client/calls/lock-calls.ts), and so are their permissions.
+ * Locks, elections and shards are keys, machines are streams, and so are their permissions.
  */
 
 import { joinBytes } from '../../base/encoding/join-bytes.js';
@@ -13,7 +13,23 @@ import { prefixEnd } from './built-commands.js';
 import { compareBytes } from './byte-order.js';
 
 /** What a permission can be for. */
-export const permissionKinds = ['keys', 'locks', 'elections', ...spaces] as const;
+export const permissionKinds = [
+  'keys',
+  'locks',
+  'elections',
+  'shards',
+  ...spaces,
+  'machines',
+] as const;
+
+/** The kinds that are made of keys or streams. Those of one name begin with the kind's prefix, the
+ * name and two slashes. */
+const composed = [
+  { on: 'locks', of: 'keys', prefix: 'lock/' },
+  { on: 'elections', of: 'keys', prefix: 'election/' },
+  { on: 'shards', of: 'keys', prefix: 'shards/' },
+  { on: 'machines', of: 'streams', prefix: 'machine/' },
+] as const;
 
 /** What a permission covers, as people write it: one name, or all names with a prefix. */
 export interface Names {
@@ -29,13 +45,14 @@ const firstName = Uint8Array.of(0);
 
 /** Converts a name or a prefix to the range of keys that a permission stores. */
 export function rangeOfNames({ on, name, isPrefix }: Names): NameRange {
-  if (on === 'locks' || on === 'elections') {
-    const kind = utf8Bytes(on === 'locks' ? 'lock/' : 'election/');
-    const key = joinBytes([kind, name, utf8Bytes(isPrefix ? '' : '//')]);
-    return { key, end: prefixEnd(key) };
+  const kind = composed.find((each) => each.on === on);
+  if (kind !== undefined) {
+    const key = joinBytes([utf8Bytes(kind.prefix), name, utf8Bytes(isPrefix ? '' : '//')]);
+    return rangeOfNames({ on: kind.of, name: key, isPrefix: true });
   }
+  const space = spaces.find((each) => each === on);
   const key = isPrefix && name.length === 0 ? firstName : name;
-  return { key, end: isPrefix ? prefixEnd(name) : null, ...(on !== 'keys' && { space: on }) };
+  return { key, end: isPrefix ? prefixEnd(name) : null, ...(space && { space }) };
 }
 
 /** Converts the range of a permission back to a name or a prefix. Null: the range is neither, which
@@ -45,10 +62,11 @@ export function namesOfRange({ space, key, end }: NameRange): Names | null {
   if (end === null) return { on, name: key, isPrefix: false };
   const name = end.length === 0 && compareBytes(key, firstName) === 0 ? new Uint8Array(0) : key;
   if (compareBytes(end, prefixEnd(name)) !== 0) return null;
-  const queue = on === 'keys' && /^(lock|election)\/(.*?)(\/\/)?$/s.exec(byteText(key));
-  if (!queue) return { on, name, isPrefix: true };
-  const [, kind, rest = '', ending] = queue;
-  return { on: kind === 'lock' ? 'locks' : 'elections', name: textBytes(rest), isPrefix: !ending };
+  const text = byteText(key);
+  const kind = composed.find(({ of, prefix }) => of === on && text.startsWith(prefix));
+  if (kind === undefined) return { on, name, isPrefix: true };
+  const [, rest = '', ending] = /^(.*?)(\/\/)?$/s.exec(text.slice(kind.prefix.length)) ?? [];
+  return { on: kind.on, name: textBytes(rest), isPrefix: !ending };
 }
 
 /** Returns in one line why a permission for a typed name or prefix is not granted; null: it is. An

@@ -12,6 +12,7 @@ import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../src/base/errors.js';
 import { leadershipTakes, takes } from '../../../src/client/arguments.js';
 import { DeadLetterCalls } from '../../../src/client/calls/dead-letter-calls.js';
+import { FleetCalls } from '../../../src/client/calls/fleet-calls.js';
 import { GroupCalls } from '../../../src/client/calls/group-calls.js';
 import { KeyCalls } from '../../../src/client/calls/key-calls.js';
 import type { Lease } from '../../../src/client/calls/lease.js';
@@ -70,6 +71,7 @@ test('every method of a client is described, its arguments in their order', () =
     LockCalls,
     GroupCalls,
     DeadLetterCalls,
+    FleetCalls,
     OperatorCalls,
   ];
   for (const [name, call] of [...calls, ['proclaim', leadershipTakes.proclaim] as const]) {

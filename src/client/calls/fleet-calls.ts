@@ -1,0 +1,137 @@
+/**
+ * The client's calls for a fleet of identical programs. What they start runs in the background
+ * (../shards, ../machine), until it or the client is closed.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import { takes } from '../arguments.js';
+import { ReplicatedState } from '../machine/replicated-state.js';
+import { ShardSet } from '../shards/shard-set.js';
+import { until } from '../support/abort.js';
+import type { FleetDeps } from '../support/fleet.js';
+import type { CallOptions } from '../types/calls.js';
+import type { MachineOptions, StateMachine } from '../types/machine-shapes.js';
+import type { ShardHandler, Shards, ShardsOptions } from '../types/shard-shapes.js';
+import type { Caller } from './caller.js';
+import { isTemporary } from './consumer.js';
+import type { OperatorCalls } from './operator-calls.js';
+
+/** The version of the servers' state machine that came with these calls. Older servers know neither
+ * their permissions nor their metrics. */
+const fleetVersion = 2;
+
+/** How often the client asks whether that version is active, milliseconds. */
+const askMillis = 50;
+
+/** Something that runs in the background. @internal */
+export interface Running {
+  readonly ended: Promise<void>;
+  /** Resolves when the program's own code has ended, so that the client may close. */
+  stop(): Promise<void>;
+}
+
+/** The calls on which a fleet is built. @internal */
+type Parts = Omit<FleetDeps, 'core' | 'upgraded'> & { readonly operator: OperatorCalls };
+
+/** Calls about shards and state machines. */
+export class FleetCalls {
+  readonly #caller: Caller;
+  readonly #deps: FleetDeps & Parts;
+  readonly #running: Set<Running>;
+
+  /** @param running what the client stops before it closes @internal */
+  constructor(caller: Caller, parts: Parts, running: Set<Running>) {
+    this.#caller = caller;
+    this.#deps = { ...parts, core: caller.core, upgraded: this.#upgraded.bind(this) };
+    this.#running = running;
+  }
+
+  /**
+   * Shares a fixed number of shards with all programs that make this call with the same name. Each
+   * shard has at most one owner, and the numbers of shards of the participants differ by at most
+   * one. It continues through outages, until it or the client is closed.
+   * @param name with the rules for the name of a lock
+   * @param options the `count` of shards, and the `value` by which others know this participant
+   * @param handler runs for each shard that this participant gets. Without a handler, the program
+   *   owns no shards, and only learns who does
+   * @example
+   * const rooms = client.shards('rooms', { count: 64, value: 'web-3' }, async (shard, lock) => {
+   *   await client.put(`loaded/${shard}`, 'web-3', { fence: lock });
+   * });
+   * await rooms.ready();
+   * console.log(rooms.ownerOf('lobby')?.value);
+   */
+  shards(name: string, options: ShardsOptions, handler?: ShardHandler): Shards {
+    const named = { name: takes.shards.name(name), handler: takes.shards.handler(handler) };
+    const settings = { ...named, ...takes.shards.options(options) };
+    this.#caller.begin();
+    return this.#keep(new ShardSet(settings, this.#deps));
+  }
+
+  /**
+   * Opens a state that all programs with this name share. Each applies every command once, in the
+   * same order. Resolves when this program has caught up. It continues through outages, until it or
+   * the client is closed.
+   * @param name 1 to 200 bytes, without `//` and without `/` at the end
+   * @param options the `initial` state, and the function that applies a command to the state
+   * @throws UPGRADE_PENDING if a server or this program is too old; NOT_FOUND if records of the
+   *   machine were deleted.
+   * @example
+   * const counter = await client.machine('counter', {
+   *   initial: { sum: 0 },
+   *   apply: (state, amount: number) => (state.sum += amount),
+   * });
+   * console.log(await counter.submit(5), await counter.read());
+   */
+  async machine<State extends object, Command, Result>(
+    name: string,
+    options: MachineOptions<State, Command, Result>,
+  ): Promise<StateMachine<State, Command, Result>> {
+    const settings = { name: takes.machine.name(name), ...takes.machine.options(options as never) };
+    this.#caller.begin();
+    const machine = this.#keep(new ReplicatedState(settings, this.#deps));
+    await machine.opened;
+    return machine as StateMachine<object, unknown, unknown> as StateMachine<
+      State,
+      Command,
+      Result
+    >;
+  }
+
+  #keep<Part extends Running>(part: Part): Part {
+    this.#running.add(part);
+    void part.ended.then(() => this.#running.delete(part));
+    return part;
+  }
+
+  /** Without a time limit, this waits through outages. */
+  async #upgraded(what: string, limits: CallOptions): Promise<void> {
+    const { core, keys, operator } = this.#deps;
+    const { signal = new AbortController().signal, timeoutMillis } = limits;
+    let since = { configurationIndex: -1, millis: 0 };
+    core.holdProcess(true);
+    try {
+      for (; ; await until(signal, (done) => core.clock.after(askMillis, done))) {
+        // After a linearizable read, the server has applied the entry that activates the version.
+        const asking = keys.txn({}, limits).then(() => operator.status(limits));
+        const status = await asking.catch((error: unknown) => {
+          if (timeoutMillis !== undefined || signal.aborted || !isTemporary(error)) throw error;
+        });
+        if (status === undefined) continue;
+        const { machine, members, configurationIndex } = status;
+        if (machine === null || machine.version >= fleetVersion) return;
+        // A new cluster activates the version when it has heard of all members, and none joins.
+        const millis = core.clock.monotonicMillis();
+        if (configurationIndex !== since.configurationIndex) since = { configurationIndex, millis };
+        const isSure =
+          machine.waitsFor !== null && members.every(({ version }) => version !== null);
+        if (!isSure && millis - since.millis < core.settings.timeoutMillis) continue;
+        const why = machine.waitsFor ?? 'upgrade all servers';
+        const needs = `state machine version ${fleetVersion}, but ${machine.version} is active`;
+        throw new QuorateError('UPGRADE_PENDING', `${what} need ${needs}; ${why}`);
+      }
+    } finally {
+      core.holdProcess(false);
+    }
+  }
+}

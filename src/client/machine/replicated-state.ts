@@ -1,0 +1,236 @@
+/**
+ * What `client.machine` returns. It loads the newest snapshot and follows the log from there. If
+ * the log was trimmed ahead of it, or the cluster was restored, it does that again.
+ *
+ * Invariant: the ledger has exactly the records up to `#recordSeq`. Source: docs/adr/0043.
+ */
+
+import { hasCode, invalidInput, QuorateError } from '../../base/errors.js';
+import { waitAtMost } from '../../base/node-clock.js';
+import { machineTakes, type takes } from '../arguments.js';
+import { isTemporary } from '../calls/consumer.js';
+import { AbortWatch, FirstAbort, until } from '../support/abort.js';
+import { Changes } from '../support/changes.js';
+import { type FleetDeps, reporter } from '../support/fleet.js';
+import type { CallOptions } from '../types/calls.js';
+import type { MachineMetrics, StateMachine, SubmitOptions } from '../types/machine-shapes.js';
+import { type CheckDeps, Checks } from './checks.js';
+import { Ledger, newBooks, resultOf } from './ledger.js';
+import { parseRecord, type StoredCommand, streamsOf } from './records.js';
+import { Snapshots } from './snapshots.js';
+import { Submitter } from './submitter.js';
+import { tokensOf } from './values.js';
+
+/** The pause before a snapshot is loaded after an error, milliseconds. */
+const reloadMillis = 100;
+
+/** How long `close` waits for a snapshot that this participant saves, milliseconds. Without the
+ * wait, programs that run only briefly would never trim the log. */
+const savingMillisMax = 5000;
+
+type Settings = ReturnType<typeof takes.machine.options> & { readonly name: string };
+
+/** A program's copy of a replicated state. */
+export class ReplicatedState implements StateMachine<object, unknown, unknown> {
+  readonly signal: AbortSignal;
+  /** Resolves when this participant has caught up for the first time. */
+  readonly opened: Promise<void>;
+  readonly ended: Promise<void>;
+  readonly #settings: Settings;
+  readonly #deps: Omit<CheckDeps, 'snapshots'>;
+  readonly #changes: Changes;
+  readonly #submitter: Submitter;
+  readonly #totals = {
+    savedTotal: 0,
+    loadedTotal: 0,
+    checksTotal: 0,
+    differencesTotal: 0,
+    errorsTotal: 0,
+  };
+  #ledger: Ledger;
+  #checks: Checks | null = null;
+  /** The last record of the log that was read; -1 while a snapshot is loaded. */
+  #recordSeq = -1;
+  #isOpen = false;
+
+  constructor(settings: Settings, deps: FleetDeps) {
+    const { core } = deps;
+    const { name, apply, version, snapshotBytes, onError } = settings;
+    const [totals, fail] = [this.#totals, this.#fail];
+    this.#settings = settings;
+    this.#changes = new Changes(core.clock);
+    this.signal = this.#changes.ended;
+    this.#deps = {
+      ...{
+        ...deps,
+        snapshotBytes,
+        totals,
+        fail,
+        names: streamsOf(name),
+        program: { apply, version },
+      },
+      writer: [0, 1, 2].map(() => core.rng.uint32().toString(36)).join('.'),
+      report: reporter({ onError, subject: () => `machine "${name}"`, totals, fail }),
+      catchUp: (signal) => this.#catchUp({ signal, timeoutMillis: Number.POSITIVE_INFINITY }),
+      worked: () => {
+        const untilMillis = core.runningClock.monotonicMillis() + core.settings.timeoutMillis;
+        this.#submitter.patientUntilMillis = untilMillis;
+      },
+    };
+    this.#submitter = new Submitter(this.#deps, () => this.#changes.notify());
+    this.#ledger = new Ledger({}, newBooks(version), this.#deps.program);
+    this.opened = this.#changes.until(() => this.#isOpen);
+    this.ended = this.#run();
+  }
+
+  get state(): object {
+    return this.#ledger.state;
+  }
+
+  /** Not `async`, because each layer of promises slows commands down measurably. */
+  submit(command: unknown, options?: SubmitOptions): Promise<unknown> {
+    try {
+      const read = machineTakes.submit.options(options);
+      const { version = this.#settings.version, idempotencyKey: key, idempotencyMillis } = read;
+      if (version > this.#settings.version) {
+        throw invalidInput(`version must be at most the machine's, ${this.#settings.version}`);
+      }
+      const tokens = tokensOf(command, 'the command');
+      const stored: StoredCommand =
+        key === undefined ? [version, tokens] : [version, tokens, key, idempotencyMillis];
+      this.signal.throwIfAborted();
+      return this.#submitter.submit(JSON.stringify(stored), read);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async read<Part>(query?: (state: object) => Part, options?: CallOptions): Promise<Part> {
+    const select = machineTakes.read.query(query) ?? ((state: object) => state);
+    await this.#catchUp(machineTakes.read.options(options));
+    return resultOf(tokensOf(select(this.state), 'what is read')) as Part;
+  }
+
+  async *changes(): AsyncGenerator<object, void, undefined> {
+    let seen = -1;
+    for await (const _ of this.#changes.each(null)) {
+      if (this.#ledger.books.seq === seen) continue;
+      seen = this.#ledger.books.seq;
+      yield this.state;
+    }
+  }
+
+  metrics(): MachineMetrics {
+    const { stateBytes = 0, logBytes = 0 } = this.#checks ?? {};
+    const [{ seq }, { pending }] = [this.#ledger.books, this.#submitter];
+    return { seq, pending, stateBytes, logBytes, ...this.#totals };
+  }
+
+  async close(): Promise<void> {
+    await this.stop();
+    await this.ended;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async stop(): Promise<void> {
+    if (this.#checks)
+      await waitAtMost(this.#deps.core.clock, savingMillisMax, this.#checks.saved());
+    this.#end(new QuorateError('STOPPING', 'this machine or its client was closed'), false);
+  }
+
+  #end(reason: unknown, isFailed: boolean): void {
+    this.#changes.end(reason, isFailed);
+    this.#submitter.end(reason);
+  }
+
+  readonly #fail = (error: unknown): void => {
+    if (this.signal.aborted) return;
+    this.#end(error, true);
+    // Before the machine is open, the error rejects the call that opens it.
+    if (this.#isOpen) this.#deps.report(error);
+  };
+
+  /** Waits until this participant has applied all that the log had at some moment of this call. */
+  async #catchUp({ signal, timeoutMillis }: CallOptions): Promise<void> {
+    const { core, streams, names } = this.#deps;
+    const submitter = this.#submitter;
+    const deadlineMillis =
+      core.runningClock.monotonicMillis() + (timeoutMillis ?? core.settings.timeoutMillis);
+    const leftMillis = () =>
+      Math.max(deadlineMillis, timeoutMillis ? 0 : submitter.patientUntilMillis) -
+      core.runningClock.monotonicMillis();
+    const limits = () => ({ signal, timeoutMillis: Math.max(1, leftMillis()) });
+    const wait = (holds: () => boolean): Promise<void> =>
+      this.#changes
+        .until(holds, limits(), 'this participant has not caught up in time')
+        .catch((error: unknown) => {
+          if (hasCode(error, 'TIMEOUT') && leftMillis() > 0) return wait(holds);
+          throw error;
+        });
+    await wait(() => !submitter.isInDoubt);
+    const { nextSeq } = await streams.tail({ stream: names.log, ...limits() });
+    await wait(() => this.#recordSeq >= nextSeq - 1);
+  }
+
+  async #run(): Promise<void> {
+    const { core, closing, upgraded, cluster } = this.#deps;
+    const { signal: given, timeoutMillis = core.settings.timeoutMillis } = this.#settings;
+    const { signal } = this;
+    const stops = new FirstAbort([given, closing]);
+    const stop = () => this.#end(stops.signal.reason, false);
+    if (stops.signal.aborted) stop();
+    else new AbortWatch(stops.signal, stop);
+    await upgraded('machines', { signal, timeoutMillis }).catch(this.#fail);
+    core.holdProcess(true);
+    while (!signal.aborted) {
+      // A restore ends all work on the former log. Its snapshot would replace other commands.
+      const epoch = new FirstAbort([signal, cluster()]);
+      await this.#follow(epoch.signal).catch((error: unknown) => {
+        if (!hasCode(error, 'TRIMMED') && !isTemporary(error)) this.#fail(error);
+        else if (hasCode(error, 'STATE_FULL')) this.#fail(error);
+      });
+      this.#recordSeq = -1;
+      epoch.stop();
+      epoch.abort();
+      await until(signal, (done) => core.clock.after(reloadMillis, done));
+    }
+    core.holdProcess(false);
+    stops.stop();
+  }
+
+  async #follow(signal: AbortSignal): Promise<void> {
+    const { streams, names, writer, report } = this.#deps;
+    const snapshots = new Snapshots(this.#deps, signal);
+    const loaded = await snapshots.load(this.#settings.initial);
+    const { ledger, head, log } = loaded;
+    const checks = new Checks(loaded, { ...this.#deps, snapshots }, signal);
+    [this.#ledger, this.#checks, this.#submitter.streamId] = [ledger, checks, log.streamId];
+    this.#totals.loadedTotal += 1;
+    this.#submitter.settle(ledger.books);
+    const from = { stream: names.log, streamId: log.streamId, from: head.seq + 1, signal };
+    // A head has its record `saved` after it, so this loop begins at once.
+    for await (const { seq, data, timeMillis } of streams.follow(from)) {
+      signal.throwIfAborted();
+      const record = parseRecord(data);
+      checks.read(record, data.length);
+      if (record === null)
+        report(invalidInput(`record ${seq} of "${names.log}" is no command: skipped`));
+      else if (record.kind === 'commands') {
+        ledger.apply(record, timeMillis);
+        if (record.writer === writer) this.#submitter.settle(ledger.books);
+      } else if (record.kind === 'check' && record.after === ledger.books.checkSeq) {
+        ledger.checked(seq, timeMillis);
+        await checks.check(seq, record);
+      }
+      if (this.#recordSeq < log.nextSeq - 1 && seq >= log.nextSeq - 1) {
+        this.#isOpen = true;
+        void checks.propose();
+      }
+      this.#recordSeq = seq;
+      this.#changes.notify();
+    }
+  }
+}

@@ -1,0 +1,225 @@
+/**
+ * Takes part in a set of shards under one lease: joins, claims free shards up to its share, and
+ * gives up those beyond it. The table decides nothing about ownership: a participant with an old
+ * table only makes claims that fail.
+ *
+ * Invariants: the key of a shard is created only if it does not exist, and its owner deletes it
+ * only after the run of its handler has ended. Source: docs/adr/0043.
+ */
+
+import { QuorateError } from '../../base/errors.js';
+import { parseShardKey, type shardKeysOf } from '../../proto/client/shard-keys.js';
+import { isTemporary } from '../calls/consumer.js';
+import type { KeyCalls } from '../calls/key-calls.js';
+import type { Lease } from '../calls/lease.js';
+import { AbortWatch, FirstAbort, until } from '../support/abort.js';
+import type { Changes } from '../support/changes.js';
+import type { KeyAction } from '../types/key-shapes.js';
+import { type RunDeps, ShardRun } from './shard-run.js';
+import type { ShardTable } from './shard-table.js';
+
+/** Most shards in one transaction. With the longest name, so many take a third of its 4 MiB. */
+const batchShardsMax = 2048;
+
+/** The pause after a write that failed, milliseconds. */
+const retryMillis = 100;
+
+/** What the participants of one `Shards` share, one after another. */
+export interface ParticipantDeps extends RunDeps {
+  readonly store: Pick<KeyCalls, 'txn'>;
+  readonly keys: ReturnType<typeof shardKeysOf>;
+  readonly count: number;
+  readonly value: string;
+  readonly table: ShardTable;
+  readonly changes: Changes;
+  readonly totals: { acquiredTotal: number; lostTotal: number };
+}
+
+/** The error for a participant whose `count` is not that of the others. */
+export function otherCount(own: number, other: number): QuorateError {
+  const message = `other participants have ${other} shards, not ${own}: use that, or a new name`;
+  return new QuorateError('CONFLICT', message, { expected: other });
+}
+
+/** One stay in a set of shards, from the join to the end of the lease. */
+export class Participant {
+  readonly lease: Lease;
+  /** The shards whose keys have this lease, according to the table. */
+  readonly runs = new Map<number, ShardRun>();
+  readonly #deps: ParticipantDeps;
+  /** The runs that have ended, and whose keys are still to be deleted. */
+  readonly #releasable = new Set<ShardRun>();
+  /** Aborted when this participant has nothing more to write: revoking its lease does the rest. */
+  readonly #done: FirstAbort;
+  /** The revision of the join. Older tables do not know this participant. */
+  #joinedAt = Number.POSITIVE_INFINITY;
+  /** Why this participant leaves; null: it stays. */
+  #leaving: { readonly reason: unknown; isAnnounced: boolean } | null = null;
+
+  constructor(lease: Lease, deps: ParticipantDeps) {
+    this.lease = lease;
+    this.#deps = deps;
+    this.#done = new FirstAbort([lease.signal]);
+  }
+
+  get hasJoined(): boolean {
+    return this.#deps.table.revision >= this.#joinedAt && !this.#done.signal.aborted;
+  }
+
+  /** Takes part until `signal` is aborted and the handlers have ended, or until the lease is lost.
+   * The caller then revokes the lease. */
+  async run(signal: AbortSignal): Promise<void> {
+    const done = this.#done.signal;
+    const watches = [
+      new AbortWatch(done, () => this.#loseAll(done.reason)),
+      new AbortWatch(signal, () => void this.#leave(signal.reason)),
+    ];
+    try {
+      await this.#join();
+      await this.#write();
+    } catch (error) {
+      if (!done.aborted) await this.#leave(error);
+    }
+    for (const watch of watches) watch.stop();
+    this.#done.stop();
+    throw done.reason;
+  }
+
+  /** Starts and stops handlers after a change of the table. */
+  adjust(): void {
+    if (!this.hasJoined) return;
+    const { table, keys, totals } = this.#deps;
+    if (!table.participants.has(this.lease.id)) return this.#done.abort(deleted('participant'));
+    for (const [shard, run] of this.runs) {
+      if (table.owners.get(shard)?.token === run.lock.token) continue;
+      this.runs.delete(shard);
+      this.#releasable.delete(run);
+      if (run.lock.signal.aborted) continue;
+      totals.lostTotal += 1;
+      run.lose(deleted('shard'));
+    }
+    for (const shard of table.shardsOf(this.lease.id)) {
+      if (this.runs.has(shard)) continue;
+      const fence = { key: keys.shard(shard), token: table.owners.get(shard)?.token ?? 0 };
+      const run = new ShardRun(shard, fence, this.lease, this.#deps);
+      this.runs.set(shard, run);
+      totals.acquiredTotal += 1;
+      void run.ended.then(() => this.#ended(run));
+    }
+    const share = this.#leaving === null ? (table.shares.get(this.lease.id) ?? 0) : 0;
+    const surplus = [...this.runs.values()].filter((run) => !run.isStopping).slice(share);
+    if (surplus.length === 0) return;
+    const reason = new QuorateError('STOPPING', 'the shard moves to another participant');
+    for (const run of surplus) run.stop(reason);
+  }
+
+  async #join(): Promise<void> {
+    const { store, keys, count, value } = this.#deps;
+    const others = keys.otherCounts(count);
+    const join = {
+      if: others.map((range) => ({ keys: range, version: 0 })),
+      do: [{ put: keys.participant(count, this.lease.id), value, lease: this.lease }],
+      else: others.map((range) => ({ range, limit: 1, keysOnly: true })),
+    };
+    const { succeeded, results, revision } = await store.txn(join, { signal: this.#done.signal });
+    if (!succeeded) {
+      const [found] = results.flatMap((result) => (result.kind === 'range' ? result.keys : []));
+      const other = parseShardKey(new TextDecoder().decode(found?.key));
+      throw otherCount(count, other !== null && 'count' in other ? other.count : 0);
+    }
+    this.#joinedAt = revision;
+    this.adjust();
+    this.#deps.changes.notify();
+  }
+
+  /** Writes one transaction at a time, until `#done` is aborted. */
+  async #write(): Promise<never> {
+    const { table, changes, clock, report } = this.#deps;
+    const { signal } = this.#done;
+    let awaited = this.#joinedAt;
+    let hasFailed = false;
+    for (;;) {
+      await changes.until(() => table.revision >= awaited && this.#hasWork, { signal });
+      try {
+        awaited = await (this.#claims.length > 0 ? this.#claim() : this.#release());
+        hasFailed = false;
+      } catch (error) {
+        if (signal.aborted || !isTemporary(error)) throw error;
+        if (!hasFailed) report(error);
+        hasFailed = true;
+        await until(signal, (done) => clock.after(retryMillis, done));
+      }
+    }
+  }
+
+  get #claims(): readonly number[] {
+    return this.#leaving === null ? this.#deps.table.claimsOf(this.lease.id) : [];
+  }
+
+  get #hasWork(): boolean {
+    const mustAnnounce = this.#leaving?.isAnnounced === false;
+    return mustAnnounce || this.#releasable.size > 0 || this.#claims.length > 0;
+  }
+
+  /** Claims free shards. @returns the revision that the table needs for the next decision */
+  async #claim(): Promise<number> {
+    const { store, keys, table } = this.#deps;
+    const { lease } = this;
+    const next = table.revision + 1;
+    const claims = this.#claims.slice(0, batchShardsMax).map((shard): KeyAction => {
+      const key = keys.shard(shard);
+      return { txn: { if: [{ keys: key, version: 0 }], do: [{ put: key, value: '', lease }] } };
+    });
+    // After a join that the table lacks, these shards could exceed the share, and move twice.
+    const noJoin = { keys: { prefix: keys.participants }, modRevision: { below: next } };
+    const limits = { signal: this.#done.signal };
+    const { results, revision } = await store.txn({ if: [noJoin], do: claims }, limits);
+    // Without a write, the revision of the reply may be that of another key, which no event has.
+    return results.some((result) => result.kind === 'txn' && result.succeeded) ? revision : next;
+  }
+
+  /** Deletes the keys of the runs that have ended. The others learn of a leave in the same
+   * revision, so they take these shards at once. */
+  async #release(): Promise<number> {
+    const { store, keys, count } = this.#deps;
+    const [runs, leaving] = [[...this.#releasable].slice(0, batchShardsMax), this.#leaving];
+    const actions = runs.map(({ lock: { key, token } }): KeyAction => {
+      return { txn: { if: [{ keys: key, createRevision: token }], do: [{ delete: key }] } };
+    });
+    if (leaving?.isAnnounced === false) {
+      actions.push({ put: keys.leaving(count, this.lease.id), value: '', lease: this.lease });
+    }
+    await store.txn({ do: actions }, { signal: this.#done.signal });
+    for (const run of runs) this.#releasable.delete(run);
+    if (leaving !== null) leaving.isAnnounced = true;
+    return 0;
+  }
+
+  #ended(run: ShardRun): void {
+    if (this.runs.get(run.shard) === run) this.#releasable.add(run);
+    this.#deps.changes.notify();
+  }
+
+  async #leave(reason: unknown): Promise<void> {
+    this.#leaving ??= { reason, isAnnounced: false };
+    const runs = [...this.runs.values()];
+    for (const run of runs) run.stop(reason);
+    this.#deps.changes.notify();
+    await Promise.all(runs.map((run) => run.ended));
+    this.#done.abort(this.#leaving.reason);
+  }
+
+  #loseAll(reason: unknown): void {
+    for (const run of this.runs.values()) {
+      if (!run.lock.signal.aborted) this.#deps.totals.lostTotal += 1;
+      run.lose(reason);
+    }
+    this.runs.clear();
+    this.#deps.changes.notify();
+  }
+}
+
+function deleted(what: string): QuorateError {
+  const message = `the key of this ${what} is gone: its lease has ended, or someone has deleted it`;
+  return new QuorateError('LEASE_NOT_FOUND', message);
+}

@@ -1,0 +1,49 @@
+/**
+ * What shards and state machines have in common. Both run in the background of a program, on the
+ * client's other calls, and tell the program of their errors.
+ */
+
+import type { KeyCalls } from '../calls/key-calls.js';
+import type { LeaseCalls } from '../calls/lease-calls.js';
+import type { StreamCalls } from '../calls/stream-calls.js';
+import type { ClientCore } from '../core.js';
+import type { CallOptions } from '../types/calls.js';
+
+/** The parts of a client that shards and machines use. */
+export interface FleetDeps {
+  readonly core: ClientCore;
+  readonly keys: KeyCalls;
+  readonly leases: LeaseCalls;
+  readonly streams: StreamCalls;
+  /** Aborted when the client is closed. */
+  readonly closing: AbortSignal;
+  /** Returns a signal that is aborted when the client next moves to another cluster. */
+  readonly cluster: () => AbortSignal;
+  /** Waits until the cluster answers. @throws UPGRADE_PENDING if a member is too old for `what` */
+  readonly upgraded: (what: string, limits: CallOptions) => Promise<void>;
+}
+
+/** Where the errors of a set of shards or a machine go. */
+interface Reporting {
+  readonly onError: ((error: unknown, shard?: number) => void) | undefined;
+  /** Names the source of an error that is printed. */
+  readonly subject: (shard?: number) => string;
+  readonly totals: { errorsTotal: number };
+  /** Gets what `onError` throws. */
+  readonly fail: (error: unknown) => void;
+}
+
+/** Makes the function that counts an error and passes it to the program. It never throws. */
+export function reporter({ onError, subject, totals, fail }: Reporting) {
+  return (error: unknown, shard?: number): void => {
+    totals.errorsTotal += 1;
+    try {
+      // biome-ignore lint/suspicious/noConsole: an error in the background must not get lost
+      if (onError === undefined) console.error(`${subject(shard)}:`, error);
+      else if (shard === undefined) onError(error);
+      else onError(error, shard);
+    } catch (thrown) {
+      fail(thrown);
+    }
+  };
+}
