@@ -140,7 +140,7 @@ const table = [
     files: ['base/', 'proto/', 'transport/network/', ...ports],
     // os: the holder of a lock names its host.
     node: ['crypto', 'http2', 'net', 'os', 'stream', 'tls'],
-    packages: ['valibot'],
+    packages: ['msgpackr', 'valibot'],
   },
   // The backend serves methods of quorate.v1 through the JSON gateway: docs/adr/0033.
   {
@@ -164,11 +164,13 @@ const table = [
   {
     name: 'server',
     from: 'server/',
-    // abort.ts: `server.ready()` takes a signal as the library's calls do.
+    // A program's calls of its server take signals and values as the library's calls do, and both
+    // have the same events of members.
     files: [
       '(?!client/|tools/|cli/|index\\.ts)',
       'client/connection/client-dialer\\.ts',
-      'client/support/abort\\.ts',
+      'client/support/(?:abort|structured)\\.ts',
+      'client/(?:readers/member-watch|types/member-shapes)\\.ts',
     ],
     node: anyNode,
     // peculiar: Node cannot write certificates. opentelemetry: docs/adr/0033.
@@ -188,7 +190,7 @@ const table = [
     files: ['(?!cli/|index\\.ts)'],
     node: anyNode,
     // it-pipe: a backup on its way into its file. aws-sdk: docs/adr/0031.
-    packages: ['it-pipe', 'sorted-btree', '@aws-sdk/[^/]+', 'valibot', 'yaml'],
+    packages: ['it-pipe', 'sorted-btree', '@aws-sdk/[^/]+', '@smithy/core', 'valibot', 'yaml'],
   },
   {
     name: 'cli',

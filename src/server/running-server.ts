@@ -35,6 +35,7 @@ import { DiskUse } from './data-directory/disk-use.js';
 import { seedsOf } from './data-directory/repair.js';
 import { RestoredDirectory } from './data-directory/restored-directory.js';
 import { openLogAtStart } from './data-directory/start-log.js';
+import type { ServerFleet } from './fleet/server-fleet.js';
 import type { Fronts } from './fronts.js';
 import { detectHostId } from './host-id.js';
 import { warnOfOpenPeers } from './process/exposure.js';
@@ -75,6 +76,7 @@ export interface RunDeps {
   /** The parts that serve client protocols. They stay when the server restarts within its
    * process. */
   readonly fronts: Fronts;
+  readonly fleet: ServerFleet;
   /** The sources of what the status reports about repairs, backups, security and settings. */
   readonly reports: Pick<ReplicaDeps, 'error' | 'backups' | 'security' | 'settings'>;
 }
@@ -159,6 +161,7 @@ export class RunningServer implements ServerRun {
         fatal: this.#fatal,
       },
     );
+    deps.fleet.attach(this.#replica);
     this.#fronts.memory.replica = this.#replica.api;
     for (const front of this.#fronts.all) front.serve(this.#replica.api);
     if (config.secret === null) warnOfOpenPeers(this.#replica.api, this.#log);
@@ -326,7 +329,7 @@ export class RunningServer implements ServerRun {
   }
 
   usages(): readonly Usage[] {
-    const parts = [...this.#fronts.all, this.#replica.api, this.#transport];
+    const parts = [...this.#fronts.all, this.#replica.api, this.#transport, this.#deps.fleet];
     return parts.flatMap((part) => part.usages?.() ?? []);
   }
 

@@ -26,6 +26,8 @@ import {
   openDataDirectory,
 } from './data-directory/data-directory.js';
 import { repairDirectory } from './data-directory/repair.js';
+import type { Fleet } from './fleet/fleet.js';
+import { ServerFleet } from './fleet/server-fleet.js';
 import { createFronts } from './fronts.js';
 import { socketsMax } from './process/open-files.js';
 import type { Ask } from './process/terminal.js';
@@ -52,7 +54,7 @@ export interface ServerSurroundings {
 }
 
 /** A running server. */
-export interface Server {
+export interface Server extends Fleet {
   readonly peerId: string;
   /** The addresses at which others reach this server, `host:port`. */
   readonly addresses: readonly string[];
@@ -89,6 +91,7 @@ export interface StartedServer extends Server, Pick<Stopping, 'hurry'> {
   serveMetrics(addresses: readonly string[]): Promise<void>;
   /** Sets the file from which the backup commands that this server starts read the secret. */
   useSecretFile(path: string): void;
+  readonly fleet: Pick<ServerFleet, 'replaceTags'>;
   readonly secret: ServerSecret;
 }
 
@@ -128,7 +131,9 @@ export async function startServer(
     security: security.status,
     settings: await settingsSummary(config),
   };
+  const fleet = new ServerFleet(config, { clock: nodeClock, log, meters });
   const close = async (): Promise<void> => {
+    fleet.end();
     backups?.stop();
     security.stop();
     await security.auditFile?.close();
@@ -137,18 +142,9 @@ export async function startServer(
     await directory.close();
     await traces?.stop();
   };
-  const parts = { noted, directory, secret, sockets, security, fronts, reports };
+  const parts = { noted, directory, secret, sockets, security, fronts, reports, fleet };
   const runDeps = { ...parts, config, log, fatal, ask: surroundings.ask, port: config.port };
-  const supervisor: Supervisor = new Supervisor({
-    build: (hints) => new RunningServer(hints, runDeps),
-    reset: (giveUp) => directory.reset(giveUp),
-    setAside: async (giveUp) => {
-      if (directory.membership !== null) await directory.setAside(directory.membership, { giveUp });
-    },
-    repaired: (error, giveUp) => repairDirectory(error, { config, directory, log }, giveUp),
-    close,
-    fatal,
-  });
+  const supervisor: Supervisor = supervisorOf(runDeps, close);
   // The metrics port opens before the server starts. The start may take long, and the status page
   // shows its progress.
   await fronts.http.listen(config.metricsListen).catch(async (error) => {
@@ -162,12 +158,27 @@ export async function startServer(
   const { stop, hurry } = stoppingOf(supervisor, config.leaveOnStop, () => backups?.finish());
   return Object.assign(serverOf(supervisor, runDeps, stop), {
     hurry,
-    serveMetrics: (addresses: readonly string[]) => security.moveMetrics(fronts.http, addresses),
     secret,
+    fleet,
+    serveMetrics: (addresses: readonly string[]) => security.moveMetrics(fronts.http, addresses),
     useSecretFile: (path: string) => {
       secret.useFile(path);
       backups?.stopAgent();
     },
+  });
+}
+
+function supervisorOf(deps: RunDeps, close: () => Promise<void>): Supervisor {
+  const { config, directory, log, fatal } = deps;
+  return new Supervisor({
+    build: (hints) => new RunningServer(hints, deps),
+    reset: (giveUp) => directory.reset(giveUp),
+    setAside: async (giveUp) => {
+      if (directory.membership !== null) await directory.setAside(directory.membership, { giveUp });
+    },
+    repaired: (error, giveUp) => repairDirectory(error, { config, directory, log }, giveUp),
+    close,
+    fatal,
   });
 }
 
@@ -186,6 +197,7 @@ function openWithSecret(
 
 function serverOf(supervisor: Supervisor, deps: RunDeps, stop: Server['stop']): Server {
   return {
+    ...deps.fleet.methods,
     // This is a getter, because the peer id changes when a damaged server starts over with a new
     // key.
     get peerId() {

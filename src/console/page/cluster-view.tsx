@@ -4,6 +4,7 @@
 
 import type { VNode } from 'preact';
 import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
+import { tagsText } from '../../proto/client/tags.js';
 import { toleranceText } from '../../proto/client/tolerance-text.js';
 import {
   ClusterPicture,
@@ -209,6 +210,7 @@ function MemberRow({ member, view, plan }: { member: MemberStatus; view: Overvie
       <th scope="row">
         {member.name}
         <small>{locationText(member, peer === undefined)}</small>
+        <small class="tags">{tagsText(member.tags, ', ')}</small>
       </th>
       <td>{roleOf(member, view.status)}</td>
       <td class="wrap">

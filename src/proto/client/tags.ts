@@ -35,9 +35,9 @@ export function whyNoTags(tags: Readonly<Record<string, unknown>>): string | nul
 }
 
 /** Tags as the setting takes them, `a=1,b=2`, in the order of their names. @internal */
-export function tagsText(tags: Tags): string {
+export function tagsText(tags: Tags, separator = ','): string {
   return Object.keys(tags)
     .sort()
     .map((name) => `${name}=${tags[name]}`)
-    .join(',');
+    .join(separator);
 }

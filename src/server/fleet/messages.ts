@@ -1,0 +1,196 @@
+/**
+ * The broadcasts and calls of an embedded server's program: checks and encodes them for the
+ * messenger (cluster/messages), and gives those that arrive to the handlers.
+ *
+ * Invariant: no promise settles in the turn of the event loop that made it. A program that sends in
+ * an endless loop would otherwise keep its server from running.
+ */
+
+import '../../transport/libp2p/patches/node-shim.js';
+import * as v from 'valibot';
+import { callback, optionsOf, take, text } from '../../base/arguments.js';
+import type { Clock } from '../../base/clock.js';
+import { label } from '../../base/encoding/schemas.js';
+import { invalidInput, QuorateError } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { Meters } from '../../base/metrics/meters.js';
+import type { Usage } from '../../base/metrics/usage.js';
+import { oneLine } from '../../base/text/one-line.js';
+import { encodeValue } from '../../client/support/structured.js';
+import type { Messenger } from '../../cluster/messages/messenger.js';
+import type { Miss } from '../../cluster/messages/outbox.js';
+import type { ClusterMember } from '../../proto/client/member-events.js';
+import {
+  type Message,
+  type MessageEnvelope,
+  messageBytesMax,
+  topicBytesMax,
+} from '../../transport/messages/envelope-codec.js';
+import { anySignal } from '../readiness.js';
+import { Calls } from './calls.js';
+import type { MemberCallOptions, MessageHandler } from './fleet.js';
+import { type Failure, Handlers } from './handlers.js';
+
+/** The shortest time between two warnings of one kind, milliseconds. A flood would otherwise
+ * continue in the log. */
+const warnMillis = 10_000;
+
+const callOptions = optionsOf<MemberCallOptions>()({
+  timeoutMillis: v.optional(v.message(v.pipe(v.number(), v.gtValue(0)), 'a number above 0'), 5000),
+  signal: v.optional(anySignal),
+});
+const topicLine = label(topicBytesMax);
+
+export interface MessagesDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly meters: Meters;
+  /** The messenger of the server's present run. */
+  readonly messenger: () => Messenger;
+  /** The members. @throws QuorateError if messages cannot be sent now */
+  readonly members: () => readonly ClusterMember[];
+}
+
+export class Messages {
+  readonly calls: Calls;
+  readonly #deps: MessagesDeps;
+  readonly #handlers: Handlers;
+  /** When each kind of warning was last logged, monotonic milliseconds. */
+  readonly #warnedAt = new Map<string, number>();
+
+  /** @param self the name of this server. @param bytesMax the limit for handlers that run */
+  constructor(self: string, bytesMax: number, deps: MessagesDeps) {
+    this.#deps = deps;
+    this.calls = new Calls(deps.clock);
+    this.#handlers = new Handlers(self, bytesMax, deps.meters.messages);
+  }
+
+  usages(): readonly Usage[] {
+    return [this.#handlers.usage, this.calls.usage];
+  }
+
+  handle(topic: string, handler: MessageHandler<never>): () => void {
+    const checked = take(callback<MessageHandler<never>>(), handler, 'handler');
+    return this.#handlers.add(topicOf(topic), checked);
+  }
+
+  broadcast(topic: string, data: unknown): Promise<void> {
+    const { clock, members } = this.#deps;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const fail = (error: unknown): void => clock.afterTurn(() => reject(error));
+    const notSent = (error: QuorateError): void => {
+      // Many programs await no broadcast. An unhandled rejection would end them, just when their
+      // fleet is busy or upgrades.
+      promise.catch(() => {});
+      fail(error);
+      if (!this.#mayWarn('broadcast')) return;
+      this.#deps.log.warn({ topic, error: error.message }, 'a broadcast was not sent to all');
+    };
+    let message: Message | null = null;
+    try {
+      message = { kind: 'broadcast', id: 0, topic: topicOf(topic), data: encoded(data, 'data') };
+      const alive = members().filter(({ health }) => health === 'alive');
+      this.#send(alive, message, (misses) => {
+        const stalled = misses.filter(({ reason }) => reason === 'stalled');
+        if (stalled.length === 0) return clock.afterTurn(resolve);
+        const late = alive.filter(({ peerId }) => stalled.some(({ peer }) => peer === peerId));
+        const names = late.map(({ name }) => name).join(', ');
+        notSent(new QuorateError('TIMEOUT', `sent to all but ${names}: no messages get through`));
+      });
+    } catch (error) {
+      if (message === null) fail(error);
+      else notSent(error as QuorateError);
+    }
+    return promise;
+  }
+
+  call(name: string, topic: string, data: unknown, options?: MemberCallOptions): Promise<unknown> {
+    const { promise, resolve, reject: rejectNow } = Promise.withResolvers();
+    const reject = (error: unknown): void => this.#deps.clock.afterTurn(() => rejectNow(error));
+    let id = 0;
+    try {
+      const { timeoutMillis, signal } = callOptions(options);
+      const request = { kind: 'call', topic: topicOf(topic), data: encoded(data, 'data') } as const;
+      const member = this.#running(take(text, name, 'name'));
+      id = this.calls.begin({ member, topic, timeoutMillis, signal, resolve, reject });
+      const done = ([miss]: readonly Miss[]): void => {
+        if (miss === undefined) return;
+        const code = miss.reason === 'stalled' ? 'OVERLOADED' : 'UNREACHABLE';
+        this.calls.fail(id, new QuorateError(code, `no messages get through to ${name}`));
+      };
+      this.#send([member], { ...request, id }, done, () => this.calls.isOpen(id));
+    } catch (error) {
+      if (id === 0) reject(error);
+      else this.calls.fail(id, error);
+    }
+    return promise;
+  }
+
+  received({ from, sender, message }: MessageEnvelope): void {
+    const { kind, id, topic } = message;
+    if (kind === 'reply' || kind === 'failure') return this.calls.answered(message);
+    if (kind === 'broadcast') {
+      const failed = (failure: Failure): void => this.#broadcastFailed(topic, failure);
+      return this.#handlers.run(message, sender, { returned: () => {}, failed });
+    }
+    const answer = (kind: 'reply' | 'failure', data: Uint8Array): void => {
+      this.#deps.messenger().send([from], { message: { kind, id, topic: '', data } });
+    };
+    const failed = (failure: Failure): void => answer('failure', encodeValue(failure, 'an error'));
+    const returned = (value: unknown): void => {
+      try {
+        answer('reply', encoded(value, 'its result'));
+      } catch (error) {
+        failed(this.#handlers.failureOf(topic, error));
+      }
+    };
+    this.#handlers.run(message, sender, { returned, failed });
+  }
+
+  /** @throws QuorateError unless a member of this name runs */
+  #running(name: string): ClusterMember {
+    const member = this.#deps.members().find((one) => one.name === name);
+    if (member?.health === 'alive') return member;
+    if (member) throw new QuorateError('UNREACHABLE', `${name} has stopped, or does not answer`);
+    throw new QuorateError('NOT_FOUND', `there is no member "${oneLine(name, 64)}"`);
+  }
+
+  /** @throws QuorateError OVERLOADED */
+  #send(
+    members: readonly ClusterMember[],
+    message: Message,
+    done: (misses: readonly Miss[]) => void,
+    isWanted = (): boolean => true,
+  ): void {
+    const peers = members.map(({ peerId }) => peerId);
+    if (this.#deps.messenger().send(peers, { message, done, isWanted })) return;
+    const why = 'this server sends faster than the members receive: nothing was sent';
+    throw new QuorateError('OVERLOADED', why, { retryAfterMillis: 50 });
+  }
+
+  /** Logs why a broadcast was not handled, because no caller learns it. A member without a handler
+   * just has no interest in the topic. */
+  #broadcastFailed(topic: string, { code, message }: Failure): void {
+    if (code === 'NOT_FOUND' || !this.#mayWarn(code)) return;
+    this.#deps.log.warn({ topic, error: message }, 'a broadcast was not handled');
+  }
+
+  #mayWarn(kind: string): boolean {
+    const now = this.#deps.clock.monotonicMillis();
+    if (now - (this.#warnedAt.get(kind) ?? -warnMillis) < warnMillis) return false;
+    this.#warnedAt.set(kind, now);
+    return true;
+  }
+}
+
+function topicOf(topic: unknown): string {
+  if (typeof topic === 'string' && v.is(topicLine, topic)) return topic;
+  throw invalidInput(`topic must be one line of text, of 1 to ${topicBytesMax} bytes`);
+}
+
+function encoded(value: unknown, name: string): Uint8Array {
+  const bytes = encodeValue(value, name);
+  if (bytes.length <= messageBytesMax) return bytes;
+  const size = `it has ${bytes.length} bytes, and may have ${messageBytesMax}`;
+  throw new QuorateError('TOO_LARGE', `${name} cannot be sent: ${size}`);
+}
