@@ -30,7 +30,7 @@ const [number, text] = [v.number(), v.string()];
 const logRecord = v.variant('kind', [
   /** Commands of a participant's `batch`, from the position `offset` in it. */
   v.object({ kind: v.literal('commands'), writer: text, batch: number, offset: number, commands }),
-  /** All compare their states here. Of the checks that follow the same one, only the first counts. */
+  /** All compare their states here. Of the checks with the same `after`, only the first counts. */
   v.object({ kind: v.literal('check'), writer: text, after: number, saves: v.boolean() }),
   /** The digest of a participant's state at the check in the record `seq`. */
   v.object({ kind: v.literal('vote'), writer: text, name: text, seq: number, digest: text }),

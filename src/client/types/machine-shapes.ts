@@ -20,7 +20,7 @@ export interface CommandContext {
 /** Options of `machine`. `timeoutMillis` limits the wait for the first answer of the cluster;
  * `signal` also closes the machine. */
 export interface MachineOptions<State, Command, Result> extends CallOptions {
-  /** The state of a new machine: an object, an array or a `Map`. A machine that exists ignores it. */
+  /** The state of a new machine: an object, an array or a `Map`. An existing one ignores it. */
   readonly initial: State;
   /** Changes `state` in place, and returns the result of the command. It must be synchronous, and
    * depend only on its arguments. If it throws, `submit` rejects, and the changes so far stay. */
