@@ -246,6 +246,14 @@ export const backupMutants: readonly Mutant[] = [
     why: 'a snapshot for etcd has later values under old revisions',
   },
   {
+    name: 'import-takes-keys-only',
+    file: 'src/proto/client/key-file.ts',
+    from: 'value.length > 0)) return keys;',
+    to: 'value.length >= 0)) return keys;',
+    killer: { file: 'unit/cli/export.test.ts', test: 'an import takes the output of etcdctl' },
+    why: 'a list of keys without values empties these keys',
+  },
+  {
     name: 'import-overwrites',
     file: 'src/cli/keys/import.ts',
     from: 'return overwrite ? put',

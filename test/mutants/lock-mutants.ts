@@ -161,6 +161,14 @@ export const lockMutants: readonly Mutant[] = [
     why: 'a holder learns that it has lost its lock only after another client has it',
   },
   {
+    name: 'command-outlives-its-lease',
+    file: 'src/cli/common/child-command.ts',
+    from: 'endMillis - ttlMillis * marginShare,',
+    to: 'endMillis + ttlMillis,',
+    killer: { file: 'unit/cli/locks.test.ts', test: 'a command is ended before its lock' },
+    why: 'the commands of two holders of a lock run at once',
+  },
+  {
     name: 'holders-disagree',
     file: 'src/api/quorate/lock-methods.ts',
     from: "return { op: 'txn', compares, success, failure: [] };",

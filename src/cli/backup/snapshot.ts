@@ -51,7 +51,8 @@ const save = command({
         return exportEtcd(path, (backup) => save(backup, reported), reported);
       });
     const summary = { ...(await (file === '-' ? toStandardOutput(write) : write(file))), file };
-    const tell = file === '-' ? (line: string) => process.stderr.write(`${line}\n`) : print;
+    const tell =
+      file === '-' ? (line: string) => process.stderr.write(`${printable(line)}\n`) : print;
     if (context.json) return void tell(JSON.stringify(summary));
     const name = file === '-' ? 'standard output' : printable(file);
     tell(`${name} contains ${summaryText(summary)}`);

@@ -104,7 +104,7 @@ class Screen {
     this.#shown = text;
     // The escape codes move the cursor to the top, clear the rest of each old line, and then clear
     // everything below the new text.
-    const lines = text.split('\n').map((line) => `${line}\u001b[K\n`);
+    const lines = text.split('\n').map((line) => `${printable(line)}\u001b[K\n`);
     process.stdout.write(`${clear}\u001b[H${lines.join('')}\u001b[J`);
   }
 }

@@ -49,8 +49,9 @@ function validateChildCommand(program: Command, args: readonly string[]): void {
       continue;
     }
     const position = command.registeredArguments.findIndex((one) => one.name() === 'command');
-    // The value of `elect` looks like the name of a command, and may be meant as one.
-    const endsEarly = operands.length > 1 && /^(?:-h|--help|-V.*|--version)$/.test(word);
+    // The value of `elect` may be meant as a command, and so may a name if a variable is not set.
+    const mayBeCommand = operands.length > 1 || (operands.length > 0 && at < args.length - 1);
+    const endsEarly = mayBeCommand && /^(?:-h|--help|-V.*|--version)$/.test(word);
     if (position >= 0 && (operands.length > position || endsEarly)) {
       const usage = `${command.name()} NAME [OPTIONS] -- COMMAND`;
       throw new UsageError(

@@ -7,6 +7,7 @@ import { CommandError } from '../../base/errors.js';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { commandBytesMax } from '../../base/limits.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
+import type { Client } from '../../client/client.js';
 import type {
   KeyEvent,
   RangeRead,
@@ -257,8 +258,12 @@ const txn = command({
     const transaction = await givenTransaction(json, context);
     const client = await context.connect();
     const options = { ...defined({ idempotencyKey }), ...heldFence(), ...context.limits() };
-    const { succeeded, revision, results } = await client.txn(transaction, options);
+    const outcome = await client.txn(transaction, options);
+    const { succeeded, revision, results } = outcome;
     printJson({ succeeded, revision, results: results.map(plain) });
+    if (!isCut(transaction, outcome)) return;
+    const advice = `give it a "limit", or read it with range --revision ${revision}`;
+    throw new CommandError(`the transaction is done, but a range did not fit the reply: ${advice}`);
   },
 });
 
@@ -275,6 +280,20 @@ const compact = command({
 
 /** The commands for keys. */
 export const keyCommands = { put, add, get, delete: deleteKeys, range, watch, txn, compact };
+
+/** Whether a range in the results of a transaction lacks keys that its `limit` would allow. */
+function isCut(
+  transaction: Transaction,
+  { succeeded, results }: Pick<Awaited<ReturnType<Client['txn']>>, 'succeeded' | 'results'>,
+): boolean {
+  const actions = (succeeded ? transaction.do : transaction.else) ?? [];
+  return actions.some((action, at) => {
+    const result = results[at];
+    if ('txn' in action) return result?.kind === 'txn' && isCut(action.txn, result);
+    if (!('range' in action) || result?.kind !== 'range') return false;
+    return result.more && result.keys.length !== action.limit;
+  });
+}
 
 /** One line for each change of a revision, or one that reports progress without changes. */
 function revisionLines({ revision, events }: WatchedRevision): readonly string[] {
@@ -310,8 +329,11 @@ async function printRange(
   const head = ['KEY', ...(isKeysOnly ? [] : ['VALUE']), 'MOD REVISION', 'VERSION'];
   const rows: string[][] = [];
   let [count, tables] = [0, 0];
-  const printRows = async (): Promise<void> =>
-    print(await table(tables++ === 0 ? head : [], rows.splice(0)));
+  const printRows = async (): Promise<void> => {
+    // Later tables have the headings only for the widths of their columns.
+    const text = await table(head, rows.splice(0));
+    print(tables++ === 0 ? text : text.slice(text.indexOf('\n') + 1));
+  };
   for await (const pair of pairs) {
     if (count++ === limit) {
       warn(`showing only the first ${limit} keys; use --limit for more`);

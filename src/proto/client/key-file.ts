@@ -117,8 +117,9 @@ function responseIn(text: string): { readonly kvs?: unknown; readonly count?: un
   let values: readonly unknown[];
   try {
     values = jsonValues(text, 1);
-  } catch {
-    throw new Error('it begins like the output of etcdctl get -w json, but is not one JSON object');
+  } catch (error) {
+    const what = 'it begins like the output of etcdctl get -w json, but is not one JSON object';
+    throw new Error(`${what}: ${(error as Error).message}`);
   }
   const response = Object(values[0]);
   const other = Object.keys(response).find((name) => !/^(?:header|kvs|more|count)$/.test(name));
@@ -128,9 +129,9 @@ function responseIn(text: string): { readonly kvs?: unknown; readonly count?: un
 
 /** The id of a lease. `jsonValues` has turned a long number into a string. */
 function leaseOf(lease: unknown): LeaseId {
-  if (typeof lease === 'number') return lease;
+  if (Number.isSafeInteger(lease)) return lease as number;
   if (typeof lease !== 'string' || !/^-?\d{1,19}$/.test(lease)) {
-    throw new Error('"lease" is not a number');
+    throw new Error('"lease" is not a whole number, or a tool has rounded it');
   }
   return Number.isSafeInteger(Number(lease)) ? Number(lease) : BigInt(lease);
 }

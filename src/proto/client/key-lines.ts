@@ -57,8 +57,8 @@ type Fields = Readonly<Record<string, unknown>>;
 function objectIn(line: string): Fields {
   try {
     return Object(JSON.parse(line));
-  } catch {
-    throw new Error('it is not JSON such as {"key":"a","value":"b"}');
+  } catch (error) {
+    throw new Error(`it is not JSON such as {"key":"a","value":"b"}: ${(error as Error).message}`);
   }
 }
 

@@ -148,6 +148,7 @@ test('an option after the name of the command is refused without --', async () =
   const refused = [
     'lock x true -h db1',
     'lock x true --version',
+    'lock ./dump -h db1',
     '--timeout 9 lock --ttl 5s x true a --json',
     'lock x git log -- file',
     'elect x ./serve --help',

@@ -79,6 +79,17 @@ test('range lists all keys unless a limit is given, and invents no empty value',
   assert.equal([JSON.parse(first).key, 'value' in JSON.parse(first)], ['a0', false]);
 });
 
+test('a transaction fails if a range is cut, unless its limit has asked for that', async () => {
+  const stage = new CommandStage();
+  for (const key of 'abcdef') await stage.client.put(key, 'x'.repeat(1_000_000));
+  const errorOf = async (limit?: number) => {
+    const txn = { do: [{ txn: { do: [{ range: { from: 'a' }, limit }] } }] };
+    return (await stage.command(['txn', JSON.stringify(txn)]))[1] ?? '';
+  };
+  assert.match(await errorOf(), 'error: the transaction is done, but a range did not fit');
+  assert.is(await errorOf(2), '');
+});
+
 test('a deeply nested transaction is refused before it is parsed', async () => {
   const said = await new CommandStage().command(['txn', '['.repeat(600_000)]);
   assert.match(said.join(), 'more than 500000 fields and items');

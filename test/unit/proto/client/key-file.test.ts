@@ -51,6 +51,7 @@ test('a file of another kind is refused with the cause, and none of its keys is 
     ['{"header":{},"count":3}', 'without --count-only'],
     [etcdctl.slice(0, -30), 'is not one JSON object'],
     [etcdctl.replace('NA==', 'four!'), 'the value of entry 3 is not valid base64'],
+    [etcdctl.replace('7587900055889182472', '7.5879e18'), 'a tool has rounded it'],
     ['{"header":{},"members":[]}', 'writes no field "members"'],
     ['[{"key":"a","value":"1"}]', 'it is a JSON array'],
     ['[\n  {"key":"a","value":"1"}\n]', 'it is a JSON array'],
