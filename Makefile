@@ -231,6 +231,18 @@ node_modules/.installed: package-lock.json
 	@$(call npm,ci --workspaces=false)
 	@touch $@
 
+# LMDB's prebuilt addon needs glibc 2.34. On an older Linux it is compiled, with the headers of the
+# installed Node.js if it has them. Clients need no addon, so a failure does not end the build.
+loads_addon := $(NODE_TS) -e "import('./src/storage/store/addon-path.ts').then((m) => m.addonPath())"
+node_modules/.addon: node_modules/.installed
+	@$(loads_addon) 2>/dev/null && touch $@ && exit; \
+	$(MAKE) -s node_modules/.installed-library; \
+	echo "compiling the storage engine for this system"; \
+	prefix=$$(node -p "path.resolve(process.execPath, '../..')"); \
+	[ ! -f "$$prefix/include/node/common.gypi" ] || export npm_config_nodedir="$$prefix"; \
+	ENABLE_V8_FUNCTIONS=false npm explore lmdb -- node-gyp rebuild >$@.log 2>&1 && touch $@ || \
+	  echo "no server can run here: install g++ and python3, and run make again ($@.log)" >&2
+
 node_modules/.installed-%: node_modules/.installed
 	@echo "installing the packages of bin/packages/$*"
 	@$(call npm,install --no-save --workspace bin/packages/$*)
@@ -243,7 +255,8 @@ src/proto/generated/descriptors.ts: node_modules/.installed buf.gen.yaml bin/gen
 
 # Directories are prerequisites too: their time changes when a file is removed.
 dist/outputs.json: src/proto/generated/descriptors.ts package.json tsconfig.json bin/build.js \
-  bin/bundle.js bin/real-timers.js $(shell find src -path src/proto/generated -prune -o -print)
+  bin/bundle.js bin/real-timers.js $(shell find src -path src/proto/generated -prune -o -print) \
+  | node_modules/.addon
 	@echo "building the program"
 	@node bin/build.js
 

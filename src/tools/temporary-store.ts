@@ -54,7 +54,9 @@ export async function temporaryDirectoryIn(parent: string, what: string) {
 }
 
 function failure(parent: string, what: string): (error: Error) => never {
-  return ({ message }) => {
+  return (error) => {
+    if (error instanceof QuorateError) throw error;
+    const { message } = error;
     const advice = `make ${parent} writable, with space for the data`;
     throw new QuorateError('DISK_FAILED', `no temporary ${what} (${message}): ${advice}`);
   };

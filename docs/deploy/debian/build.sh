@@ -16,10 +16,13 @@ tar -xzf "$tree/$packed" -C "$program" --strip-components=1
 rm "$tree/$packed"
 mv "$program/docs" "$program/CHANGELOG.md" "$program/README.md" "$program/SECURITY.md" "$doc"
 mv "$program/LICENSE" "$doc/copyright"
-# The storage engine, for the architecture of this machine.
+# The storage engine that works on this machine: the prebuilt one, or one that make has compiled.
 architecture=$(dpkg --print-architecture)
 engine=node_modules/@lmdb/lmdb-linux-$(node -p process.arch)
-install -D -m 644 -t "$program/$engine" "$engine/package.json" "$engine/node.napi.glibc.node"
+addon=$(node -e "import('./dist/storage/store/addon-path.js').then((m) => console.log(m.addonPath()))")
+install -D -m 644 -t "$program/$engine" "$engine/package.json"
+install -m 644 "$addon" "$program/$engine/node.napi.glibc.node"
+glibc=$(grep -aoE 'GLIBC_2\.[0-9]+' "$addon" | cut -d _ -f 2 | sort -V | tail -n 1)
 ln -s ../lib/quorate/bin/quorate.js "$tree/usr/bin/quorate"
 
 install -D -m 644 docs/deploy/quorate.service "$tree/usr/lib/systemd/system/quorate.service"
@@ -35,7 +38,7 @@ complete fish fish/vendor_completions.d quorate.fish
 # The tilde sorts a version in development before the release.
 version=$(node -p "require('./package.json').version.replace('-', '~')")
 mkdir "$tree/DEBIAN"
-sed "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/" \
+sed "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/; s/@GLIBC@/$glibc/" \
   docs/deploy/debian/control >"$tree/DEBIAN/control"
 echo /etc/quorate/server.yaml >"$tree/DEBIAN/conffiles"
 for script in postinst prerm postrm; do

@@ -47,6 +47,7 @@ import { Scrubber } from '../../storage/offline/scrubber.js';
 import { openIncoming } from '../../storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../storage/snapshots/installing.js';
 import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';
+import { addonPath } from '../../storage/store/addon-path.js';
 import { LmdbStore } from '../../storage/store/lmdb-store.js';
 import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
 import { peekIdentity } from '../migrations/migrate-directory.js';
@@ -95,6 +96,8 @@ export async function openDataDirectory(
   giveUp?: AbortSignal,
 ): Promise<OpenDirectory> {
   const { path, clusterName } = options;
+  // Without the storage engine, a server must fail now, and not once a cluster has admitted it.
+  addonPath();
   const open = () => openOnce(options, deps);
   const hasRun = fs.existsSync(`${path}/identity.json`);
   const directory = await (hasRun ? whenSpace(open, deps, giveUp) : open());

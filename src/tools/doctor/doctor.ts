@@ -12,6 +12,7 @@ import { certificatesOf } from '../../server/settings/http-settings.js';
 import { seedSources } from '../../server/settings/seed-sources.js';
 import { readSaslUsers } from '../../server/settings/zookeeper-settings.js';
 import { type Answer, checkCluster } from './cluster-checks.js';
+import { checkEngine, checkFormat } from './data-checks.js';
 import { type Finding, finding } from './finding.js';
 import {
   checkClock,
@@ -31,6 +32,7 @@ export async function* examine(
   targets: readonly string[],
 ): AsyncGenerator<Finding> {
   yield checkVersions();
+  yield checkEngine();
   yield checkFiles();
   const read = readConfig({ flags, environment: process.env });
   if (!read.ok) {
@@ -50,8 +52,12 @@ export async function* examine(
   yield checkMemory(config.memoryBytesMax);
   yield await checkDisk(config.data);
   yield await checkSpace(config);
+  yield* await checkFormat(config.data);
   const answers = await Promise.all(others.map((address) => ask(config, address)));
   const isOwnChecked = here.status !== null || targets.includes(own);
+  if (!isOwnChecked && others.length === 0) {
+    yield finding('server', 'warning', `no server answers at ${own}, so no cluster was checked`);
+  }
   yield* checkCluster(isOwnChecked ? [here, ...answers] : answers, targets);
 }
 

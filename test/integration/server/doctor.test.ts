@@ -86,6 +86,12 @@ test('a target that does not answer is a problem, also at the own address', asyn
   has(lines, /^problem server: no server answers at 127\.0\.0\.1:1 /);
 });
 
+test('without any server, the engine is checked, and the missing server is named', async () => {
+  const lines = await examined({ listen: '127.0.0.1:1' });
+  has(lines, /^ok engine: /);
+  has(lines, /^warning server: no server answers at 127\.0\.0\.1:1, so no cluster was checked/);
+});
+
 test('a certificate that cannot be read is a problem', async () => {
   const missing = path.join(directory, 'missing');
   const lines = await examined({ listen: '127.0.0.1:1', certFile: missing, keyFile: missing });

@@ -15,7 +15,7 @@ import { StoreDamageError } from '../../../base/store.js';
 import { mebibyte } from '../../../base/text/units.js';
 import { isOutOfSpace } from '../../../storage/disk/disk.js';
 import { addonPath } from '../../../storage/store/addon-path.js';
-import { type LmdbFile, loadAddon } from '../../../storage/store/lmdb-file.js';
+import type { LmdbFile } from '../../../storage/store/lmdb-file.js';
 import { checkPages, pageBytes } from '../../../storage/store/lmdb-pages.js';
 import {
   checksumOf,
@@ -74,7 +74,7 @@ export async function convertStore(
 ): Promise<void> {
   const path = currentFile(from);
   if (path === null) return;
-  loadAddon(addonPath());
+  addonPath();
   const old = openToRead(path);
   try {
     const { usedBytes } = old.sizes();
