@@ -333,4 +333,28 @@ export const snapshotMutants: readonly Mutant[] = [
     killer: { file: 'sim/scenarios/interrupted-installation.test.ts', test: 'writes in place' },
     why: 'the log of a failed installation overwrites a segment of the next one with zeros',
   },
+  {
+    name: 'migration-completed-without-commit',
+    file: 'src/server/migrations/migrate-directory.ts',
+    from: 'isCommitted ? fs.readdirSync(work) : []',
+    to: 'fs.readdirSync(work)',
+    killer: { file: 'unit/server/migrations/migrations.test.ts', test: 'after a crash' },
+    why: 'after a crash, half a copy replaces the old store',
+  },
+  {
+    name: 'migration-hides-damage',
+    file: 'src/server/migrations/format-9/store.ts',
+    from: ' && checksumOf(this.hash, this.kind, value) === checksum',
+    to: '',
+    killer: { file: 'unit/server/migrations/migrations.test.ts', test: 'a damaged store' },
+    why: 'a damaged value gets a good checksum in the new store',
+  },
+  {
+    name: 'old-rebuild-applied-differently',
+    file: 'src/state/machine.ts',
+    from: 'configuration.replaces?.[0]?.clusterId !== before',
+    to: 'false',
+    killer: { file: 'unit/state/old-rebuild.test.ts', test: 'revisions continue' },
+    why: 'a member that replays a log of format 9 gets other revisions and leases than the others',
+  },
 ];

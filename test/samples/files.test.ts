@@ -1,20 +1,19 @@
 /**
- * This build starts on the data directory of each release, and restores its backups. The directory
- * is that of a killed server, so a part of its state is only in the log. The codecs' tests read the
- * samples of messages (support/codecs/codec-suite.ts).
+ * This build starts on the data directory that was kept for 0.1.0, and restores its unencrypted
+ * backups. The directory is that of a killed server, so a part of its state is only in the log.
+ * formats.test.ts has the samples of all formats, and writes new ones.
  */
 
-// soak only: it starts three servers for each release. Run it after a change of a format
+// soak only: it starts three servers. Run it after a change of a format
 
 import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../src/client/client.js';
 import { testWith, tool } from '../requirements.js';
 import { quorate } from '../support/process/commands.js';
 import { type ServerProcess, Servers } from '../support/process/servers.js';
-import { isAddingSamples, newSample, samplesNamed } from './releases.js';
+import { samplesNamed } from './releases.js';
 
 const test = testWith(tool('tar', 'system'));
 
@@ -26,28 +25,6 @@ async function succeed(...words: readonly string[]): Promise<string> {
   const { code, out, err } = await quorate(words);
   assert.is(code, 0, err);
   return out;
-}
-
-/** Writes something of each part of the state, with names that begin with `place`. */
-async function fill(client: Client, { address }: ServerProcess, place: string): Promise<void> {
-  await client.put(`${place}/colour`, 'blue');
-  await client.put(`${place}/colour`, 'grün');
-  await client.put(`${place}/large`, 'x'.repeat(20_000));
-  await client.put(`${place}/deleted`, '');
-  await client.delete(`${place}/deleted`);
-  await client.put(`${place}/leased`, '', { lease: await client.grantLease({ ttlMillis: day }) });
-  await client.appendBatch(['one', 'two', 'three'], { stream: place });
-  await client.append('four', { stream: place, key: 'ann' });
-  await client.trim(2, { stream: place });
-  const stop = new AbortController();
-  await client.consume({ stream: place, group: 'workers', signal: stop.signal }, async (job) => {
-    await job.ack();
-    if (job.seq === 4) stop.abort();
-  });
-  await client.append('five', { stream: place });
-  await succeed('zk', 'set', `/${place}/node`, 'tea', '-t', address);
-  await succeed('role', 'add', place, '-t', address);
-  await succeed('user', 'add', place, '-t', address);
 }
 
 async function assertFilled(client: Client, { address }: ServerProcess, place: string) {
@@ -75,32 +52,6 @@ async function withServers(work: (servers: Servers) => Promise<void>): Promise<v
   const servers = new Servers();
   await work(servers).finally(() => servers.stopAll());
 }
-
-async function writeSamples(servers: Servers): Promise<void> {
-  const at = (name: string): string => join(servers.directory, name);
-  mkdirSync(at('backups'));
-  const flags = ['--backup-to', at('backups'), '--host-id', 'sample'];
-  const server = await servers.add('sample', { flags });
-  const client = await servers.client();
-  await fill(client, server, 'store');
-  // A stop writes a checkpoint.
-  await server.stop();
-  await servers.start(server, { flags });
-  await fill(client, server, 'log');
-  await succeed('snapshot', 'save', at('backup'), '-t', server.address);
-  const { revision } = await client.put('last', '');
-  const restore = ['snapshot', 'restore', at('backups'), '--data', at('trial')];
-  // It ends when the log is shipped up to there.
-  for (let tries = 1; (await quorate([...restore, '--to-revision', `${revision}`])).code !== 0; ) {
-    assert.ok(tries++ < 100, server.tail());
-  }
-  await server.kill();
-  const words = ['-czf', newSample(archive), '-C', servers.directory];
-  const leftOut = ['lock', '*.mdb-lock', 'reserve'].map((name) => `--exclude=${name}`);
-  execFileSync('tar', [...words, ...leftOut, 'sample', 'backup', 'backups']);
-}
-
-if (isAddingSamples) await withServers(writeSamples);
 
 for (const path of samplesNamed(archive)) {
   for (const source of ['sample', 'backup', 'backups']) {

@@ -36,11 +36,13 @@ export interface CommandOptions {
   readonly slowReader?: boolean;
   /** Closes its standard output after so much of it. */
   readonly charsWanted?: number;
+  /** The file `bin/quorate.js` of another version. @default this build */
+  readonly program?: string;
 }
 
 /** Runs `quorate WORDS…` to its end. */
 export function quorate(words: readonly string[], options: CommandOptions = {}): Promise<Outcome> {
-  return run(process.execPath, [program, ...words], options);
+  return run(process.execPath, [options.program ?? program, ...words], options);
 }
 
 /** Runs `quorate WORDS…` on a terminal of its own, typing each of `keys` once the text that it

@@ -15,6 +15,7 @@ import { type Store, StoreDamageError } from '../../../base/store.js';
 import { mebibyte } from '../../../base/text/units.js';
 import type { Entry, Index } from '../../../raft/types.js';
 import { temporaryNameFor } from '../../../server/backup/commands.js';
+import { migrateBackup } from '../../../server/migrations/migrate-backup.js';
 import { decodeCommand } from '../../../state/commands/command-codec.js';
 import type { Machine } from '../../../state/machine.js';
 import { machineVersions } from '../../../state/versions.js';
@@ -189,7 +190,9 @@ async function load(
   const { folder, full, file, store } = from;
   try {
     await folder.getFull(full, file, (bytes) => progress('downloaded', bytes, 0));
-    return await readWhole(file, (bytes, total) => progress('loaded', bytes, total), store);
+    const loaded = (bytes: number, total: number): void => progress('loaded', bytes, total);
+    await migrateBackup(file, file, loaded);
+    return await readWhole(file, loaded, store);
   } catch (error) {
     const reason = damageOf(error).replace(file, 'it');
     warn(`${folder.location}/${full.name} cannot be used: ${reason}`);

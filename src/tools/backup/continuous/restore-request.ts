@@ -14,8 +14,7 @@ import { parseJson } from '../../../base/encoding/schemas.js';
 import { invalidInput, unlessThrown } from '../../../base/errors.js';
 import { randomHex } from '../../../server/data-directory/bootstrap.js';
 import { directoryAt, lockStopped } from '../../../server/data-directory/directory-access.js';
-import { type Identity, loadIdentity } from '../../../storage/directory/directory-files.js';
-import { promised } from '../../../storage/disk/disk-errors.js';
+import { peekIdentity } from '../../../server/migrations/migrate-directory.js';
 import { checkArguments, emptyRestored, type RestoreArguments } from '../restore-backup.js';
 import type { BackupFolder } from './backup-folder.js';
 import {
@@ -96,7 +95,7 @@ export async function restoreOnce(
 /** Whether a data directory is the complete result of the restore request that chose this
  * incarnation id. */
 async function isRestored(data: string, incarnation: string): Promise<boolean> {
-  const identity = await promised<Identity | null>((done) => loadIdentity(directoryAt(data), done));
+  const identity = await peekIdentity(directoryAt(data));
   return identity?.incarnation === incarnation && existsSync(`${data}/log`);
 }
 
