@@ -4,7 +4,8 @@
  * transaction that only reads, does not use up its key.
  *
  * Each user has its own keys, under a number, its *owner*. A new user with the name of a deleted
- * user gets another number. The rows, besides the rows of the deadlines:
+ * user gets another number. A writer who gets or loses its name keeps its keys (write-access.ts).
+ * The rows, besides those of that file and of the deadlines:
  *
  *     table · "k" · owner · key → the reply
  *     table · "u" · user        → its owner
@@ -20,6 +21,7 @@ import type { KeyResult } from '../../base/data.js';
 import { decode, encode } from '../../base/encoding/format.js';
 import { idempotencyKeyBytesMax, idempotencyMillisMax } from '../../base/limits.js';
 import { type ByteText, byteText, utf8Text } from '../../base/text/byte-text.js';
+import { type AuthState, root } from '../commands/auth-commands.js';
 import type { ApplyMeta, Reply, WriteOnce } from '../commands/commands.js';
 import { rejected } from '../commands/rejected.js';
 import type { KeyTransactions } from '../keys/key-transaction.js';
@@ -27,8 +29,10 @@ import { reply as replyFormat } from '../reply-format.js';
 import { addToCounter, counterAt } from '../rows/counters.js';
 import { noValue, type Rows, rowsIn } from '../rows/rows.js';
 import { StoredDeadlines } from '../rows/stored-deadlines.js';
-import { numberKey, table, withPrefix } from '../rows/tables.js';
+import { numberInKey, numberKey, table, withPrefix } from '../rows/tables.js';
+import type { Sessions } from '../sessions/sessions.js';
 import type { StatePart, Timed, Weight } from '../state-part.js';
+import { WriteAccess } from './write-access.js';
 
 /** Estimated bytes of the three rows of an idempotency key, without the key's text and its
  * reply. */
@@ -54,6 +58,15 @@ const outOfRange =
 interface IdempotencyParts {
   readonly rows: Rows;
   readonly keys: Pick<KeyTransactions, 'write'>;
+  readonly sessions: Pick<Sessions, 'callerOf'>;
+  readonly auth: { readonly state: AuthState };
+  readonly version: { readonly version: number };
+}
+
+/** An idempotency key, and the user whose key it is; undefined: the writer has no name. */
+interface UsersKey {
+  readonly user: string | undefined;
+  readonly key: ByteText;
 }
 
 /** The part of the state machine that stores idempotency keys with their replies. The id of a key
@@ -62,6 +75,7 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
   readonly #parts: IdempotencyParts;
   readonly #rows: Rows;
   readonly #deadlines: StoredDeadlines;
+  readonly #access: WriteAccess;
   /** Cached from the rows: the bytes of all idempotency keys, and whether keys of deleted users
    * wait for removal. */
   #bytes = 0;
@@ -70,6 +84,7 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
   constructor(parts: IdempotencyParts) {
     this.#parts = parts;
     this.#rows = parts.rows;
+    this.#access = new WriteAccess(parts.rows);
     this.#deadlines = new StoredDeadlines(parts.rows, table.replyDeadlines);
   }
 
@@ -85,18 +100,22 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
   /** Executes a write, or returns the stored reply if its idempotency key is known.
    * @param user each user has separate keys, or a user could get another's replies. @default
    * none */
-  apply(meta: ApplyMeta, command: WriteOnce, user?: string): Reply {
+  apply(meta: ApplyMeta, command: WriteOnce, caller?: string): Reply {
     if (!isInRange(command)) return rejected(meta, 'BAD_REQUEST', outOfRange);
-    const first = this.#replyOf(command, user);
+    const first = this.#replyOf(command, caller);
     if (first !== null) return decode(replyFormat, first);
     const reply = this.#parts.keys.write(meta, command.write);
     if (!hasWritten(reply)) return reply;
+    const { user, key } = this.#usersKeyOf(command, caller);
     const owner = this.#ownerOf(user) || addToCounter(this.#rows, userKey(user), meta.index);
-    const id = numberKey(owner) + byteText(command.key);
+    const id = numberKey(owner) + key;
     const row = encode(replyFormat, reply);
     this.#rows.put(replies + id, row);
     this.#deadlines.set(id, command.ttlMillis);
-    this.#count(id, bytesOf(id, row));
+    // While authentication is on, a writer without a name has the secret, and is root for good.
+    const mayChangeName = this.#followsWriters && (user !== undefined || this.#isAuthOff);
+    const accessBytes = mayChangeName ? this.#access.add(key, owner, command) : 0;
+    this.#count(id, bytesOf(id, row) + accessBytes);
     return reply;
   }
 
@@ -149,14 +168,52 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
     return counterAt(this.#rows, userKey(user));
   }
 
-  #replyOf({ key }: WriteOnce, user: string | undefined): Uint8Array | null {
-    return this.#rows.get(replies + numberKey(this.#ownerOf(user)) + byteText(key));
+  /** Whether writers keep their keys when their name changes. In version 1 they do not, and its
+   * entries are applied again. */
+  get #followsWriters(): boolean {
+    return this.#parts.version.version >= 2;
+  }
+
+  get #isAuthOff(): boolean {
+    return this.#parts.auth.state.tokenKey === null;
+  }
+
+  /** While authentication is off, a server that has checked a login puts the user's name before
+   * the key (`Principal.ownCommand`). The key is stored as that user's, without the name. */
+  #usersKeyOf({ key: bytes, tag }: WriteOnce, caller: string | undefined): UsersKey {
+    const key = byteText(bytes);
+    const login = tag && this.#followsWriters ? this.#parts.sessions.callerOf(tag.session) : null;
+    const prefix = login && loginPrefix(login.name);
+    if (!prefix || !key.startsWith(prefix)) return { user: caller, key };
+    return { user: login.name, key: key.slice(prefix.length) };
+  }
+
+  #replyOf(command: WriteOnce, caller: string | undefined): Uint8Array | null {
+    const { user, key } = this.#usersKeyOf(command, caller);
+    const own = this.#replyAt(this.#ownerOf(user), key);
+    if (own !== null || !this.#followsWriters) return own;
+    if (user === undefined) {
+      const named = this.#isAuthOff ? this.#access.ownerOf(key, command) : 0;
+      return this.#replyAt(named || this.#ownerOf(root), key);
+    }
+    const nameless = this.#ownerOf(undefined);
+    const isSame = user === root || this.#access.isSame(key, nameless, command);
+    // Version 1 has stored the keys of checked logins with the name before them.
+    return (
+      (isSame ? this.#replyAt(nameless, key) : null) ??
+      this.#replyAt(nameless, loginPrefix(user) + key)
+    );
+  }
+
+  #replyAt(owner: number, key: ByteText): Uint8Array | null {
+    return owner === 0 ? null : this.#rows.get(replies + numberKey(owner) + key);
   }
 
   #remove(id: ByteText, row: Uint8Array): void {
     this.#rows.delete(replies + id);
     this.#deadlines.delete(id);
-    this.#count(id, -bytesOf(id, row));
+    const accessBytes = this.#access.delete(id.slice(ownerChars), numberInKey(id, 0));
+    this.#count(id, -bytesOf(id, row) - accessBytes);
   }
 
   #count(id: ByteText, bytes: number): void {
@@ -169,6 +226,10 @@ export class Idempotency implements Timed, StatePart<WriteOnce> {
  * user can have. */
 function userKey(user = ''): string {
   return users + utf8Text(user);
+}
+
+function loginPrefix(user: string): ByteText {
+  return utf8Text(JSON.stringify(user));
 }
 
 function isInRange({ key, ttlMillis }: WriteOnce): boolean {
