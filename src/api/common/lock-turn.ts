@@ -14,7 +14,7 @@ import { joinBytes } from '../../base/encoding/join-bytes.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
-import type { ClientWatches, KeysRead, Outcome } from '../../replica/api.js';
+import type { ClientWatches, KeysRead, Outcome, WatchListener } from '../../replica/api.js';
 import { conditional, noKeys, prefixEnd, wholeRange } from '../../state/commands/built-commands.js';
 import type { Claim, RangeOp } from '../../state/commands/key-commands.js';
 import { type Backend, replyOf } from './api.js';
@@ -109,7 +109,7 @@ export class LockTurn {
     const older: RangeOp = isSequential
       ? wholeRange({ key: keys.key, end: key })
       : { ...wholeRange(keys), sortBy: 'create', maxCreateRevision: createRevision - 1 };
-    const before = { ...older, descending: true, limit: holders, keysOnly: true };
+    const before = { ...older, descending: true, limit: 2 * holders - 1, keysOnly: true };
     const success = [{ ...wholeRange({ key, end: null }), keysOnly: true }, before];
     const isWaiting = (): boolean => this.#done !== null;
     const readQueue = (): void =>
@@ -122,7 +122,8 @@ export class LockTurn {
       const [own, found] = results.map((one) => replyOf(one, 'range'));
       // The client's own key is gone if its lease has expired during the wait.
       if (own?.keys[0]?.createRevision !== createRevision) return this.fail(entryLost);
-      const farthest = found?.keys[holders - 1];
+      const seen = found?.keys ?? [];
+      const farthest = seen.length < holders ? undefined : seen.at(-1);
       if (farthest === undefined && found?.more) return this.fail(tooLong);
       if (farthest === undefined) return this.#end()?.(null);
       // Besides the own key, only the keys directly ahead are watched. Otherwise each deletion
@@ -131,7 +132,10 @@ export class LockTurn {
       const sameStartEnd = from.length < farthest.key.length ? prefixEnd(from) : null;
       const ahead = { key: from, end: holders === 1 ? sameStartEnd : key };
       this.#wasBlocked = true;
-      this.#onDeletion([ahead, { key, end: null }], revision + 1, readQueue);
+      // The turn cannot come before fewer than `holders` of these keys are left. If each deletion
+      // led to a read, one release would cost the square of the number of holders.
+      const needed = seen.length - holders + 1;
+      this.#onDeletions({ ahead, needed }, revision + 1, readQueue);
       blocked();
     };
     readQueue();
@@ -176,14 +180,24 @@ export class LockTurn {
     return done;
   }
 
-  /** Calls `then` once, when a key in one of the ranges is deleted at `revision` or later, or when
-   * a watch ends and so may have missed a deletion. */
-  #onDeletion(keys: readonly KeyRange[], revision: number, then: () => void): void {
+  /** Calls `then` once: when `needed` keys of `ahead` or the own key are deleted at `revision` or
+   * later, or when a watch ends and so may have missed a deletion. */
+  #onDeletions(
+    { ahead, needed }: { readonly ahead: KeyRange; readonly needed: number },
+    revision: number,
+    then: () => void,
+  ): void {
+    const keys = [ahead, { key: this.#entry.key, end: null }];
+    let left = needed;
     const wake = (): void => {
       watches.stop();
       then();
     };
-    const listener = { mayReport: () => true, reported: wake, ended: wake };
+    const reported: WatchListener['reported'] = (id, { rows }) => {
+      left -= rows.length;
+      if (keys[id] !== ahead || left <= 0) wake();
+    };
+    const listener = { mayReport: () => true, reported, ended: wake };
     const watches = this.#backend.replica.watches(listener);
     this.#watches = watches;
     const request = { revision, only: 'delete', previous: false } as const;

@@ -86,6 +86,7 @@ interface AuthParts {
   readonly znodes: Pick<ZnodeView, 'sessions'>;
   readonly idempotency: { forget(user: string): void };
   readonly rates: { forget(user: string): void };
+  readonly stored: { forget(user: string): void };
 }
 
 /** The replicated users and roles. This class checks permissions for commands and reads. */
@@ -93,8 +94,9 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
   readonly storedBytesOf: AuthView['storedBytesOf'];
   readonly #parts: AuthParts;
   #state = new AuthDraft();
-  /** The merged permissions of each user who was checked since users or roles last changed. */
-  readonly #rights = new Map<User, Rights>();
+  /** The merged permissions of each user who was checked since a role last changed. A change of a
+   * user replaces its object, and so its entry. */
+  #rights = new WeakMap<User, Rights>();
 
   constructor(parts: AuthParts, storedBytesOf: AuthView['storedBytesOf']) {
     this.storedBytesOf = storedBytesOf;
@@ -114,7 +116,10 @@ export class Auth implements AuthView, StatePart<ChangeAuth, RowsOf<'auth'>> {
     const error = draft.change(change, index);
     if (error === null) {
       this.#state = draft;
-      this.#rights.clear();
+      if (!('user' in change)) this.#rights = new WeakMap();
+      if ('user' in change && !draft.limits.get(change.user)?.storedBytes) {
+        this.#parts.stored.forget(change.user);
+      }
       if (change.kind === 'deleteUser') {
         this.#parts.idempotency.forget(change.user);
         this.#parts.rates.forget(change.user);

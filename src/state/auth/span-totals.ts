@@ -1,14 +1,15 @@
 /**
  * Sums the sizes of all named items (keys, streams, …) in some spans: ranges of names, which may
  * overlap. A span is measured when its total is first needed. From then on, each change costs one
- * binary search.
+ * search in a tree.
  *
  * Invariant: a total is the sum of the present sizes, whenever its span was measured. So totals are
  * no part of the state, and servers may measure at different times.
  */
 
-import { firstIndex } from '../../base/collections/search.js';
+import sortedBTree from 'sorted-btree';
 import type { ByteText } from '../../base/text/byte-text.js';
+import { ascending } from '../commands/byte-order.js';
 import type { KeySpan } from '../keys/key-span.js';
 
 /** A collection of items with names and sizes, such as keys. */
@@ -26,16 +27,23 @@ interface Total {
   /** The total size of the items in the range; null: the range must be measured when next
    * needed. */
   bytes: number | null;
+  /** How often the range was added, and not yet deleted. */
+  uses: number;
+}
+
+/** The start or the end of tracked ranges. */
+interface Border {
+  /** The totals of the ranges that contain the names from this border to the next. */
+  readonly covering: Set<Total>;
+  /** How many ranges start or end here. */
+  uses: number;
 }
 
 /** Keeps the total size of each range of names up to date, once that total was first needed. */
 export class SpanTotals {
   readonly #sized: Sized;
-  #totals = new Map<string, Total>();
-  /** The starts and ends of all tracked ranges, sorted. For each such border, `#covering` lists the
-   * totals of the ranges that contain the names from there to the next border. */
-  #borders: ByteText[] = [];
-  #covering: Total[][] = [];
+  readonly #totals = new Map<string, Total>();
+  readonly #borders = new sortedBTree.default<ByteText, Border>(undefined, ascending);
   /** The names of the items that may have changed since `flush`, with their earlier sizes. */
   readonly #touched = new Map<string, number>();
 
@@ -43,18 +51,37 @@ export class SpanTotals {
     this.#sized = sized;
   }
 
-  /** Replaces the set of ranges whose totals are kept. Do not call this while an item is
-   * changing. */
-  track(spans: readonly KeySpan[]): void {
+  /** Whether no range is tracked. */
+  get isEmpty(): boolean {
+    return this.#totals.size === 0;
+  }
+
+  /** Keeps the total of a range, until `delete` was called as often. Do not call this while an item
+   * is changing. */
+  add(span: KeySpan): void {
+    const total = this.#totals.get(idOf(span)) ?? { span, bytes: null, uses: 0 };
+    if (++total.uses > 1) return;
     this.flush();
-    const totalOf = (span: KeySpan): Total => this.#totals.get(idOf(span)) ?? { span, bytes: null };
-    this.#totals = new Map(spans.map((span) => [idOf(span), totalOf(span)]));
-    this.#borders = [...new Set(spans.flatMap(({ from, end }) => [from, end ?? from]))].sort();
-    this.#covering = this.#borders.map(() => []);
-    for (const total of this.#totals.values()) {
-      const { from, end } = total.span;
-      const last = end === null ? this.#borders.length : this.#positionOf(end);
-      for (let at = this.#positionOf(from); at < last; at++) this.#covering[at]?.push(total);
+    this.#totals.set(idOf(span), total);
+    for (const name of bordersOf(span)) {
+      const border = this.#borders.get(name) ?? {
+        covering: new Set(this.#coveringAt(name)),
+        uses: 0,
+      };
+      border.uses += 1;
+      this.#borders.set(name, border);
+    }
+    for (const { covering } of this.#bordersIn(span)) covering.add(total);
+  }
+
+  /** Undoes one call of `add`. */
+  delete(span: KeySpan): void {
+    const total = this.#totals.get(idOf(span)) as Total;
+    if (--total.uses > 0) return;
+    this.#totals.delete(idOf(span));
+    for (const { covering } of this.#bordersIn(span)) covering.delete(total);
+    for (const name of bordersOf(span)) {
+      if (--(this.#borders.get(name) as Border).uses === 0) this.#borders.delete(name);
     }
   }
 
@@ -64,7 +91,7 @@ export class SpanTotals {
       for (const total of this.#totals.values()) total.bytes = null;
       return;
     }
-    if (this.#touched.has(name) || this.#totalsOf(name).length === 0) return;
+    if (this.#touched.has(name) || this.#totalsOf(name).size === 0) return;
     this.#touched.set(name, this.#sized.sizeOf(name));
   };
 
@@ -79,7 +106,7 @@ export class SpanTotals {
     this.#touched.clear();
   }
 
-  /** The total bytes in a range that was passed to `track`. Do not call this while an item is
+  /** The total bytes in a range that was passed to `add`. Do not call this while an item is
    * changing. */
   of(span: KeySpan): number {
     this.flush();
@@ -88,14 +115,26 @@ export class SpanTotals {
     return total.bytes;
   }
 
-  #totalsOf(name: string): readonly Total[] {
-    return this.#covering[this.#positionOf(this.#sized.textOf(name))] ?? [];
+  #totalsOf(name: string): ReadonlySet<Total> {
+    return this.#coveringAt(this.#sized.textOf(name));
   }
 
-  /** The index of the last range border at or before a name; −1: there is none. */
-  #positionOf(text: ByteText): number {
-    return firstIndex(this.#borders.length, (at) => (this.#borders[at] as ByteText) > text) - 1;
+  #coveringAt(text: ByteText): ReadonlySet<Total> {
+    return this.#borders.getPairOrNextLower(text)?.[1].covering ?? noTotals;
   }
+
+  *#bordersIn({ from, end }: KeySpan): Generator<Border> {
+    for (const [name, border] of this.#borders.entries(from)) {
+      if (end !== null && name >= end) return;
+      yield border;
+    }
+  }
+}
+
+const noTotals: ReadonlySet<Total> = new Set();
+
+function bordersOf({ from, end }: KeySpan): readonly ByteText[] {
+  return end === null ? [from] : [from, end];
 }
 
 /** A unique map key for a range. The separator U+0100 cannot occur in a name, which has only

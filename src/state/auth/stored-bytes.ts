@@ -8,7 +8,7 @@
 
 import type { ErrorInfo } from '../../base/errors.js';
 import { utf8Text } from '../../base/text/byte-text.js';
-import { type AuthState, root, type User } from '../commands/auth-commands.js';
+import { type AuthState, type Permission, root, type User } from '../commands/auth-commands.js';
 import { type Command, operationsOf } from '../commands/commands.js';
 import type { WriteOp } from '../commands/key-commands.js';
 import { weightOf } from '../formats.js';
@@ -38,14 +38,20 @@ interface Parts {
 const spaces = ['keys', 'streams', 'groups', 'znodes'] as const;
 type Space = (typeof spaces)[number];
 
+/** The ranges of names that a user may write, and what they were derived from. */
+interface Measured {
+  readonly user: User;
+  readonly permissions: readonly (readonly Permission[] | undefined)[];
+  readonly spans: readonly (readonly [Space, KeySpan])[];
+}
+
 /** Counts the stored bytes of each user who has a limit for them. */
 export class StoredBytes {
   readonly #parts: Parts;
   readonly #totals: Readonly<Record<Space, SpanTotals>>;
-  /** The ranges of names that each user with a limit may write, derived from the users and roles in
-   * `#known`. */
-  #spans = new Map<string, readonly (readonly [Space, KeySpan])[]>();
-  #known: AuthState | null = null;
+  /** The users whose bytes were asked for. An entry is renewed only when its user is asked for
+   * again, so that a change of one user or role costs nothing for the others. */
+  readonly #measured = new Map<string, Measured>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -60,8 +66,7 @@ export class StoredBytes {
   /** The stored bytes of a user; null: the user has no limit for them. */
   of(name: string): number | null {
     if (!this.#parts.auth.state.limits.get(name)?.storedBytes) return null;
-    this.#updateSpans();
-    const spans = this.#spans.get(name) ?? [];
+    const spans = this.#spansOf(name);
     // Idempotency keys and leases have no names that a permission could cover, so they count for
     // the user who created them.
     const own = this.#parts.idempotency.bytesOf(name) + this.#parts.holders.bytesOf(name);
@@ -94,9 +99,13 @@ export class StoredBytes {
   /** Adds recent changes to the users' totals. Call this between commands, or the list of changed
    * names would grow without limit. */
   flush(): void {
-    if (this.#spans.size === 0) return;
-    this.#updateSpans();
+    if (this.#measured.size === 0) return;
     for (const space of spaces) this.#totals[space].flush();
+  }
+
+  /** Stops counting for a user, because the user was deleted or may have no limit any more. */
+  forget(name: string): void {
+    this.#replace(name, null);
   }
 
   #storesData(command: Command | WriteOp): boolean {
@@ -104,22 +113,32 @@ export class StoredBytes {
     return weightOf(command, (name) => this.#parts.streams.find(name) !== undefined) === 'adds';
   }
 
-  /** Recomputes which ranges of names are measured, if users or roles have changed. */
-  #updateSpans(): void {
-    const { auth, store, streams, groups, znodes } = this.#parts;
-    const { state } = auth;
-    if (state === this.#known) return;
-    this.#known = state;
-    const limited = [...state.limits.entries()].filter(([, { storedBytes }]) => storedBytes > 0);
-    this.#spans = new Map(
-      limited.map(([name]) => [name, writable(state, state.users.get(name) as User)]),
-    );
-    const all = [...this.#spans.values()].flat();
-    const sources = { keys: store, streams, groups, znodes };
+  /** The ranges of names that a user may write, all with totals. */
+  #spansOf(name: string): Measured['spans'] {
+    const { state } = this.#parts.auth;
+    const user = state.users.get(name) as User;
+    const permissions = user.roles.map((role) => state.roles.get(role));
+    const known = this.#measured.get(name);
+    const isSame =
+      known?.user === user && known.permissions.every((one, at) => one === permissions[at]);
+    if (isSame) return known.spans;
+    const spans = writable(state, user);
+    this.#replace(name, { user, permissions, spans });
+    return spans;
+  }
+
+  #replace(name: string, measured: Measured | null): void {
+    // The new ranges are added first, so that a range that stays keeps its total.
+    for (const [space, span] of measured?.spans ?? []) this.#totals[space].add(span);
+    for (const [space, span] of this.#measured.get(name)?.spans ?? [])
+      this.#totals[space].delete(span);
+    if (measured === null) this.#measured.delete(name);
+    else this.#measured.set(name, measured);
+    const { store: keys, streams, groups, znodes } = this.#parts;
+    const sources = { keys, streams, groups, znodes };
     for (const space of spaces) {
-      const spans = all.filter(([of]) => of === space).map(([, span]) => span);
-      this.#totals[space].track(spans);
-      sources[space].beforeChange = spans.length > 0 ? this.#totals[space].touch : null;
+      const totals = this.#totals[space];
+      sources[space].beforeChange = totals.isEmpty ? null : totals.touch;
     }
   }
 }

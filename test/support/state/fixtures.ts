@@ -7,6 +7,7 @@ import type { SessionTag } from '../../../src/base/session-tag.js';
 import type { Configuration, LogBase, MemberId } from '../../../src/raft/types.js';
 import type { Command, Reply } from '../../../src/state/commands/commands.js';
 import { Machine } from '../../../src/state/machine.js';
+import { MachineRestoring } from '../../../src/state/restoring.js';
 
 /** A configuration of these voters and learners. */
 export function configurationOf(
@@ -98,4 +99,13 @@ export function storedKeys(machine: Machine): string[] {
   done();
   const runs = all.flatMap((row) => (row.kind === 'stored' ? [row.run] : []));
   return [...new PackedRows(runs)].map(([key]) => key);
+}
+
+/** A machine that was built from a snapshot of this one. */
+export function restored(machine: Machine): Machine {
+  const frozen = machine.freeze();
+  const restoring = new MachineRestoring(frozen);
+  for (const row of { [Symbol.iterator]: () => frozen.rows }) restoring.take(row);
+  frozen.done();
+  return restoring.finish();
 }

@@ -118,4 +118,40 @@ test('a repeated call never deletes a key with which another call may hold the l
   assert.is(repeatGivenUp(1, repeat), 'TIMEOUT l/1 l/9');
 });
 
+test('a waiter of a semaphore reads its queue only when its turn may have come', () => {
+  const holders = 20;
+  const keys = Array.from({ length: 5 * holders + 1 }, (_, at) => `l/${1000 + at}`);
+  for (const order of [keys.slice(0, -1), keys.slice(0, -1).toReversed()]) {
+    const bench = new Bench();
+    for (const key of keys) bench.put(key, '');
+    const entry = { key: text(keys.at(-1) ?? ''), createRevision: bench.machine.revision };
+    let [reads, hasTurn] = [0, false];
+    let deleted = (_key: string): void => {};
+    const replica = {
+      readKeys: (op: TxnOp, _consistency: string, answer: (outcome: object) => void) => {
+        reads += 1;
+        answer({ ok: true, value: { revision: 0, result: bench.machine.readKeys(op) } });
+      },
+      watches: ({ reported }: { reported(id: number, changes: object): void }) => ({
+        stop: () => {},
+        watch: (id: number, { key: from }: KeyRange) => {
+          if (id === 0) deleted = (key) => key >= byteText(from) && reported(id, { rows: [key] });
+          return null;
+        },
+      }),
+    };
+    const queue = { ...etcdQueueOf(text('l')), holders, isSequential: true };
+    const backend = { replica } as unknown as Backend;
+    new LockTurn(backend, queue, { ...entry, modRevision: null }).wait(() => {
+      hasTurn = true;
+    });
+    for (const key of order.slice(0, 4 * holders + 1)) {
+      assert.not(hasTurn);
+      bench.apply({ op: 'deleteRange', tag: null, key: text(key), end: null, prevKv: false });
+      deleted(key);
+    }
+    assert.ok(hasTurn && reads <= 6, `${reads} reads`);
+  }
+});
+
 test.run();

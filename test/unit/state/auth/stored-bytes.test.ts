@@ -6,14 +6,13 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Rng } from '../../../../src/base/rng.js';
+import { SpanTotals } from '../../../../src/state/auth/span-totals.js';
 import { type AuthChange, spaces } from '../../../../src/state/commands/auth-commands.js';
 import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
 import type { Command } from '../../../../src/state/commands/commands.js';
-import type { Machine } from '../../../../src/state/machine.js';
 import { openAtLimitMax } from '../../../../src/state/queues/groups.js';
-import { MachineRestoring } from '../../../../src/state/restoring.js';
 import { sample } from '../../../soak.js';
-import { Bench, outcome, text } from '../../../support/state/fixtures.js';
+import { Bench, outcome, restored, text } from '../../../support/state/fixtures.js';
 import { applyStep, History } from '../snapshot-world.js';
 
 const changing = (change: AuthChange): Command => ({ op: 'changeAuth', tag: null, change });
@@ -28,14 +27,6 @@ function withUsers(users: readonly string[], storedBytes: number): Bench {
     bench.apply(changing({ kind: 'setLimits', user, limits: { storedBytes } }));
   }
   return bench;
-}
-
-function restored(machine: Machine): Machine {
-  const frozen = machine.freeze();
-  const restoring = new MachineRestoring(frozen);
-  for (const row of { [Symbol.iterator]: () => frozen.rows }) restoring.take(row);
-  frozen.done();
-  return restoring.finish();
 }
 
 test('all that a user may write counts, and at the limit the user can only delete', () => {
@@ -161,6 +152,39 @@ test('groups count, and at the limit a user can empty a queue, but not enlarge i
   assert.ok((bench.machine.auth.storedBytesOf('root') as number) > before + 10_000);
   assert.is(isRejected({ op: 'deleteStream', stream: 's' }), false);
   assert.is(bench.machine.auth.storedBytesOf('root'), empty);
+});
+
+test('a change of one user or role touches the ranges of no other user', () => {
+  const users = Array.from({ length: 50 }, (_, at) => `user${at}`);
+  const bench = withUsers(users, 1e6);
+  const grant = (role: string, key: string) => {
+    const permission = { access: 'write', key: text(key), end: null } as const;
+    bench.apply(changing({ kind: 'grantPermission', role, permission }));
+  };
+  const stored = () => users.slice(0, 3).map((user) => bench.machine.auth.storedBytesOf(user));
+  for (const user of users) {
+    grant(user, user);
+    bench.machine.auth.storedBytesOf(user);
+  }
+  const added: string[] = [];
+  const { add } = SpanTotals.prototype;
+  SpanTotals.prototype.add = function (span) {
+    added.push(span.from);
+    add.call(this, span);
+  };
+  try {
+    grant('user1', 'user0');
+    bench.apply(changing({ kind: 'setLimits', user: 'user2', limits: { storedBytes: 2e6 } }));
+    bench.put('user0', 'abc');
+    for (const user of users) bench.machine.auth.storedBytesOf(user);
+  } finally {
+    SpanTotals.prototype.add = add;
+  }
+  assert.equal(added, ['user0', 'user1']);
+  assert.equal(stored(), [72, 72, 0]);
+  bench.apply(changing({ kind: 'deleteUser', user: 'user0' }));
+  bench.put('user0', 'abcd');
+  assert.equal(stored(), [null, 73, 0]);
 });
 
 test.run();
