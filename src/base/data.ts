@@ -108,6 +108,9 @@ export interface Retention {
   /** The greatest age of a record, in milliseconds during which the cluster was running. A record
    * may be deleted up to 2 % or 2 seconds late, but never early. */
   readonly ageMillisMax: number | null;
+  /** If true, the limits also delete records that a consumer group has not acknowledged.
+   * @default the stream keeps these records, and all later ones */
+  readonly force?: boolean | undefined;
 }
 
 /** Ties a request to the stream that its sender has seen. After a deletion, the name may belong to

@@ -80,6 +80,7 @@ import type {
   StreamOptions,
   StreamReadOptions,
   StreamsOptions,
+  TrimOptions,
   WhileLeadingOptions,
   WhileLockedOptions,
 } from './types/calls.js';
@@ -323,7 +324,14 @@ export const takes = {
     options: optionsOf<SealOptions>()({ ...ofStream, ...sameStream, view: v.exactOptional(count) }),
   }),
   openView: call({ after: count, options: changeOptions }),
-  trim: call({ beforeSeq: count, options: changeOptions }),
+  trim: call({
+    beforeSeq: count,
+    options: optionsOf<TrimOptions>()({
+      ...ofStream,
+      ...sameStream,
+      force: v.optional(flag, false),
+    }),
+  }),
   deleteStream: call({
     stream: streamName,
     options: optionsOf<CallOptions & SameStreamOptions>()({ ...limits, ...sameStream }),
@@ -333,6 +341,7 @@ export const takes = {
       recordsMax: v.exactOptional(count),
       bytesMax: v.exactOptional(count),
       ageMillisMax: v.exactOptional(count),
+      force: v.exactOptional(flag),
     }),
     options: changeOptions,
   }),

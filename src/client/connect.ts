@@ -5,6 +5,7 @@
 import { invalidInput } from '../base/errors.js';
 import { backgroundClock } from '../base/node-clock.js';
 import { Rng } from '../base/rng.js';
+import { printable } from '../base/text/one-line.js';
 import type { Login } from '../proto/client/client-messages.js';
 import { parseSecret } from '../transport/network/network-secret.js';
 import { readSecretFile } from '../transport/network/secret-file.js';
@@ -50,6 +51,8 @@ export async function connect(options?: ConnectOptions | string): Promise<Client
     rng: new Rng(Math.floor(Math.random() * 2 ** 52)),
     processName: processName(),
     awaited: holdProcess(),
+    // biome-ignore lint/suspicious/noConsole: nobody else would learn why the program does nothing
+    onRefusal: ({ message }: Error) => console.error(`quorate: ${printable(message)}`),
   };
   return connectWith(settings, deps, signal);
 }

@@ -21,6 +21,7 @@ import type { ClientSettings } from './options.js';
 import type { Reader } from './readers/reader.js';
 import { Watches } from './readers/watch.js';
 import { AbortWatch } from './support/abort.js';
+import { Refusals } from './support/refusals.js';
 import { RunningClock } from './support/running-clock.js';
 
 const tickMillis = 50;
@@ -40,6 +41,8 @@ export interface ClientDeps {
   readonly rng: Rng;
   /** The name under which this process holds locks, for operators. @default empty */
   readonly processName?: string;
+  /** Stands in for the option `onRefusal` if that is not set. @default does nothing */
+  readonly onRefusal?: (error: QuorateError) => void;
   /** Called with true when a caller begins to wait for the client, and with false when none waits
    * any more. The process must not exit in between. @default does nothing */
   readonly awaited?: (isAwaited: boolean) => void;
@@ -59,6 +62,7 @@ export class ClientCore {
   /** The open follows, watches and waiting calls, which may last forever. */
   readonly readers = new Set<Reader<unknown>>();
   readonly watches: Watches;
+  readonly refusals: Refusals;
   readonly binding: ClusterBinding;
   readonly serverChoice: ServerChoice;
   /** Called when the client has moved to another cluster, before it sends any request there. */
@@ -109,6 +113,7 @@ export class ClientCore {
     this.binding = binding;
     this.#deps = deps;
     this.#awaited = deps.awaited ?? (() => {});
+    this.refusals = new Refusals(clock, settings.onRefusal ?? deps.onRefusal ?? (() => {}));
     const parts = { link, clock: runningClock, rng };
     this.session = new Session(settings, parts, () => this.requests.doubtsEnded());
     this.requests = new Requests(parts, this.session);
@@ -280,6 +285,7 @@ export class ClientCore {
 
   #opened(): void {
     this.#reportConnection(true);
+    this.refusals.served(this);
     this.#firstOpening?.(true);
     this.session.resume();
     this.requests.sendAll();
@@ -298,7 +304,7 @@ export class ClientCore {
    * client that was connected before keeps trying: an operator may be changing the secret.
    */
   #rejected(error: QuorateError): void {
-    if (this.#firstOpening === null) return;
+    if (this.#firstOpening === null) return void this.refusals.note(this, 'this client', error);
     this.rejection = error;
     this.#firstOpening(false);
   }

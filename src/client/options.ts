@@ -16,7 +16,7 @@ import {
   wrong,
 } from '../base/arguments.js';
 import { formatAddress, parseTypedAddress } from '../base/encoding/addresses.js';
-import { invalidInput } from '../base/errors.js';
+import { invalidInput, type QuorateError } from '../base/errors.js';
 import { loginBytesMax } from '../base/limits.js';
 import type { ClientDialer } from '../transport/transport.js';
 import { signal } from './arguments.js';
@@ -117,6 +117,10 @@ export interface ConnectOptions {
   /** Called for each new and each lost connection, for logs and health checks. Calls, watches and
    * locks go on by themselves. A move to a better server is only `connected`. @default none */
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
+  /** Gets the error if the cluster keeps refusing something that the client repeats without a time
+   * limit, such as `consume` while the quota is full. Each code comes at most once a minute.
+   * @default prints it with `console.error` */
+  readonly onRefusal?: ((error: QuorateError) => void) | undefined;
   /** Aborts the attempt to connect. The signal has no effect on a connected client. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -173,6 +177,7 @@ const readOptions = optionsOf<ConnectOptions>()({
     objectOf<TlsOptions>()({ ca: v.optional(text), cert: v.optional(text), key: v.optional(text) }),
   ),
   onConnection: v.optional(callback<(event: ConnectionEvent) => void>()),
+  onRefusal: v.optional(callback<(error: QuorateError) => void>()),
   signal: v.optional(signal),
 });
 

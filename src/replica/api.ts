@@ -205,6 +205,7 @@ export type IsWanted = () => boolean;
 export type StateView = Pick<
   Machine,
   | 'stage'
+  | 'version'
   | 'revision'
   | 'keyChanges'
   | 'freezeKeys'

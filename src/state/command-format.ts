@@ -30,8 +30,9 @@ export interface CommandFormat<C = never> extends Variant<object> {
   /** Whether the command frees, keeps or adds space. A function if the answer depends on the
    * command's content, or on whether its stream exists: some changes create the stream. */
   readonly weight: CommandWeight | ((command: C, hasStream: HasStream) => CommandWeight);
-  /** The state machine version (versions.ts) that introduced the command. @default the first */
-  readonly since?: number;
+  /** The state machine version (versions.ts) that introduced the command. A function if some of
+   * its fields were added later. @default the first */
+  readonly since?: number | ((command: C) => number);
 }
 
 /** Tells whether a stream with the given name exists. */

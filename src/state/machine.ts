@@ -124,7 +124,7 @@ export class Machine {
   // These fields are read-only views of the parts, because only log entries may change the state.
   readonly keyChanges: KeyStoreView;
   readonly streams: StreamsView;
-  readonly groups: Pick<Groups, 'list' | 'state'>;
+  readonly groups: Pick<Groups, 'list' | 'state' | 'takeChanged'>;
   readonly leases: LeaseView;
   readonly znodes: ZnodeView;
   readonly auth: AuthView;

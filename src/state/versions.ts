@@ -34,7 +34,10 @@ const newest = 2;
 /** The versions that this program supports. */
 export const machineVersions: MachineVersions = {
   newest,
-  neededBy: ({ op }) => commandFormats[op].since ?? firstVersion,
+  neededBy: (command) => {
+    const { since = firstVersion } = commandFormats[command.op];
+    return typeof since === 'number' ? since : since(command as never);
+  },
 };
 
 /** Holds the active state machine version. A snapshot has the version in its header, not in a

@@ -263,7 +263,7 @@ export const permissionMutants: readonly Mutant[] = [
   {
     name: 'auth-old-rights-kept',
     file: 'src/state/auth/auth.ts',
-    from: 'this.#rights.clear();',
+    from: "if (!('user' in change)) this.#rights = new WeakMap();",
     to: '',
     killer: { file: 'unit/state/auth/auth.test.ts', test: 'at its place in the log' },
     why: 'a user keeps a permission that the role has lost',

@@ -238,4 +238,34 @@ export const streamMutants: readonly Mutant[] = [
     killer: { file: 'unit/client/groups.test.ts', test: 'a failing record is retried ever later' },
     why: 'a record is lost when its handler fails',
   },
+  {
+    name: 'job-deleted-by-retention',
+    file: 'src/state/streams/stream-holds.ts',
+    from: '    return hold.firstOpenSeq;',
+    to: '    return wantedSeq;',
+    killer: {
+      file: 'unit/state/streams/stream-holds.test.ts',
+      test: 'a retention keeps what any group has not acknowledged',
+    },
+    why: 'a retention deletes jobs that no worker has had',
+  },
+  {
+    name: 'job-blamed-for-its-neighbour',
+    file: 'src/client/calls/lone-runs.ts',
+    from: '    return this.#turns.size > 0;',
+    to: '    return this.#turns.has(runner);',
+    killer: { file: 'unit/client/lone-runs.test.ts', test: 'no other queue of the client' },
+    why: 'a job of another queue crashes beside a lone run, whose sound record becomes a dead letter',
+  },
+  {
+    name: 'idempotency-reply-for-other-data',
+    file: 'src/state/idempotency/write-access.ts',
+    from: ' && byteText(access) === accessOf(command)',
+    to: '',
+    killer: {
+      file: 'unit/state/idempotency-writers.test.ts',
+      test: 'nobody gets the reply of another writer',
+    },
+    why: 'a user reads any data from the reply to a write from before authentication was on',
+  },
 ];

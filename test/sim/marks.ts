@@ -119,6 +119,7 @@ export const markNames = [
   'delayed record delivered',
   'consumer asked a paused group',
   'dead letter',
+  'lost record ran alone',
   'idempotency key expired',
   'idempotency key repeated after a snapshot',
   'etcd call sent away',

@@ -8,6 +8,7 @@ import type { KeyResult } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import type { ClusterStatus } from '../../proto/client/client-messages.js';
+import { heldBackAlarm } from '../../proto/client/cluster-advice.js';
 import { statusForRemote } from '../../proto/client/remote-view.js';
 import type { GrpcError } from '../../proto/grpc/grpc-status.js';
 import type { Outcome, ReplicaApi } from '../../replica/api.js';
@@ -55,12 +56,20 @@ export interface Api {
 }
 
 /** The status of the cluster for a client. A client on another machine gets no loopback addresses,
- * which would lead it to its own machine. */
+ * which would lead it to its own machine.
+ * @param seesNames whether the alarm may name streams and groups. @default authentication is off */
 export function statusFor(
   replica: ReplicaApi,
   { isOnThisHost }: Pick<ClientPath, 'isOnThisHost'>,
+  seesNames = replica.auth?.state.tokenKey == null,
 ): ClusterStatus {
-  return isOnThisHost ? replica.status() : statusForRemote(replica.status());
+  const status = isOnThisHost ? replica.status() : statusForRemote(replica.status());
+  const [before, names] = status.self.alarm?.split(heldBackAlarm) ?? [];
+  if (seesNames || names === undefined) return status;
+  return {
+    ...status,
+    self: { ...status.self, alarm: `${before}${heldBackAlarm}: root sees which` },
+  };
 }
 
 /** For health checks: why a linearizable read at this server would fail or wait for long. Null:

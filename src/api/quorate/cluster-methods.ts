@@ -12,7 +12,7 @@ import type { LogRead } from '../../replica/api.js';
 import { action, toChangeMembers, toWrite } from '../../state/commands/auth-commands.js';
 import { noKeys } from '../../state/commands/built-commands.js';
 import { encodeEntry } from '../../storage/codecs/entry-codec.js';
-import { principalOf } from '../auth/guarded-calls.js';
+import { denialOf, principalOf } from '../auth/guarded-calls.js';
 import { type Backend, statusFor } from '../common/api.js';
 import { type Call, whileOpen } from '../grpc/methods.js';
 import { consistencyOf, failure, type Methods, manyRows, orFail, shortText } from './calls.js';
@@ -44,9 +44,11 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
       operating(type)(request, call);
     },
   });
+  const statusOf = <Response>(call: Call<Response>) =>
+    statusFor(replica, call.client, denialOf(call, 'root') === null);
   return {
-    status: { rule: 'status', handle: (_, call) => call.reply(statusFor(replica, call.client)) },
-    members: { rule: 'user', handle: (_, call) => call.reply(statusFor(replica, call.client)) },
+    status: { rule: 'status', handle: (_, call) => call.reply(statusOf(call)) },
+    members: { rule: 'user', handle: (_, call) => call.reply(statusOf(call)) },
     confirmedStatus: {
       rule: 'status',
       reads: manyRows,
@@ -54,7 +56,7 @@ export function clusterMethods({ replica, authorizer }: Backend, consoleLink: Co
         const answer = orFail(call, () => {
           const evicted = replica.state?.members.tombstones.filter(({ mayRejoin }) => mayRejoin);
           const evictedIds = (evicted ?? []).slice(-evictedIdsMax).map(({ id }) => id);
-          call.reply({ ...statusFor(replica, call.client), evictedIds });
+          call.reply({ ...statusOf(call), evictedIds });
         });
         replica.readKeys(noKeys, 'linearizable', answer);
       },

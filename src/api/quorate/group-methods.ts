@@ -14,6 +14,7 @@ import { toUseLease } from '../../state/commands/auth-commands.js';
 import { toConsume, type UntaggedCommand } from '../../state/commands/built-commands.js';
 import type { Reply } from '../../state/commands/commands.js';
 import type { Consume } from '../../state/commands/group-commands.js';
+import { firstVersion } from '../../state/versions.js';
 import { smallMessageBytes } from '../admission/client-memory.js';
 import { checkWhileWaiting, sessionOf } from '../auth/guarded-calls.js';
 import { type Backend, replyOf } from '../common/api.js';
@@ -66,7 +67,13 @@ export function groupMethods(backend: Backend) {
     }),
 
     consume: writing({
-      command: (request) => ({ op: 'consume', ...request, lease: consumerOf(request.lease) }),
+      command: ({ loneDelivery, ...request }) => {
+        // During an upgrade, the consumer gets the record and gives it back. Rejecting the command
+        // would stop the queue.
+        const isKnown = loneDelivery > 0 && (replica.state?.version ?? firstVersion) > firstVersion;
+        const lease = consumerOf(request.lease);
+        return { op: 'consume', ...request, lease, ...(isKnown && { loneDelivery }) };
+      },
       response: (reply) => expect(reply, 'delivered'),
     }),
 

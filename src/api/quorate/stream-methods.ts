@@ -14,6 +14,7 @@ import type { RecordsRead, StreamsListed } from '../../replica/api.js';
 import { type Need, named, toRead } from '../../state/commands/auth-commands.js';
 import { needOf, prefixed, type UntaggedCommand } from '../../state/commands/built-commands.js';
 import type { Reply, StreamChange } from '../../state/commands/commands.js';
+import { firstVersion } from '../../state/versions.js';
 import { denialOf, sessionOf } from '../auth/guarded-calls.js';
 import { type Backend, replyOf } from '../common/api.js';
 import { type Call, type MessageReceiver, whileOpen } from '../grpc/methods.js';
@@ -79,12 +80,17 @@ export function streamMethods(backend: Backend, operations: Operations) {
       open: (call) => new Pipeline(call, appendCommand),
     },
 
-    trim: changing(({ beforeSeq }) => ({ kind: 'trim', beforeSeq })),
+    trim: changing(({ beforeSeq, force }) => {
+      // During an upgrade every trim is forced, and a command that says so would be rejected.
+      const isMarked = force && backend.replica.state?.version !== firstVersion;
+      return { kind: 'trim', beforeSeq, ...(isMarked && { force }) };
+    }),
     seal: changing(({ view }) => ({ kind: 'seal', view: view || null })),
     openView: changing(({ view }) => ({ kind: 'openView', after: view })),
     setRetention: changing(({ retention }) => {
-      const unlimited = { recordsMax: null, bytesMax: null, ageMillisMax: null };
-      return { kind: 'setRetention', ...(retention ?? unlimited) };
+      const unlimited = { recordsMax: null, bytesMax: null, ageMillisMax: null, force: false };
+      const { force, ...limits } = retention ?? unlimited;
+      return { kind: 'setRetention', ...limits, ...(force && { force }) };
     }),
 
     deleteStream: writing({

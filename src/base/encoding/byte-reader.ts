@@ -120,6 +120,14 @@ export class ByteReader {
     return text;
   }
 
+  /** Steps over the next `count` bytes if they all are `byte`. @returns whether they are */
+  skipRun(byte: number, count: number): boolean {
+    if (count > this.remaining) return false;
+    for (let at = this.#at; at < this.#at + count; at++) if (this.#bytes[at] !== byte) return false;
+    this.#at += count;
+    return true;
+  }
+
   /** Steps over `count` bytes. */
   skip(count: number): void {
     this.#step(count);

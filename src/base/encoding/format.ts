@@ -208,6 +208,25 @@ export function maybe<T>(of: Format<T>): Format<T | undefined> {
   };
 }
 
+/** The mark of an `added` field is this many bytes of 255, which is no valid `u64` or `flag`. */
+const addedMarkBytes = 8;
+
+/**
+ * A field that was added to a released format. While the field is undefined it takes no bytes, so
+ * released data stays readable, also for released programs. The next field must begin with a `u64`
+ * or a `flag`. A command that has the field needs a new version of the state machine (`since`).
+ */
+export function added<T>(of: Format<T>): Format<T | undefined> {
+  return {
+    write: (writer, value) => {
+      if (value === undefined) return;
+      for (let count = 0; count < addedMarkBytes; count++) writer.u8(0xff);
+      of.write(writer, value);
+    },
+    read: (reader) => (reader.skipRun(0xff, addedMarkBytes) ? of.read(reader) : undefined),
+  };
+}
+
 /** A format for each field. */
 export type Fields<T> = { readonly [Name in keyof T]-?: Format<T[Name]> };
 

@@ -3,6 +3,7 @@
  * retention. Each change prints the new state of the stream.
  */
 
+import { invalidInput } from '../../base/errors.js';
 import { printable } from '../../base/text/one-line.js';
 import { formatDuration } from '../../base/text/units.js';
 import type { StreamsResult } from '../../client/types/calls.js';
@@ -23,6 +24,7 @@ const viewsShownMax = 10;
 
 const streamName = { '<name>': kind.name('name of the stream') };
 const createdName = { '<name>': kind.name('name of the stream; created if it does not exist') };
+const forced = { '--force': kind.flag('also delete records that a group has not acknowledged') };
 const size = kindOf((text) => readSize(text, 1));
 
 const ls = command({
@@ -98,11 +100,12 @@ const trim = command({
   parameters: {
     ...streamName,
     '--before <seq>': kind.count('sequence number of the first record to keep', { required: true }),
+    ...forced,
   },
   examples: ['stream trim orders --before 1000'],
-  async run({ name, before }, { connect, limits, report }) {
+  async run({ name, before, force }, { connect, limits, report }) {
     const client = await connect();
-    const { state } = await client.trim(before, { stream: name, ...limits() });
+    const { state } = await client.trim(before, { stream: name, force, ...limits() });
     report({ name, ...state }, `the oldest record is now ${state.firstSeq}`);
   },
 });
@@ -114,15 +117,18 @@ const retention = command({
     '--records <n>': kind.count('keep at most this many records'),
     '--bytes <size>': size('keep at most this much, such as 2GiB, and always the newest record'),
     '--age <time>': kind.age('keep records for this time, such as 90s, 10m, 2h or 7d'),
-    '--none': kind.flag('remove all limits', { conflicts: ['records', 'bytes', 'age'] }),
+    ...forced,
+    '--none': kind.flag('remove all limits', { conflicts: ['records', 'bytes', 'age', 'force'] }),
   },
   examples: ['stream retention orders', 'stream retention orders --records 10000 --age 7d'],
-  async run({ name, records, bytes, age, none }, { connect, limits, report }) {
+  async run({ name, records, bytes, age, force, none }, { connect, limits, report }) {
     const wanted = defined({ recordsMax: records, bytesMax: bytes, ageMillisMax: age });
+    const hasLimits = Object.keys(wanted).length > 0;
+    if (force && !hasLimits) throw invalidInput('--force needs --records, --bytes or --age');
     const client = await connect();
     const options = { stream: name, ...limits() };
-    if (none || Object.keys(wanted).length > 0) {
-      const { state } = await client.setRetention(wanted, options);
+    if (none || hasLimits) {
+      const { state } = await client.setRetention({ ...wanted, ...defined({ force }) }, options);
       report({ name, ...state }, `keeps ${retentionText(state)}`);
     } else {
       const state = await client.tail(options);
@@ -203,5 +209,6 @@ function limitsOf({ retention }: State): readonly string[] {
     ...(recordsMax === null ? [] : [`${recordsMax} records`]),
     ...(bytesMax === null ? [] : [`${bytesMax} bytes`]),
     ...(ageMillisMax === null ? [] : [formatDuration(ageMillisMax)]),
+    ...(retention.force ? ['forced'] : []),
   ];
 }

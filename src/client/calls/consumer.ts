@@ -5,25 +5,26 @@
  * server and writes nothing but keepalives.
  *
  * Invariants: a handler starts only while the lease that holds its record is certainly valid. Each
- * delivery ends once: by an acknowledgement, a retry, or the end of the lease. Source:
- * docs/adr/0022.
+ * delivery ends once: by an acknowledgement, a retry, or the end of the lease. A record that was
+ * lost with its worker runs alone before it becomes a dead letter. Source: docs/adr/0022.
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import type { GroupName, RecordRetry } from '../../base/data.js';
-import { hasCode, invalidInput, QuorateError, unlessThrown } from '../../base/errors.js';
+import { hasCode, QuorateError, unlessThrown } from '../../base/errors.js';
 import { deliveredAtOnceMax } from '../../base/limits.js';
 import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type { ConsumeRequest } from '../../proto/generated/quorate/v1/quorate.js';
 import type { Writable } from '../../proto/protobuf.js';
-import { jobTakes } from '../arguments.js';
-import { isFinal } from '../connection/routing.js';
-import type { Job, JobHandler, RetryOptions } from '../types/group-shapes.js';
-import type { KeyAction } from '../types/key-shapes.js';
+import type { Refusals } from '../support/refusals.js';
+import type { Job, JobHandler } from '../types/group-shapes.js';
 import { deadLetterOps } from './dead-letters.js';
+import { Delivery, type DeliveryOwner } from './delivery.js';
+import { isTemporary } from './holding-loop.js';
 import type { Op } from './key-ops.js';
 import type { Lease } from './lease.js';
+import type { LoneRuns } from './lone-runs.js';
 
 /**
  * A consumer prefetches as many records as its handlers have finished in this time. So fast jobs
@@ -36,6 +37,9 @@ const prefetchMillis = 50;
  * to the group after one to two intervals.
  */
 const checkMillis = 250;
+
+/** If the periodic check is this late, the process was blocked; milliseconds. */
+const blockedMillis = 2 * checkMillis;
 
 /** The longest delay after a handler has thrown, milliseconds. */
 const retryMillisMax = 3_600_000;
@@ -58,6 +62,8 @@ export interface ConsumerSettings extends GroupName {
 export interface ConsumerDeps {
   readonly clock: Clock;
   readonly lease: Lease;
+  readonly refusals: Refusals;
+  readonly loneRuns: LoneRuns;
   consume(request: Writable<ConsumeRequest>): Promise<Delivered>;
   /**
    * Reads consecutive records of the stream, at least one.
@@ -108,7 +114,7 @@ class Results {
 }
 
 /** The work of a consumer under one lease. */
-export class Consumer {
+export class Consumer implements DeliveryOwner {
   /**
    * Resolves when the consumer has stopped and reported all results. Rejects when the consumer
    * cannot continue under its lease; its handlers may still be running at that time.
@@ -147,10 +153,17 @@ export class Consumer {
    */
   #sawRedelivery = false;
   /**
-   * True after the cluster has rejected a request for records because of a limit. The consumer asks
-   * again when it has results to report, or after its next periodic check.
+   * After the cluster has rejected a request for records because of a limit: when the consumer asks
+   * again, unless it has results to report before; monotonic milliseconds.
    */
-  #isAtLimit = false;
+  #limitedUntil: number | null = null;
+  /** The delivery that runs alone, or is about to. `wanted`: the group's next record must run
+   * alone, and the consumer waits for its turn. */
+  #turn: Delivery | 'wanted' | null = null;
+  /** The time of the last periodic check, and of the last one that a blocked process had delayed;
+   * monotonic milliseconds. */
+  #checkedAt: number;
+  #blockedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
     settings: ConsumerSettings,
@@ -165,11 +178,12 @@ export class Consumer {
     this.ended = new Promise((resolve, reject) => {
       this.#finish = (error) => (error === undefined ? resolve() : reject(error));
     });
-    handlers.onFree = () => this.#continue();
+    handlers.onFree = () => this.wake();
+    this.#checkedAt = deps.clock.monotonicMillis();
     const { signal } = deps.lease;
     signal.addEventListener('abort', () => this.#end(signal.reason));
     this.#check = deps.clock.after(checkMillis, () => this.#checkTimes());
-    this.#continue();
+    this.wake();
   }
 
   /** How long the lease of this consumer lasts at least, milliseconds. */
@@ -181,25 +195,22 @@ export class Consumer {
   stop(): void {
     if (this.#state === 'running') this.#state = 'stopping';
     this.#returnPrefetched(Number.POSITIVE_INFINITY);
-    this.#continue();
+    if (this.#turn === 'wanted') this.#endTurn();
+    this.wake();
   }
 
   /**
    * Ends the consumer without waiting for its handlers. Reports the results so far, aborts the
-   * running deliveries, and asks for their records to be delivered again.
+   * running deliveries, and returns their records. These deliveries do not count.
    */
   close(reason: QuorateError): void {
     for (const delivery of this.#running) {
-      if (delivery.lose(reason)) this.#results.retries.push({ seq: delivery.seq, delayMillis: 0 });
+      if (delivery.lose(reason)) this.#results.returned.push(delivery.seq);
     }
     this.#running.clear();
     this.stop();
   }
 
-  /**
-   * Acknowledges a record, in one transaction with `ops` if there are any. Resolves when the
-   * acknowledgement is committed. Only `Delivery` calls this.
-   */
   acknowledge(seq: number, ops: readonly Op[]): Promise<void> {
     if (ops.length === 0) return this.#report(this.#results.acknowledged, seq);
     const { stream, group } = this.#settings;
@@ -211,16 +222,40 @@ export class Consumer {
     });
   }
 
-  /**
-   * Asks the group to deliver a record again after a delay. Only `Delivery` calls this.
-   * @param delayMillis undefined: the delay doubles with each delivery
-   */
-  retry({ seq, deliveries }: Delivery, delayMillis: number | undefined): Promise<void> {
+  retry({ seq, deliveries }: Job, delayMillis: number | undefined): Promise<void> {
     const { retryMillis, deliveriesMax } = this.#settings;
     const doubled = Math.min(retryMillis * 2 ** Math.min(deliveries - 1, 32), retryMillisMax);
-    // After the last attempt, the next delivery only moves the record to the dead letters.
+    // After the last attempt, the next delivery decides on the dead letter, so it need not wait.
     const delay = deliveries === deliveriesMax ? 0 : (delayMillis ?? doubled);
     return this.#report(this.#results.retries, { seq, delayMillis: delay });
+  }
+
+  fail(job: Job, delayMillis: number | undefined): Promise<void> {
+    if (job.deliveries < this.#settings.deliveriesMax) return this.retry(job, delayMillis);
+    // The record is given up now, because the next consumer would take it for a lost one.
+    const ops = this.#deadLetter(job, job.deliveries, noResult);
+    const outcome = this.acknowledge(job.seq, ops).catch(() => this.retry(job, delayMillis));
+    outcome.catch(() => {});
+    return outcome;
+  }
+
+  #deadLetter(job: Job, deliveries: number, error: string): readonly Op[] {
+    return deadLetterOps(this.#settings, job, { deliveries, error });
+  }
+
+  /**
+   * The number of the last delivery that a handler gets. That delivery runs alone. If handlers run
+   * side by side, it is an additional one for lost records: otherwise each record that merely keeps
+   * failing would stop all other handlers once.
+   */
+  get #loneDelivery(): number {
+    const { concurrency, deliveriesMax } = this.#settings;
+    return concurrency === 1 && this.#deps.loneRuns.calls === 1 ? deliveriesMax : deliveriesMax + 1;
+  }
+
+  #endTurn(): void {
+    this.#turn = null;
+    this.#deps.loneRuns.release(this);
   }
 
   #report<Result>(list: Result[], result: Result): Promise<void> {
@@ -230,9 +265,10 @@ export class Consumer {
   }
 
   /** Starts handlers while there are prefetched records and fewer than `concurrency` run. */
-  #continue(): void {
+  wake(): void {
     if (this.#state === 'ended') return;
     while (this.#handlers.count < this.#settings.concurrency && this.#prefetched.length > 0) {
+      if (this.#turn !== this.#prefetched.at(0) && this.#deps.loneRuns.pauses(this)) break;
       // The lease may have expired while the process was paused, and another consumer may have the
       // record. `LeaseKeeper` aborts the lease at its next check.
       if (this.#deps.lease.remainingMillis === 0) return;
@@ -242,21 +278,35 @@ export class Consumer {
   }
 
   async #run(delivery: Delivery): Promise<void> {
-    const { deliveriesMax, onError } = this.#settings;
-    const deadLetter = (error: string): readonly Op[] =>
-      deadLetterOps(this.#settings, delivery, { deliveries: deliveriesMax, error });
+    const { deliveriesMax, ackTimeoutMillis, onError } = this.#settings;
+    const { clock, loneRuns } = this.#deps;
+    const { deliveries } = delivery;
+    const isAlone = this.#turn === delivery;
+    const isTried = isAlone || deliveries <= deliveriesMax;
     this.#handlers.count += 1;
     this.#running.add(delivery);
-    delivery.sinceMillis = this.#deps.clock.monotonicMillis();
+    delivery.sinceMillis = clock.monotonicMillis();
+    const run = { deadlineMillis: delivery.sinceMillis + ackTimeoutMillis };
+    loneRuns.began(run);
     let failure: { readonly error: unknown } | null = null;
     try {
-      if (delivery.deliveries <= deliveriesMax) await this.#handler(delivery);
-      else await delivery.commit(deadLetter(noResult));
+      const tries = Math.min(deliveries - 1, this.#loneDelivery);
+      if (isTried) await this.#handler(delivery);
+      else await delivery.commit(this.#deadLetter(delivery, tries, noResult));
     } catch (error) {
       failure = { error };
     }
-    const isGivenUp = failure !== null && delivery.deliveries === deliveriesMax;
-    await delivery.finish(failure === null, isGivenUp ? deadLetter(textOf(failure?.error)) : null);
+    const deadLetter = () =>
+      this.#deadLetter(delivery, deliveries, failure === null ? noResult : textOf(failure.error));
+    const isLast = isTried && deliveries >= deliveriesMax;
+    await delivery.finish(failure === null, isLast ? deadLetter : null);
+    if (this.#turn === delivery) {
+      // Other handlers wait for the result, or their crash would make this record a dead letter.
+      this.hurry();
+      await delivery.settled();
+      if (this.#turn === delivery) this.#endTurn();
+    }
+    loneRuns.ended(run);
     this.#running.delete(delivery);
     this.#finished += 1;
     this.#finishedAt = this.#deps.clock.monotonicMillis();
@@ -272,19 +322,22 @@ export class Consumer {
   /** How many more records the consumer should ask for now. */
   get #wanted(): number {
     if (this.#state === 'stopping' || this.#cancelWait !== null) return 0;
-    if (this.#isAtLimit && this.#results.size === 0) return 0;
-    const nowMillis = this.#deps.clock.monotonicMillis();
+    if (this.#limitedUntil !== null && this.#results.size === 0) return 0;
+    const { clock, loneRuns } = this.#deps;
+    const nowMillis = clock.monotonicMillis();
+    const free = this.#settings.concurrency - this.#handlers.count;
+    if (loneRuns.pauses(this)) {
+      return this.#turn === 'wanted' && free > 0 && loneRuns.hasTurn(this, nowMillis) ? 1 : 0;
+    }
     const periods = (nowMillis - this.#countedAt) / prefetchMillis;
     if (periods >= 1) {
       this.#finishedBefore = Math.floor(this.#finished / periods);
       this.#finished = 0;
       this.#countedAt = nowMillis;
     }
-    // A crash counts as a delivery of the prefetched records too. If that were their last delivery,
-    // they would become dead letters although no handler has seen them.
+    // A crash counts as a delivery of the prefetched records too, so it must not be their last.
     const mayPrefetch = !this.#sawRedelivery && this.#settings.deliveriesMax > 1;
     const ahead = mayPrefetch ? Math.max(this.#finished - 1, this.#finishedBefore - 1, 0) : 0;
-    const free = this.#settings.concurrency - this.#handlers.count;
     const target = Math.min(free + ahead, deliveredAtOnceMax);
     return this.#prefetched.length > target / 2 ? 0 : target - this.#prefetched.length;
   }
@@ -311,13 +364,14 @@ export class Consumer {
     this.#isUrgent = false;
     const { clock } = this.#deps;
     const sentAt = clock.monotonicMillis();
-    const delivered = await this.#exchange(results, limit);
-    this.#isAtLimit = delivered === null;
+    const hasTurn = this.#turn === 'wanted' && limit > 0;
+    const delivered = await this.#exchange(results, limit, hasTurn ? 0 : this.#loneDelivery);
     if (delivered === null) {
+      if (hasTurn) this.#endTurn();
       this.#isSending = false;
-      return this.#continue();
+      return this.wake();
     }
-    await this.#receive(delivered);
+    await this.#receive(delivered, hasTurn);
     // Time in which all handlers wait for the cluster does not count. Otherwise a slow cluster
     // would make fast jobs look slow, and each would need a command of its own.
     if (this.#handlers.count === 0) {
@@ -325,10 +379,9 @@ export class Consumer {
     }
     if (delivered.seqs.length < limit && delivered.deliveries === 1) this.#wait();
     this.#isSending = false;
-    this.#continue();
+    this.wake();
   }
 
-  /** Sends the results at once, without waiting for the next request for records. */
   hurry(): void {
     this.#isUrgent = true;
     this.#sendSoon();
@@ -336,34 +389,64 @@ export class Consumer {
 
   /**
    * Sends one `Consume` command, which reports `results` and asks for up to `limit` records.
+   * @param loneDelivery the redelivery that the group must keep back; 0: none
    * @returns null if a limit of the cluster keeps further records from this consumer
    */
-  async #exchange(results: Results, limit: number): Promise<Delivered | null> {
+  async #exchange(
+    results: Results,
+    limit: number,
+    loneDelivery: number,
+  ): Promise<Delivered | null> {
     const { stream, group, deleteAcknowledged: trims } = this.#settings;
+    const { lease, refusals, clock } = this.#deps;
     const { acknowledged, returned, retries } = results;
-    const asked = { stream, group, lease: `${this.#deps.lease.id}`, createAt: null, trims, limit };
+    const asked = {
+      stream,
+      group,
+      lease: `${lease.id}`,
+      createAt: null,
+      trims,
+      limit,
+      loneDelivery,
+    };
     try {
       const delivered = await this.#deps.consume({ ...asked, acknowledged, returned, retries });
       results.resolve();
+      this.#limitedUntil = null;
+      refusals.served(this);
       return delivered;
     } catch (error) {
-      const code = error instanceof QuorateError ? error.code : null;
-      if (results.size === 0 && (code === 'TOO_LARGE' || code === 'STATE_FULL')) return null;
+      if (results.size === 0 && (hasCode(error, 'TOO_LARGE') || hasCode(error, 'STATE_FULL'))) {
+        const pauseMillis = refusals.note(this, nameOf(this.#settings), error);
+        this.#limitedUntil = clock.monotonicMillis() + pauseMillis;
+        return null;
+      }
       results.reject(error);
       throw error;
     }
   }
 
-  /** Reads the delivered records from the server. */
-  async #receive({ seqs, deliveries, index }: Delivered): Promise<void> {
-    if (seqs.length === 0) return;
-    this.#sawRedelivery = deliveries > 1;
+  /** Reads the delivered records from the server. @param hasTurn the request was for a lone run */
+  async #receive({ seqs, deliveries, index }: Delivered, hasTurn: boolean): Promise<void> {
+    const isLone = deliveries > 1 && (seqs.length === 0 || deliveries === this.#loneDelivery);
+    if (isLone && !hasTurn) return this.#askForTurn(seqs);
+    if (seqs.length > 0) this.#sawRedelivery = deliveries > 1;
     const nowMillis = this.#deps.clock.monotonicMillis();
     const runs = await Promise.all(runsOf(seqs).map(([from, end]) => this.#read(from, end, index)));
-    for (const record of runs.flat()) {
-      this.#prefetched.push(new Delivery(this, record, deliveries, nowMillis));
-    }
-    if (this.#state === 'stopping') this.#returnPrefetched(Number.POSITIVE_INFINITY);
+    const got = runs.flat().map((record) => new Delivery(this, record, deliveries, nowMillis));
+    for (const delivery of got) this.#prefetched.push(delivery);
+    if (this.#state !== 'running') this.#returnPrefetched(Number.POSITIVE_INFINITY);
+    else if (isLone && got[0] !== undefined) this.#turn = got[0];
+    else if (hasTurn) this.#endTurn();
+  }
+
+  /** @param seqs the record that must run alone, if a server of an older version has delivered it */
+  #askForTurn(seqs: readonly number[]): void {
+    this.#results.returned.push(...seqs);
+    this.#returnPrefetched(Number.POSITIVE_INFINITY);
+    if (this.#state !== 'running') return;
+    this.#turn = 'wanted';
+    this.#deps.loneRuns.ask(this);
   }
 
   async #read(first: number, end: number, index: number): Promise<readonly StreamRecord[]> {
@@ -389,7 +472,9 @@ export class Consumer {
     this.#cancelWait = this.#deps.wait((error) => {
       this.#cancelWait = null;
       if (error === undefined) this.#sendSoon();
-      else this.#end(error);
+      else if (isTemporary(error)) this.#end(error);
+      // The consumer stops in order, so that its running handlers keep their records.
+      else this.#handlers.fail(error);
     });
   }
 
@@ -398,23 +483,35 @@ export class Consumer {
    * prefetched records that have waited too long.
    */
   #checkTimes(): void {
-    const { clock } = this.#deps;
-    const { ackTimeoutMillis } = this.#settings;
+    const { clock, loneRuns } = this.#deps;
+    const { ackTimeoutMillis, concurrency } = this.#settings;
     const nowMillis = clock.monotonicMillis();
+    if (nowMillis - this.#checkedAt > checkMillis + blockedMillis) this.#blockedAt = nowMillis;
+    this.#checkedAt = nowMillis;
     for (const delivery of this.#running) {
       if (nowMillis - delivery.sinceMillis < ackTimeoutMillis) break;
       const message = `record ${delivery.seq} was not acknowledged within ${ackTimeoutMillis} ms`;
-      if (delivery.lose(new QuorateError('FENCED', message))) void this.retry(delivery, 0);
+      if (this.#turn === delivery) this.#endTurn();
+      if (!delivery.lose(new QuorateError('FENCED', message))) continue;
+      // Another handler may have blocked the process, so the record counts as lost, not as failed.
+      if (delivery.sinceMillis <= this.#blockedAt) void this.retry(delivery, 0);
+      else void this.fail(delivery, 0);
     }
     this.#returnPrefetched(nowMillis - checkMillis);
-    if (this.#results.size > 0 || this.#isAtLimit) this.hurry();
-    this.#isAtLimit = false;
+    // If all handlers of this consumer hang, its turn would stop the other consumers for ever.
+    const isStuck = this.#handlers.count >= concurrency && loneRuns.hasTurn(this, nowMillis);
+    if (this.#turn === 'wanted' && isStuck) this.#endTurn();
+    const mayAsk = nowMillis >= (this.#limitedUntil ?? Number.POSITIVE_INFINITY);
+    if (mayAsk) this.#limitedUntil = null;
+    if (this.#results.size > 0 || mayAsk || this.#turn === 'wanted') this.hurry();
     this.#check = clock.after(checkMillis, () => this.#checkTimes());
   }
 
   #returnPrefetched(beforeMillis: number): void {
     while ((this.#prefetched.at(0)?.sinceMillis ?? beforeMillis) < beforeMillis) {
-      this.#results.returned.push((this.#prefetched.shift() as Delivery).seq);
+      const delivery = this.#prefetched.shift() as Delivery;
+      this.#results.returned.push(delivery.seq);
+      if (this.#turn === delivery) this.#endTurn();
     }
   }
 
@@ -423,6 +520,7 @@ export class Consumer {
     this.#state = 'ended';
     this.#check.cancel();
     this.#cancelWait?.();
+    this.#endTurn();
     const why = error instanceof Error ? error.message : 'the consumer has ended';
     const lost = new QuorateError('FENCED', `the consumer has lost its records (${why})`);
     this.#results.reject(lost);
@@ -440,138 +538,9 @@ export interface RunningHandlers {
   readonly fail: (error: unknown) => void;
 }
 
-/** Whether a consumer can continue after this error, under a new lease. */
-export function isTemporary(error: unknown): boolean {
-  if (!(error instanceof QuorateError)) return false;
-  const { code } = error;
-  const passing = ['LEASE_NOT_FOUND', 'FENCED', 'SESSION_EXPIRED', 'STATE_FULL'];
-  return !isFinal(code) || passing.includes(code);
-}
-
-/** One delivery of a record. */
-class Delivery implements Job {
-  readonly seq: number;
-  readonly index: number;
-  readonly term: number;
-  readonly timeMillis: number;
-  readonly data: Uint8Array;
-  declare readonly key?: string;
-  readonly deliveries: number;
-  /** When the record arrived, and later when its handler began; monotonic milliseconds. */
-  sinceMillis: number;
-  readonly #consumer: Consumer;
-  /** The acknowledgement or retry; null: the consumer still holds the record. */
-  #outcome: Promise<void> | null = null;
-  /**
-   * Settles when the last `ack` with actions has ended, and never rejects. Also set after an `ack`
-   * or `retry` with wrong arguments. If set, `finish` does not acknowledge the record.
-   */
-  #committing: Promise<void> | null = null;
-  /** Why the consumer does not hold the record any more; null: the record was not lost. */
-  #lost: QuorateError | null = null;
-  /** The controller of `signal`. Created on demand, because most handlers never use the signal. */
-  #aborter: AbortController | null = null;
-
-  constructor(consumer: Consumer, record: StreamRecord, deliveries: number, nowMillis: number) {
-    this.#consumer = consumer;
-    this.seq = record.seq;
-    this.index = record.index;
-    this.term = record.term;
-    this.timeMillis = record.timeMillis;
-    this.data = record.data;
-    if (record.key !== undefined) this.key = record.key;
-    this.deliveries = deliveries;
-    this.sinceMillis = nowMillis;
-  }
-
-  get signal(): AbortSignal {
-    this.#aborter ??= new AbortController();
-    return this.#aborter.signal;
-  }
-
-  get remainingMillis(): number {
-    return this.#lost === null ? this.#consumer.remainingMillis : 0;
-  }
-
-  ack(actions?: readonly KeyAction[]): Promise<void> {
-    return this.#end(() => this.commit(actions === undefined ? [] : jobTakes.ack.actions(actions)));
-  }
-
-  /** Acknowledges the record in one transaction with `ops`, which are already checked. */
-  commit(ops: readonly Op[]): Promise<void> {
-    const outcome = this.#consumer.acknowledge(this.seq, ops);
-    this.#outcome = outcome;
-    if (ops.length === 0) this.#consumer.hurry();
-    else {
-      this.#committing = outcome.catch(() => {
-        this.#outcome = null;
-        // The delivery timed out during the failed transaction. Without a retry, the lease would
-        // hold the record for ever.
-        if (this.#lost !== null && this.lose(this.#lost)) void this.#consumer.retry(this, 0);
-      });
-    }
-    return outcome;
-  }
-
-  retry(options?: RetryOptions): Promise<void> {
-    return this.#end(() => {
-      this.#outcome = this.#consumer.retry(this, jobTakes.retry.options(options).delayMillis);
-      this.#consumer.hurry();
-      return this.#outcome;
-    });
-  }
-
-  /**
-   * Acknowledges or retries the record after its handler has returned or thrown, unless the handler
-   * has done so. A record whose transaction has failed is retried, never acknowledged.
-   * @param deadLetter the operations that replace the retry; null: this is not the last delivery
-   */
-  finish(hasReturned: boolean, deadLetter: readonly Op[] | null): Promise<void> | undefined {
-    const committing = this.#committing;
-    this.#committing = null;
-    if (committing !== null) return committing.then(() => this.finish(false, deadLetter));
-    if (this.#outcome !== null) return undefined;
-    if (deadLetter !== null) {
-      void this.commit(deadLetter);
-      return this.finish(false, null);
-    }
-    const consumer = this.#consumer;
-    this.#outcome = hasReturned
-      ? consumer.acknowledge(this.seq, [])
-      : consumer.retry(this, undefined);
-    return undefined;
-  }
-
-  /**
-   * Notes that the consumer does not hold the record any more, and aborts `signal`.
-   * @returns false if the delivery had already ended
-   */
-  lose(reason: QuorateError): boolean {
-    this.#lost = reason;
-    if (this.#outcome !== null) return false;
-    this.#outcome = Promise.resolve();
-    this.#aborter ??= new AbortController();
-    this.#aborter.abort(reason);
-    return true;
-  }
-
-  /** Runs the program's `ack` or `retry`. Rejects if the delivery has already ended. */
-  #end(how: () => Promise<void>): Promise<void> {
-    if (this.#outcome !== null) {
-      const twice = `record ${this.seq} was already acknowledged or retried: nothing was written`;
-      const late = Promise.reject(this.#lost ?? invalidInput(twice));
-      // A program does not have to await the result. Without this handler, the rejection would be
-      // unhandled.
-      late.catch(() => {});
-      return late;
-    }
-    try {
-      return how();
-    } catch (error) {
-      this.#committing = Promise.resolve();
-      return Promise.reject(error);
-    }
-  }
+/** Names a consumer in messages. */
+export function nameOf({ stream, group }: GroupName): string {
+  return `the consumer of the group "${group}" of "${stream}"`;
 }
 
 /** The text of a thrown value. A program may throw anything, even a value that `String` rejects. */

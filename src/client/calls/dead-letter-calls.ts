@@ -53,7 +53,8 @@ export class DeadLetterCalls {
    * @param options the `stream` and the `group`, as for `consume`
    * @returns how many dead letters were appended
    * @throws CONFLICT if the queue has other groups, which would get the records a second time,
-   *   unless `toAllGroups` is set. NOT_FOUND as for `deadLetters`.
+   *   unless `toAllGroups` is set, or if a group of the dead-letter stream has not acknowledged a
+   *   letter. NOT_FOUND as for `deadLetters`.
    * @example
    * console.log(await client.retryDeadLetters({ stream: 'jobs' }), 'jobs are back in the queue');
    */
@@ -68,14 +69,26 @@ export class DeadLetterCalls {
       const { stream, group } = letter.failure ?? read;
       if (!read.toAllGroups) await this.#checkOnlyGroup({ stream, group }, limits);
       const { data, seq, key } = letter;
+      const failures = { ...limits, stream: deadLetterStream + failuresSuffix };
+      await this.#checkNotNeeded(seq, { ...limits, stream: deadLetterStream });
+      if (failureSeq !== null) await this.#checkNotNeeded(failureSeq, failures);
       const once = { idempotencyKey: `dead letter ${streamId}/${seq}`, ...(key && { key }) };
       await this.#streams.append(data, { ...limits, stream, ...once });
       await this.#streams.trim(seq + 1, { ...limits, stream: deadLetterStream, streamId });
-      const failures = { ...limits, stream: deadLetterStream + failuresSuffix };
       if (failureSeq !== null) await this.#streams.trim(failureSeq + 1, failures);
       if (++count === read.limit) break;
     }
     return count;
+  }
+
+  /** Fails before a letter is appended that could not be deleted afterwards. */
+  async #checkNotNeeded(seq: number, of: CallOptions & { readonly stream: string }): Promise<void> {
+    const slow = (await this.#groups.groups(of)).find(({ firstOpenSeq }) => firstOpenSeq <= seq);
+    if (slow === undefined) return;
+    const message =
+      `the group "${slow.name}" of "${of.stream}" has not acknowledged record ${seq}, which a ` +
+      'retry would delete: let that group catch up, or delete it';
+    throw new QuorateError('CONFLICT', message);
   }
 
   async #checkOnlyGroup({ stream, group }: GroupName, limits: CallOptions): Promise<void> {

@@ -13,7 +13,7 @@ import type { CallOptions } from '../types/calls.js';
 import type { MachineOptions, StateMachine } from '../types/machine-shapes.js';
 import type { ShardHandler, Shards, ShardsOptions } from '../types/shard-shapes.js';
 import type { Caller } from './caller.js';
-import { isTemporary } from './consumer.js';
+import { isTemporary } from './holding-loop.js';
 import type { OperatorCalls } from './operator-calls.js';
 
 /** The version of the servers' state machine that came with these calls. Older servers know neither
@@ -116,6 +116,7 @@ export class FleetCalls {
         const asking = keys.txn({}, limits).then(() => operator.status(limits));
         const status = await asking.catch((error: unknown) => {
           if (timeoutMillis !== undefined || signal.aborted || !isTemporary(error)) throw error;
+          core.refusals.note(limits, 'the wait for an upgrade', error);
         });
         if (status === undefined) continue;
         const { machine, members, configurationIndex } = status;

@@ -20,6 +20,7 @@ import {
   Consumer,
   type ConsumerDeps,
   type ConsumerSettings,
+  nameOf,
   type RunningHandlers,
 } from './consumer.js';
 import { deadLetterStreamOf } from './dead-letters.js';
@@ -27,6 +28,7 @@ import type { FenceOrigins } from './fence-origins.js';
 import { runWhileHolding } from './holding-loop.js';
 import type { Lease } from './lease.js';
 import type { LeaseCalls } from './lease-calls.js';
+import { LoneRuns } from './lone-runs.js';
 
 /** How long `close` waits for the last acknowledgements, milliseconds. */
 const closeMillisMax = 1000;
@@ -57,7 +59,8 @@ export class GroupCalls {
    * continues through outages, and resolves when `signal` is aborted or the client is closed.
    * @param options the `stream` and the `group`, and how failed records are retried
    * @param handler gets each record. If it returns, the record is acknowledged
-   * @throws NOT_FOUND if the group or its stream is deleted.
+   * @throws NOT_FOUND if the group or its stream is deleted. OVERLOADED if the client or its user
+   *   has too many follows and waiting consumers.
    * @example
    * await client.consume({ stream: 'jobs', group: 'workers' }, (job) => console.log(job.data));
    */
@@ -84,7 +87,9 @@ export class GroupCalls {
     };
     const { core } = this.#caller;
     core.holdProcess(true);
-    const loop = { acquire, handler: runConsumer, onError: undefined, stops: [signal] };
+    this.#consumers.loneRuns.calls += 1;
+    const name = nameOf(settings);
+    const loop = { acquire, handler: runConsumer, onError: undefined, stops: [signal], name };
     await runWhileHolding(core, loop).catch((error: unknown) => {
       if (!signal.aborted) fail(error);
     });
@@ -94,6 +99,7 @@ export class GroupCalls {
       handlers.onFree();
     });
     stopped.stop();
+    this.#consumers.loneRuns.calls -= 1;
     core.holdProcess(false);
     failed.signal.throwIfAborted();
   }
@@ -162,6 +168,8 @@ export class GroupCalls {
     return {
       clock: this.#caller.core.clock,
       lease,
+      refusals: this.#caller.core.refusals,
+      loneRuns: this.#consumers.loneRuns,
       consume: (request) =>
         this.#caller.write(methods.consume, () => ({
           request,
@@ -195,6 +203,7 @@ export class GroupCalls {
 
 /** The running consumers of a client. @internal */
 export class Consumers {
+  readonly loneRuns = new LoneRuns();
   readonly #clock: Clock;
   readonly #consumers = new Set<Consumer>();
   readonly #closing = new AbortController();
@@ -233,7 +242,7 @@ export class Consumers {
 function settingsOf(read: ReturnType<typeof takes.consume.options>): ConsumerSettings {
   const [{ stream }, deadLetterStream] = [read, deadLetterStreamOf(read)];
   const print = (error: unknown, { seq, deliveries }: Job): void => {
-    const last = deliveries === read.deliveriesMax ? `; it goes to "${deadLetterStream}"` : '';
+    const last = deliveries >= read.deliveriesMax ? `; it goes to "${deadLetterStream}"` : '';
     // biome-ignore lint/suspicious/noConsole: an error of the program must not get lost
     console.error(
       `record ${seq} of the stream "${stream}" failed (delivery ${deliveries}${last}):`,

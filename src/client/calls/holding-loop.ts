@@ -6,16 +6,11 @@
  * may be lost. The lock is given up only after the function has ended, unless the client is closed.
  */
 
+import { QuorateError } from '../../base/errors.js';
+import { isFinalForReader } from '../connection/routing.js';
 import type { ClientCore } from '../core.js';
-import { FirstAbort, until } from '../support/abort.js';
+import { FirstAbort } from '../support/abort.js';
 import type { HolderHandler } from '../types/calls.js';
-import { isTemporary } from './consumer.js';
-
-/**
- * The pause after an error, milliseconds. Without it, an error that comes at once would make the
- * loop spin.
- */
-const restartMillis = 100;
 
 /** A lock, a leadership or a lease. */
 interface Held extends AsyncDisposable {
@@ -28,6 +23,8 @@ export interface HoldingLoop<Holder> {
   readonly acquire: (signal: AbortSignal) => Promise<Holder>;
   readonly handler: HolderHandler<Holder>;
   readonly onError: ((error: unknown) => void) | undefined;
+  /** Names the loop if it is refused for long, and has no `onError`. @default a general name */
+  readonly name?: string;
   /** The loop ends when any of these signals is aborted. */
   readonly stops: readonly (AbortSignal | undefined)[];
 }
@@ -42,20 +39,34 @@ export async function runWhileHolding<Holder extends Held>(
 ): Promise<void> {
   const stopped = new FirstAbort(loop.stops);
   const { signal } = stopped;
+  const { name = 'a call that holds a lock or a lease' } = loop;
   core.holdProcess(true);
   try {
     while (!signal.aborted) {
-      await holdOnce(loop, signal).catch((error: unknown) => {
+      try {
+        await holdOnce(loop, signal);
+        core.refusals.served(loop);
+      } catch (error) {
         if (signal.aborted && (error === signal.reason || isTemporary(error))) return;
         if (!isTemporary(error)) throw error;
         loop.onError?.(error);
-        return until(signal, (done) => core.clock.after(restartMillis, done));
-      });
+        await core.refusals.pause(loop, loop.onError ? null : name, error, signal);
+      }
     }
   } finally {
     stopped.stop();
     core.holdProcess(false);
   }
+}
+
+/**
+ * Whether a loop can continue after this error, under a new lease. A limit of follows or watches is
+ * not temporary: only the program can make room.
+ */
+export function isTemporary(error: unknown): error is QuorateError {
+  if (!(error instanceof QuorateError)) return false;
+  const passing = ['LEASE_NOT_FOUND', 'FENCED', 'SESSION_EXPIRED', 'STATE_FULL'];
+  return !isFinalForReader(error.info) || passing.includes(error.code);
 }
 
 async function holdOnce<Holder extends Held>(

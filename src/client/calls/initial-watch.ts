@@ -114,6 +114,7 @@ export class InitialWatch implements Watch {
       } catch (error) {
         const isClosed = limits !== null || signal.aborted || this.isEnded;
         if (isClosed || !(error instanceof QuorateError) || error.retry === 'never') throw error;
+        await this.#keys.caller.core.refusals.pause(this, 'the read for a watch', error, signal);
       }
     }
   }

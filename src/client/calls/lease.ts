@@ -64,6 +64,11 @@ export class Lease {
    * @internal
    */
   renewAt: number;
+  /**
+   * Why the last renewal has failed; null: it has not. Only `LeaseKeeper` uses this.
+   * @internal
+   */
+  failure: string | null = null;
   #isRevoked = false;
 
   /** @param sentAt when the grant or the last renewal was sent, monotonic milliseconds */
@@ -118,6 +123,7 @@ export class Lease {
    * @param sentAt when the renewal was sent, monotonic milliseconds
    */
   renewed(sentAt: number): void {
+    this.failure = null;
     this.#endsAt = Math.max(this.#endsAt, sentAt + this.ttlMillis * (1 - driftShare));
   }
 
@@ -263,7 +269,7 @@ export class LeaseKeeper {
         // The servers may still have the lease, because they do not count the time of an outage. So
         // its id is kept for a later revocation.
         if (this.isOwn(lease)) this.#leaving.add(lease.id);
-        this.#lose(lease, 'no server could renew it in time');
+        this.#lose(lease, lease.failure ?? 'no server could renew it in time');
       } else if (now >= lease.renewAt) due.push(lease);
       if (due.length < leasesPerCommandMax) continue;
       this.#renew(due);
@@ -292,9 +298,13 @@ export class LeaseKeeper {
         }
       },
       // The renewal has failed. The next check sends another one, until the lease expires.
-      () => {
+      (error: unknown) => {
         this.#renewals.delete(renewal);
-        for (const lease of due) lease.renewAt = sentAt;
+        const isRefused = error instanceof QuorateError && error.retry === 'never';
+        for (const lease of due) {
+          lease.renewAt = sentAt;
+          lease.failure = isRefused ? `its renewal was refused (${error.message})` : null;
+        }
       },
     );
   }

@@ -86,7 +86,8 @@ export class LockCalls {
     const acquire = (signal: AbortSignal) => this.lock(name, { ...rest, signal });
     this.#caller.begin();
     const stops = [stop, this.#closing];
-    await runWhileHolding(this.#caller.core, { acquire, handler: run, onError, stops });
+    const loop = { acquire, handler: run, onError, stops, name: `whileLocked("${name}")` };
+    await runWhileHolding(this.#caller.core, loop);
   }
 
   /**
@@ -167,7 +168,8 @@ export class LockCalls {
     const acquire = (signal: AbortSignal) => this.elect(name, own, { ttlMillis, signal });
     this.#caller.begin();
     const stops = [stop, this.#closing];
-    await runWhileHolding(this.#caller.core, { acquire, handler: run, onError, stops });
+    const loop = { acquire, handler: run, onError, stops, name: `whileLeading("${name}")` };
+    await runWhileHolding(this.#caller.core, loop);
   }
 
   /**

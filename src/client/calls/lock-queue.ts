@@ -243,12 +243,13 @@ export class LockQueue {
       if (lease.remainingMillis === 0) return;
       const call = callOf(methods.awaitRelease, { key: utf8Bytes(key), token });
       core.startTicking();
-      const ended = (error: unknown) => (error ? readLater() : released());
+      const ended = (error: unknown) => (error ? readLater(error) : released());
       cancel = awaitCall(core, call, ended, { isInBackground: true });
     };
     // The server may reject the wait, for example at its limit of watches. Then the key is read
     // after a pause, so that a deletion is still noticed.
-    const readLater = (): void => {
+    const readLater = (error: unknown): void => {
+      if (error instanceof QuorateError) core.refusals.note(lease, `the watch of "${key}"`, error);
       const seen = (found: unknown) => (!found && lease.remainingMillis > 0 ? released() : watch());
       const timer = core.clock.after(lease.ttlMillis / 3, () => {
         this.#deps.keys.get(key).then(seen, watch);
@@ -262,16 +263,18 @@ export class LockQueue {
 
   /** Repeats a request until it is answered, rejected for good or aborted. A client that waits for
    * a lock does not give up because no server answers for a time. */
-  async #persist<T>(ask: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  async #persist<T>(ask: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { core } = this.#deps.caller;
     for (;;) {
       try {
         return await ask();
       } catch (error) {
-        const isClosed = signal?.aborted === true || this.#deps.caller.core.isEnded;
+        const isClosed = signal.aborted || core.isEnded;
         if (isClosed || !(error instanceof QuorateError) || error.retry === 'never') throw error;
         // OVERLOADED may come at once, every time, so repeating the request would spin. The other
         // errors come after a delay.
         if (error.code === 'OVERLOADED') throw error;
+        core.refusals.note(ask, `the wait for "${this.#name.name}"`, error);
       }
     }
   }

@@ -8,11 +8,11 @@ import { invalidInput } from '../../base/errors.js';
 import { counterMax } from '../../base/limits.js';
 import { type ApiMethod, methods } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
-import type { Writable } from '../../proto/protobuf.js';
+import type { Decoded, Writable } from '../../proto/protobuf.js';
 import { takes } from '../arguments.js';
 import { Follow, PrefixFollow } from '../readers/follow.js';
 import { copied } from '../support/bytes.js';
-import { recordOf } from '../support/messages.js';
+import { recordOf, streamStateOf } from '../support/messages.js';
 import type {
   AppendOptions,
   AppendResult,
@@ -33,6 +33,7 @@ import type {
   StreamReadOptions,
   StreamsOptions,
   StreamsResult,
+  TrimOptions,
 } from '../types/calls.js';
 import type { Caller, Write } from './caller.js';
 import type { FenceOrigins } from './fence-origins.js';
@@ -145,7 +146,7 @@ export class StreamCalls {
    */
   async tail(options?: StreamReadOptions): Promise<StreamState> {
     const read = takes.tail.options(options);
-    return (await this.#caller.ask(methods.getStream, read, read)) as StreamState;
+    return streamStateOf(await this.#caller.ask(methods.getStream, read, read));
   }
 
   /**
@@ -155,7 +156,9 @@ export class StreamCalls {
    */
   async streams(options?: StreamsOptions): Promise<StreamsResult> {
     const read = takes.streams.options(options);
-    return (await this.#caller.ask(methods.listStreams, read, read)) as StreamsResult;
+    const page = await this.#caller.ask(methods.listStreams, read, read);
+    const streams = page.streams.map(({ name, state }) => ({ name, state: streamStateOf(state) }));
+    return { ...page, streams };
   }
 
   /**
@@ -190,11 +193,12 @@ export class StreamCalls {
   /**
    * Deletes the oldest records of a stream, at most all that exist. Repeating it has no effect.
    * @param beforeSeq the sequence number of the first record to keep
-   * @throws NOT_FOUND if the stream does not exist.
+   * @throws NOT_FOUND if the stream does not exist. CONFLICT if a consumer group has not
+   *   acknowledged all these records, unless `force` is set.
    * @example
    * await client.trim(100, { stream: 'orders' });
    */
-  trim(beforeSeq: number, options?: StreamChangeOptions): Promise<StreamChanged> {
+  trim(beforeSeq: number, options?: TrimOptions): Promise<StreamChanged> {
     const { trim } = takes;
     return this.#change(methods.trim, () => [
       { beforeSeq: trim.beforeSeq(beforeSeq) },
@@ -203,7 +207,8 @@ export class StreamCalls {
   }
 
   /**
-   * Sets what a stream keeps, and deletes the other records, at once and from then on.
+   * Sets what a stream keeps, and deletes the other records, at once and from then on. A record
+   * stays until all consumer groups have acknowledged it, unless the limits have `force`.
    * @param limits replace all previous limits; `{}` keeps everything
    * @example
    * await client.setRetention({ recordsMax: 1000, ageMillisMax: 3600_000 }, { stream: 'orders' });
@@ -253,14 +258,14 @@ export class StreamCalls {
     method: ApiMethod<Request, v1.StreamChanged>,
     read: () => [
       change: NoInfer<Writable<Request>>,
-      options: ReturnType<typeof takes.trim.options>,
+      options: ReturnType<typeof takes.openView.options>,
     ],
   ): Promise<StreamChanged> {
     return this.#caller.write(method, () => {
       const [change, options] = read();
-      const result = (changed: unknown): StreamChanged => {
+      const result = (changed: Decoded<v1.StreamChanged>): StreamChanged => {
         if (method.name === methods.openView.name) this.#fenceOrigins.forget(options.stream);
-        return changed as StreamChanged;
+        return { ...changed, state: streamStateOf(changed.state) };
       };
       return { request: Object.assign({}, options, change), options, result };
     });

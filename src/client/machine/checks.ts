@@ -9,7 +9,7 @@
 
 import { createHash } from 'node:crypto';
 import { hasCode, QuorateError } from '../../base/errors.js';
-import { isTemporary } from '../calls/consumer.js';
+import { isTemporary } from '../calls/holding-loop.js';
 import { until } from '../support/abort.js';
 import type { Ledger } from './ledger.js';
 import { type Head, type LogRecord, recordText } from './records.js';

@@ -8,7 +8,7 @@
 import { hasCode, invalidInput, QuorateError } from '../../base/errors.js';
 import { waitAtMost } from '../../base/node-clock.js';
 import { machineTakes, type takes } from '../arguments.js';
-import { isTemporary } from '../calls/consumer.js';
+import { isTemporary } from '../calls/holding-loop.js';
 import { AbortWatch, FirstAbort, until } from '../support/abort.js';
 import { Changes } from '../support/changes.js';
 import { type FleetDeps, reporter } from '../support/fleet.js';
@@ -191,6 +191,7 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
       await this.#follow(epoch.signal).catch((error: unknown) => {
         if (!hasCode(error, 'TRIMMED') && !isTemporary(error)) this.#fail(error);
         else if (hasCode(error, 'STATE_FULL')) this.#fail(error);
+        else core.refusals.note(this, 'a state machine', error);
       });
       this.#recordSeq = -1;
       epoch.stop();

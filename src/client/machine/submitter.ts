@@ -8,7 +8,7 @@
  */
 
 import { hasCode, QuorateError } from '../../base/errors.js';
-import { isTemporary } from '../calls/consumer.js';
+import { isTemporary } from '../calls/holding-loop.js';
 import { AbortWatch, abortReason, until } from '../support/abort.js';
 import type { CallOptions } from '../types/calls.js';
 import { type Books, resultOf } from './ledger.js';
@@ -182,6 +182,7 @@ export class Submitter {
         batch.mayBeApplied ||= isUnknown || hasCode(error, 'SESSION_EXPIRED');
         if (this.#batch === batch && !batch.mayBeApplied) return this.#refused(batch, error);
         if (!isTemporary(error)) return;
+        core.refusals.note(batch, 'a command of a state machine', error);
       }
       await until(signal, (done) => core.clock.after(tickMillis, done));
     }

@@ -16,6 +16,7 @@ import type { ClusterMove } from '../connection/cluster-binding.js';
 import type { LinkUserDeps, Receiver, Reply } from '../connection/link.js';
 import { isFinalForReader, nextStep } from '../connection/routing.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
+import type { Refusals } from '../support/refusals.js';
 
 /**
  * The flow-control window of one follow or watch: the most bytes that are in flight or wait for the
@@ -38,6 +39,7 @@ export interface ReaderDeps extends LinkUserDeps {
    * creation to its end, and so gets the events of the connection.
    */
   readonly readers: Set<Reader<unknown>>;
+  readonly refusals: Refusals;
 }
 
 /**
@@ -132,8 +134,9 @@ export abstract class Reader<Item> implements Receiver {
 
   replied({ error, response }: Reply, id: number): void {
     if (id !== this.#id) return;
-    const { link, clock, rng } = this.#deps;
+    const { link, clock, rng, refusals } = this.#deps;
     if (error === null) {
+      if (this.#failures > 0) refusals.served(this);
       this.#failures = 0;
       link.served();
       this.#granted -= response.length;
@@ -147,6 +150,7 @@ export abstract class Reader<Item> implements Receiver {
       return;
     }
     this.#failures += 1;
+    refusals.note(this, 'a follow, watch or waiting call', error);
     const step = nextStep(error, this.#failures, rng);
     if (step.move) link.move(error.message);
     else clock.after(step.delayMillis, () => this.ask());

@@ -9,7 +9,7 @@
 
 import { QuorateError } from '../../base/errors.js';
 import { parseShardKey, type shardKeysOf } from '../../proto/client/shard-keys.js';
-import { isTemporary } from '../calls/consumer.js';
+import { isTemporary } from '../calls/holding-loop.js';
 import type { KeyCalls } from '../calls/key-calls.js';
 import type { Lease } from '../calls/lease.js';
 import { AbortWatch, FirstAbort, until } from '../support/abort.js';

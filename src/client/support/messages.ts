@@ -2,7 +2,7 @@
  * Converts messages of the API to the types that programs get, where the two differ.
  */
 
-import type { KeyResult, KeyValue, TxnResult } from '../../base/data.js';
+import type { KeyResult, KeyValue, StreamState, TxnResult } from '../../base/data.js';
 import { leaseIdOf64 } from '../../base/lease-id.js';
 import type { StreamRecord } from '../../proto/client/client-messages.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
@@ -13,6 +13,13 @@ import type { Leader } from '../types/calls.js';
 export function recordOf({ seq, index, term, timeMillis, data, key }: v1.Record): StreamRecord {
   const record = { seq, index, term, timeMillis, data };
   return key === '' ? record : { ...record, key };
+}
+
+/** Converts the state of a stream. Its retention has `force` only if that is set. */
+export function streamStateOf(message: Decoded<v1.StreamState> | null): StreamState {
+  if (!message?.retention) throw new ProtobufError('the state of a stream is missing');
+  const { force, ...limits } = message.retention;
+  return { ...message, retention: force ? message.retention : limits };
 }
 
 /** Converts a key and its value from the API. @throws ProtobufError if the message is missing */

@@ -58,6 +58,12 @@ export interface SameStreamOptions {
 /** Options of calls that change or delete a stream. */
 export interface StreamChangeOptions extends StreamOptions, SameStreamOptions {}
 
+/** Options of `trim`. */
+export interface TrimOptions extends StreamChangeOptions {
+  /** Also delete records that a consumer group has not acknowledged. @default false */
+  readonly force?: boolean | undefined;
+}
+
 /** What was deleted with a stream: the numbers of kept records and of groups. */
 export interface StreamDeleted {
   readonly records: number;
@@ -223,7 +229,9 @@ export interface SealOptions extends StreamChangeOptions {
 }
 
 /** What a stream keeps. A limit that is left out does not apply. */
-export type RetentionLimits = { readonly [Limit in keyof Retention]?: number };
+export type RetentionLimits = {
+  readonly [Limit in keyof Retention]?: NonNullable<Retention[Limit]>;
+};
 
 /** The state of a stream right after a change, and the log entry of the change. */
 export interface StreamChanged {

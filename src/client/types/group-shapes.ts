@@ -30,8 +30,9 @@ export interface ConsumeOptions {
   /** The delay after a handler has thrown, milliseconds. It doubles with each delivery, up to an
    * hour. @default 1000 */
   readonly retryMillis?: number | undefined;
-  /** After this many deliveries, a record is copied to `deadLetterStream` and acknowledged.
-   * @default 5 */
+  /** After this many deliveries, a record is copied to `deadLetterStream` and acknowledged. If
+   * the last one was lost with a worker that runs several handlers, the record runs once more,
+   * alone. @default 5 */
   readonly deliveriesMax?: number | undefined;
   /**
    * The stream for the records that the group gives up. Their errors go to a second stream, whose

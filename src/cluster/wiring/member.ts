@@ -49,6 +49,7 @@ import { RoundTripTracker } from '../../replica/consensus/round-trip-tracker.js'
 import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.js';
 import { DiskAlarm } from '../../replica/health/disk-alarm.js';
 import { HistoryGuard } from '../../replica/health/history-guard.js';
+import { RetentionAlarm } from '../../replica/health/retention-alarm.js';
 import { StateCheck, strangeState } from '../../replica/health/state-check.js';
 import {
   type StateBounds,
@@ -161,6 +162,7 @@ export class Member {
   readonly membership: MembershipRunner;
   readonly roundTrips: RoundTripTracker;
   readonly alarm: DiskAlarm;
+  readonly retention: RetentionAlarm;
   readonly snapshots: MemberSnapshots;
   readonly versions: VersionGate;
   readonly states: StateCheck;
@@ -238,6 +240,7 @@ export class Member {
       execute,
       diskSpace,
     });
+    this.retention = new RetentionAlarm({ clock, log, machine });
     this.#keepalives = new Keepalives({ clock, requests });
     this.reads = this.#makeReads();
     this.records = new RecordReader({ machine, core, store: guardedReads(store, log) });
@@ -272,6 +275,7 @@ export class Member {
       this.pendingAuth,
       this.states,
       this.quota,
+      this.retention,
       this.snapshots,
       this.#driver,
     ];

@@ -122,8 +122,10 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
 }
 
 /** The most serious alarm that needs an operator. */
-function alarmOf({ alarm, states, snapshots, quota }: Member): string | null {
-  return alarm.line ?? states.line ?? snapshots.scrub.line ?? snapshots.receiver.line ?? quota.line;
+function alarmOf({ alarm, states, snapshots, quota, retention }: Member): string | null {
+  // A stream that is held back may be why the quota is full, so the two alarms come together.
+  const ofData = [quota.line, retention.line].filter((line) => line !== null).join('; ') || null;
+  return alarm.line ?? states.line ?? snapshots.scrub.line ?? snapshots.receiver.line ?? ofData;
 }
 
 function scrubOf({ snapshots }: Member): ClusterStatus['self']['scrub'] {

@@ -49,7 +49,7 @@ export function consoleMethods(deps: QueryDeps, ask: MemberCalls) {
   return {
     getOverview: browsing(deps, 'user', (_, { replica, isAuthenticated }, call) => ({
       ...replica.details(),
-      status: statusFor(replica, call.client),
+      status: statusFor(replica, call.client, true),
       znodes: replica.znodes?.zxid ? replica.znodes.tree.totals.count : 0,
       dataBytes: dataBytesOf(replica),
       mayWrite,

@@ -47,6 +47,10 @@ export function chooseCluster(clusters: readonly ClusterContact[]): string {
   return `Start this server again; ${choices.join('; ')}`;
 }
 
+/** Begins the alarm about streams that exceed their retention. The names of the streams and their
+ * groups follow, up to the end of the alarm. */
+export const heldBackAlarm = 'a consumer group holds a stream back beyond its retention';
+
 /** The alarm text if continuous backups fail; null: they do not fail. */
 export function backupAlarm(
   backup?: {

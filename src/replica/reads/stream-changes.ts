@@ -1,7 +1,7 @@
 /**
  * Notifies the readers of streams after each batch of applied entries: subscribers to one stream,
- * subscribers to a prefix, and consumers that wait for a record. Only streams that have grown or
- * were deleted cost time.
+ * subscribers to a prefix, and consumers that wait for a record. Only streams and groups that
+ * have changed cost time.
  *
  * Invariant: while a group has records for its consumers and is not paused, some waiting consumer
  * is woken.
@@ -40,7 +40,10 @@ export class StreamChanges
   readonly #reads: LongReads;
   readonly #listeners = new Map<string, Set<() => void>>();
   readonly #prefixes = new Set<PrefixReader>();
-  readonly #groups = new Map<string, Waiters>();
+  /** The waiting consumers, by stream and group. */
+  readonly #groups = new Map<string, Map<string, Waiters>>();
+  /** The consumers that still wait although their group has records. */
+  readonly #passedOver = new Set<Waiters>();
   #wakeAgain: Timer | null = null;
   /** The current state machine; null while this server is in no cluster yet. */
   #machine: Machine | null = null;
@@ -75,14 +78,14 @@ export class StreamChanges
   }
 
   onDeliverable({ stream, group }: GroupName, wake: () => void): () => void {
-    const id = `${stream}\n${group}`;
     const empty = { name: { stream, group }, wakes: new Set<() => void>(), woken: 0, waiting: 0 };
-    const waiters = this.#groups.get(id) ?? empty;
-    this.#groups.set(id, waiters);
+    const ofStream = this.#groups.get(stream) ?? new Map<string, Waiters>();
+    const waiters = ofStream.get(group) ?? empty;
+    this.#groups.set(stream, ofStream.set(group, waiters));
     waiters.wakes.add(wake);
-    this.#wake(id, waiters);
+    this.#wake(waiters);
     return () => {
-      if (waiters.wakes.delete(wake) && waiters.wakes.size === 0) this.#groups.delete(id);
+      if (waiters.wakes.delete(wake)) this.#dropIfEmpty(waiters);
     };
   }
 
@@ -90,9 +93,14 @@ export class StreamChanges
    * Notifies the readers of the streams that changed. Call it after each batch of applied entries.
    */
   applied(): void {
-    this.#changed(this.#machine?.streams.takeChanged() ?? []);
+    const streams = this.#machine?.streams.takeChanged() ?? [];
+    this.#changed(streams);
     for (const reader of this.#prefixes) reader.notifiedUpTo(this.#machine?.appliedIndex ?? 0);
-    for (const [id, waiters] of this.#groups) this.#wake(id, waiters);
+    this.#wakeGroupsOf(streams);
+    for (const { stream, group } of this.#machine?.groups.takeChanged() ?? []) {
+      const waiters = this.#groups.get(stream)?.get(group);
+      if (waiters !== undefined) this.#wake(waiters);
+    }
   }
 
   /** Replaces the machine, after a snapshot was installed: any stream may have changed. */
@@ -103,6 +111,7 @@ export class StreamChanges
     this.#deps.clock.afterTurn(() => {
       this.#changed([...this.#listeners.keys()]);
       this.applied();
+      this.#wakeGroupsOf([...this.#groups.keys()]);
     });
   }
 
@@ -114,10 +123,16 @@ export class StreamChanges
     }
   }
 
+  #wakeGroupsOf(streams: readonly string[]): void {
+    for (const stream of streams) {
+      for (const waiters of this.#groups.get(stream)?.values() ?? []) this.#wake(waiters);
+    }
+  }
+
   /** Wakes one consumer for each waiting record of a group. Each further consumer would write a log
    * entry in vain. If the group does not exist, all consumers are woken, and learn that from their
    * next command. */
-  #wake(id: string, waiters: Waiters): void {
+  #wake(waiters: Waiters): void {
     const state = this.#machine?.groups.state(waiters.name);
     const waiting = state?.isPaused ? 0 : (state?.waiting ?? Number.POSITIVE_INFINITY);
     if (waiting < waiters.waiting) waiters.woken = 0;
@@ -128,15 +143,28 @@ export class StreamChanges
       waiters.wakes.delete(wake);
       wake();
     }
-    if (waiters.wakes.size === 0) this.#groups.delete(id);
-    else if (waiting > 0) this.#wakeAgain ??= this.#deps.clock.after(wakeAgainMillis, this.#again);
+    if (this.#dropIfEmpty(waiters) || waiting === 0) return;
+    this.#passedOver.add(waiters);
+    this.#wakeAgain ??= this.#deps.clock.after(wakeAgainMillis, this.#again);
+  }
+
+  /** @returns whether no consumer of the group waits any more */
+  #dropIfEmpty(waiters: Waiters): boolean {
+    if (waiters.wakes.size > 0) return false;
+    const { stream, group } = waiters.name;
+    const ofStream = this.#groups.get(stream);
+    if (ofStream?.get(group) === waiters) ofStream.delete(group);
+    if (ofStream?.size === 0) this.#groups.delete(stream);
+    return true;
   }
 
   readonly #again = (): void => {
     this.#wakeAgain = null;
-    for (const [id, waiters] of this.#groups) {
+    const all = [...this.#passedOver];
+    this.#passedOver.clear();
+    for (const waiters of all) {
       waiters.woken = 0;
-      this.#wake(id, waiters);
+      this.#wake(waiters);
     }
   };
 }

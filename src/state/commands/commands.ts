@@ -59,8 +59,9 @@ export type StreamChange =
    * `after` is the newest view and sealed. NOT_FOUND if the stream does not exist. */
   | { readonly kind: 'openView'; readonly after: number }
   /** Deletes the records below `beforeSeq`, for ever; a `beforeSeq` beyond the end deletes all
-   * records. NOT_FOUND if the stream does not exist. */
-  | { readonly kind: 'trim'; readonly beforeSeq: number }
+   * records. NOT_FOUND if the stream does not exist. Without `force`, CONFLICT if a consumer group
+   * has not acknowledged all of these records. */
+  | { readonly kind: 'trim'; readonly beforeSeq: number; readonly force?: boolean | undefined }
   /** Sets how many records, bytes or milliseconds the stream retains; each limit is at least 1.
    * Creates the stream if it does not exist. */
   | ({ readonly kind: 'setRetention' } & Retention);

@@ -9,6 +9,7 @@
 import type { RecordRetry } from '../../base/data.js';
 import type { UnionOf } from '../../base/encoding/format.js';
 import {
+  added,
   flag,
   list,
   maybe,
@@ -46,6 +47,8 @@ export const groupCommands = {
     // The weight is never `adds`, which is rejected when space is short. Consumers could then not
     // empty the queue that takes the space.
     weight: ({ limit }: { readonly limit: number }) => (limit === 0 ? 'frees' : 'keeps'),
+    since: ({ loneDelivery }: { readonly loneDelivery?: number }) =>
+      loneDelivery === undefined ? 1 : 2,
     body: record({
       tag: sessionTag,
       ...groupName,
@@ -61,6 +64,10 @@ export const groupCommands = {
        * deliveries do not count as attempts. */
       returned: numbers,
       retries: list(u16, retry, leasesPerCommandMax, 'retries'),
+      /** The number of a redelivery that this consumer cannot run now, because it must run alone.
+       * If that one is next, the reply has this number in `deliveries`, and no record. @default
+       * none */
+      loneDelivery: added(u64),
       /** If true, the stream is trimmed up to the first record that some group has not
        * acknowledged. */
       trims: flag,

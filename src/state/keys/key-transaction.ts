@@ -330,7 +330,7 @@ export class KeyTransactions implements StatePart<KeyCommand> {
       case 'append':
         return this.#appended.pop() as AppendOpResult;
       case 'acknowledge':
-        this.#parts.groups.acknowledge(step, step.seq);
+        this.#parts.groups.acknowledge(step, step.seq, this.#meta.index);
         return { kind: 'acknowledged' };
       case 'deleteRange':
         return this.#deleteRange(step);

@@ -27,10 +27,12 @@ import {
   type Timed,
   type Weight,
 } from '../state-part.js';
+import type { Hold } from '../streams/stream-holds.js';
 import type { StreamTable } from '../streams/stream-table.js';
 import { type Delay, Delays, type EndDelay } from './delays.js';
 import { Group, type StreamEnds } from './group.js';
 import { Holders } from './holders.js';
+import { StreamGroups } from './stream-groups.js';
 
 /** The most records that one `consume` command examines, including delayed and trimmed records that
  * it skips: some milliseconds of work. */
@@ -48,6 +50,7 @@ interface GroupParts {
   readonly streams: {
     find(name: string): (StreamEnds & { readonly owner: number }) | undefined;
     trim(name: string, beforeSeq: number, index: Index): void;
+    released(name: string, index: Index): void;
   };
 }
 
@@ -58,7 +61,9 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   /** The delivery delays that appends and retries have asked for. */
   readonly deadlines: Delays;
   readonly #parts: GroupParts;
-  readonly #byStream = new Map<string, Map<string, Group>>();
+  readonly #byStream = new Map<string, StreamGroups>();
+  /** The result of the next `takeChanged`, by id. It is no part of the replicated state. */
+  readonly #changed = new Map<string, GroupName>();
   readonly #holders = new Holders();
   #groups = 0;
   /** The estimated bytes of all groups together, on the heap and in the disk store. */
@@ -81,10 +86,12 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
     const group = this.#find(command);
     if (group === undefined) return rejectedWith(meta, noGroup(command));
     if (command.op !== 'deleteGroup') {
+      this.#willChange(group);
       group.isPaused = command.op === 'pauseGroup';
       return { kind: 'groupChanged', index: meta.index, term: meta.term };
     }
     this.#delete(group);
+    this.#parts.streams.released(group.stream, meta.index);
     this.#parts.streamTable.collect();
     return { kind: 'groupDeleted', index: meta.index, term: meta.term };
   }
@@ -97,8 +104,8 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   /** Estimated bytes of the groups with the wanted names, in all streams. */
   bytesOfAll(isWanted: (name: string) => boolean): number {
     let bytes = 0;
-    for (const groups of this.#byStream.values()) {
-      for (const [name, group] of groups)
+    for (const { byName } of this.#byStream.values()) {
+      for (const [name, group] of byName)
         if (isWanted(name)) bytes += group.heapBytes + group.rowBytes;
     }
     return bytes;
@@ -115,12 +122,24 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   /** The states of all consumer groups of a stream, sorted by name. */
   list(stream: string): readonly GroupState[] {
     const ends = this.#endsOf(stream);
-    return inOrder(this.#byStream.get(stream)).map((group) => group.state(ends));
+    return inOrder(this.#byStream.get(stream)?.byName).map((group) => group.state(ends));
   }
 
   /** The state of a group; null: it does not exist. */
   state(name: GroupName): GroupState | null {
     return this.#find(name)?.state(this.#endsOf(name.stream)) ?? null;
+  }
+
+  /** The group of a stream that has the oldest unacknowledged record; undefined: it has no group. */
+  slowest(stream: string): Hold | undefined {
+    return this.#byStream.get(stream)?.slowest;
+  }
+
+  /** The groups that were created, changed or deleted since the last call. */
+  takeChanged(): readonly GroupName[] {
+    const names = [...this.#changed.values()];
+    this.#changed.clear();
+    return names;
   }
 
   /** The groups in which a lease holds records. */
@@ -141,9 +160,10 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   }
 
   /** Marks a record as done. The caller must have checked `validateHolder`. */
-  acknowledge(name: GroupName, seq: number): void {
+  acknowledge(name: GroupName, seq: number, index: Index): void {
     const group = this.#find(name) as Group;
     this.#change(group, () => this.#unhold(group, seq));
+    this.#parts.streams.released(name.stream, index);
   }
 
   /** Releases the records held by a lease that has ended, so that they can be delivered again. */
@@ -158,7 +178,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
 
   /** Deletes all groups of a stream. @returns their number */
   deleteAll(stream: string): number {
-    const groups = inOrder(this.#byStream.get(stream));
+    const groups = inOrder(this.#byStream.get(stream)?.byName);
     for (const group of groups) this.#delete(group);
     return groups.length;
   }
@@ -168,7 +188,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   }
 
   freeze(): FrozenPart {
-    const groups = inOrder(this.#byStream).flatMap((ofStream) => inOrder(ofStream));
+    const groups = inOrder(this.#byStream).flatMap(({ byName }) => inOrder(byName));
     const parts = [...groups.map((group) => group.freeze()), this.#holders.freeze()];
     const paused = groups
       .filter(({ isPaused }) => isPaused)
@@ -215,7 +235,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   #consume(meta: ApplyMeta, command: Consume, isAtLimit: boolean): Reply {
     const error = this.#validateConsume(command) ?? this.#validateLimits(command, isAtLimit);
     if (error !== null) return rejectedWith(meta, error);
-    const { streamTable } = this.#parts;
+    const { streamTable, streams } = this.#parts;
     const { stream, lease, createAt } = command;
     const { firstSeq, nextSeq } = this.#endsOf(stream);
     const start = Math.min(Math.max(createAt ?? 0, firstSeq), nextSeq);
@@ -225,9 +245,11 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
       this.#takeResults(group, command);
       const limit = Math.min(command.limit, deliveredAtOnceMax, this.#holders.roomOf(lease));
       const openMax = isAtLimit ? openAtLimitMax : Number.POSITIVE_INFINITY;
-      return this.#deliver(group, lease, group.isPaused ? 0 : limit, openMax);
+      return this.#deliver(group, command, group.isPaused ? 0 : limit, openMax);
     });
-    if (command.trims) this.#trim(stream, meta.index);
+    if (command.trims)
+      streams.trim(stream, (this.slowest(stream) as Hold).firstOpenSeq, meta.index);
+    streams.released(stream, meta.index);
     // Each record that the cursor has passed may get two rows: its own, and one for a delay.
     // Deleting as many obsolete rows here keeps garbage from piling up.
     streamTable.collect(2 * (group.nextSeq - cursor));
@@ -298,7 +320,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
 
   /** Delivers the records that are ready again first, then new records. A record that was delivered
    * before comes alone: if it makes its consumer crash, no other record is blamed for that. */
-  #deliver(group: Group, lease: number, limit: number, openMax: number) {
+  #deliver(group: Group, { lease, loneDelivery }: Consume, limit: number, openMax: number) {
     const { firstSeq, nextSeq } = this.#endsOf(group.stream);
     group.trimmed += Math.max(0, firstSeq - group.nextSeq);
     group.nextSeq = Math.max(group.nextSeq, firstSeq);
@@ -310,6 +332,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
         const seq = group.ready.first;
         const deliveries = (group.ready.get(seq) as number) + 1;
         if (deliveries > 1 && seqs.length > 0) break;
+        if (deliveries > 1 && deliveries === loneDelivery) return { seqs, deliveries };
         group.ready.delete(seq);
         seqs.push(this.#hold(group, { seq, deliveries, lease }));
         if (deliveries > 1) return { seqs, deliveries };
@@ -346,14 +369,6 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
       }
       return next !== null && next.firstSeq <= seq;
     };
-  }
-
-  #trim(stream: string, index: Index): void {
-    let seq = Number.POSITIVE_INFINITY;
-    for (const group of this.#byStream.get(stream)?.values() ?? []) {
-      seq = Math.min(seq, group.firstOpenSeq);
-    }
-    this.#parts.streams.trim(stream, seq, index);
   }
 
   /** Assigns a record to the lease of a consumer. @returns the record's sequence number */
@@ -398,14 +413,15 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   /** The groups that a delay applies to. */
   #groupsOf(delay: Delay): readonly Group[] {
     if (delay.group !== '') return [this.#find(delay) as Group];
-    return [...(this.#byStream.get(delay.stream)?.values() ?? [])];
+    return [...(this.#byStream.get(delay.stream)?.byName.values() ?? [])];
   }
 
   #create(name: GroupName, owner: number, nextSeq: number): Group {
     const group = new Group(this.#parts.streamTable.rows, name, owner, nextSeq);
-    this.beforeChange?.(idOf(group));
-    const groups = this.#byStream.get(name.stream) ?? new Map<string, Group>();
-    this.#byStream.set(name.stream, groups.set(name.group, group));
+    this.#willChange(group);
+    const groups = this.#byStream.get(name.stream) ?? new StreamGroups();
+    this.#byStream.set(name.stream, groups);
+    groups.set(group);
     this.#groups += 1;
     this.#count(group, 1);
     return group;
@@ -413,26 +429,35 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
 
   #delete(group: Group): void {
     const { stream, group: name } = group;
-    this.beforeChange?.(idOf(group));
+    this.#willChange(group);
     this.#count(group, -1);
     for (const { seq, lease } of group.held.values()) {
       this.#holders.delete(lease, group, seq);
       this.#holders.addLost({ kind: 'lostGroup', lease, stream, group: name });
     }
     if (group.rowBytes > 0) this.#parts.streamTable.discardOwner(group.owner);
-    const groups = this.#byStream.get(stream);
-    if (groups?.delete(name) === true && groups.size === 0) this.#byStream.delete(stream);
+    const groups = this.#byStream.get(stream) as StreamGroups;
+    groups.delete(name);
+    if (groups.byName.size === 0) this.#byStream.delete(stream);
     this.#groups -= 1;
   }
 
   /** Runs a change of a group's records. Every change must go through here, or the size estimates
-   * would be wrong. */
+   * and the slowest group of its stream would be wrong. */
   #change<Result>(group: Group, change: () => Result): Result {
-    this.beforeChange?.(idOf(group));
+    this.#willChange(group);
     this.#count(group, -1);
     const result = change();
     this.#count(group, 1);
+    this.#byStream.get(group.stream)?.set(group);
     return result;
+  }
+
+  #willChange({ stream, group }: GroupName): void {
+    const name = { stream, group };
+    const id = idOf(name);
+    this.beforeChange?.(id);
+    this.#changed.set(id, name);
   }
 
   #count({ heapBytes, rowBytes }: Group, sign: 1 | -1): void {
@@ -441,7 +466,7 @@ export class Groups implements Timed, StatePart<GroupCommand, RowsOf<'groups'>> 
   }
 
   #find({ stream, group }: GroupName): Group | undefined {
-    return this.#byStream.get(stream)?.get(group);
+    return this.#byStream.get(stream)?.byName.get(group);
   }
 
   #endsOf(stream: string): StreamEnds {

@@ -4,6 +4,8 @@
 
 import type { Retention, StreamState, StreamView } from '../../base/data.js';
 import {
+  added,
+  flag,
   list,
   maybe,
   optional,
@@ -29,16 +31,17 @@ import { append } from '../keys/key-format.js';
 
 const streamName = text(commandBytesMax, 'stream');
 const asked = optional(u64);
+const force = added(flag);
 
 const changes = union<StreamChange, 'kind'>(
   'kind',
   {
     seal: { code: 1, body: record({ view: asked }) },
     openView: { code: 2, body: record({ after: u64 }) },
-    trim: { code: 3, body: record({ beforeSeq: u64 }) },
+    trim: { code: 3, body: record({ force, beforeSeq: u64 }) },
     setRetention: {
       code: 4,
-      body: record({ recordsMax: asked, bytesMax: asked, ageMillisMax: asked }),
+      body: record({ force, recordsMax: asked, bytesMax: asked, ageMillisMax: asked }),
     },
   },
   'a change of a stream',
@@ -53,6 +56,7 @@ export const streamCommands: CommandFormats<StreamCommand> = {
   },
   changeStream: {
     code: 8,
+    since: ({ change }) => ('force' in change && change.force !== undefined ? 2 : 1),
     weight: ({ stream, change }, hasStream) => {
       if (change.kind === 'trim') return 'frees';
       if (change.kind === 'openView' || !hasStream(stream)) return 'adds';
@@ -78,6 +82,7 @@ export const streamCommands: CommandFormats<StreamCommand> = {
 
 /** The byte format of a stream's retention limits: records, bytes and age. */
 export const retention = record<Retention>({
+  force,
   recordsMax: u64OrNull,
   bytesMax: u64OrNull,
   ageMillisMax: u64OrNull,

@@ -137,16 +137,13 @@ export class Stream {
   }
 
   /**
-   * Adds `records` records of the entry at `index`, with `bytes` bytes in total. Then deletes the
-   * oldest records beyond the limits for number and bytes. Records that are too old are deleted by
-   * `Streams.expire`.
+   * Adds `records` records of the entry at `index`, with `bytes` bytes in total.
    * @returns the sequence of the first new record.
    */
   append(index: Index, timeMillis: number, records: number, bytes: number): number {
     assert(!this.views.isSealed, 'a sealed view takes no record');
     const seq = this.#runs.append(index, records);
     this.#marks.append(seq, timeMillis, bytes);
-    if (this.#retention !== unlimited) this.retain(index);
     return seq;
   }
 
@@ -230,18 +227,23 @@ export class Stream {
   }
 
   /** Sets the limits for the records that the stream retains. This call deletes no record. */
-  setRetention({ recordsMax, bytesMax, ageMillisMax }: Retention): void {
+  setRetention({ recordsMax, bytesMax, ageMillisMax, force }: Retention): void {
     const isNone = recordsMax === null && bytesMax === null && ageMillisMax === null;
-    this.#retention = isNone ? unlimited : { recordsMax, bytesMax, ageMillisMax };
+    const limits = { recordsMax, bytesMax, ageMillisMax, ...(force && { force }) };
+    this.#retention = isNone ? unlimited : limits;
   }
 
-  /** Deletes the oldest records beyond the stream's limits for their number and size. */
-  retain(index: Index): void {
-    const { recordsMax, bytesMax } = this.#retention;
-    if (recordsMax !== null) this.trim(this.nextSeq - recordsMax, index);
-    if (bytesMax !== null && this.#marks.bytes > bytesMax) {
-      this.trim(this.#marks.firstWithin(bytesMax), index);
-    }
+  /** The first record that the limit for the number of records allows to keep. */
+  get firstWithinCount(): number {
+    const { recordsMax } = this.#retention;
+    return recordsMax === null ? this.firstSeq : this.nextSeq - recordsMax;
+  }
+
+  /** The first record that the limit for bytes allows to keep. */
+  get firstWithinBytes(): number {
+    const { bytesMax } = this.#retention;
+    const isWithin = bytesMax === null || this.#marks.bytes <= bytesMax;
+    return isWithin ? this.firstSeq : this.#marks.firstWithin(bytesMax);
   }
 
   /** Estimates the bytes of all records ever appended before `seq`, a retained record or

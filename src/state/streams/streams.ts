@@ -38,6 +38,7 @@ import {
 } from '../state-part.js';
 import { DeletedStreams } from './deleted-streams.js';
 import { Stream } from './stream.js';
+import { type Hold, type HoldParts, StreamHolds } from './stream-holds.js';
 import type { StreamTable } from './stream-table.js';
 import {
   tooManyRecords,
@@ -86,7 +87,7 @@ export interface StreamsFound {
 
 /** The read-only interface of the streams, for code outside the state machine. */
 export interface StreamsView
-  extends Pick<Streams, 'size' | 'list' | 'names' | 'locate' | 'takeChanged'> {
+  extends Pick<Streams, 'size' | 'list' | 'names' | 'locate' | 'takeChanged' | 'heldBack'> {
   readonly deletions: Pick<DeletedStreams, 'after' | 'forgotten' | 'lastIndex'>;
   /** Finds a stream by name. The result is valid until the next log entry is applied. */
   find(name: string): Pick<Stream, 'state' | 'lastTrim' | 'locateKey' | 'intervalAt'> | undefined;
@@ -95,11 +96,14 @@ export interface StreamsView
 type StreamTree = InstanceType<typeof sortedBTree.default<string, Stream>>;
 
 /** The parts of the machine that streams use. */
-interface StreamParts {
+interface StreamParts extends HoldParts {
   /** Checks that the writer of an append still holds its lock key. Returns the error, or null. */
   readonly keys: { validateClaim(claim: Claim): ErrorInfo | null };
   readonly znodes: StreamParts['keys'];
-  readonly groups: { readonly deadlines: Pick<Delays, 'add'>; deleteAll(stream: string): number };
+  readonly groups: HoldParts['groups'] & {
+    readonly deadlines: Pick<Delays, 'add'>;
+    deleteAll(stream: string): number;
+  };
   readonly streamTable: StreamTable;
 }
 
@@ -120,8 +124,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
    * stopped; empty: no pass is under way. */
   #agedName = '';
   readonly #timeCheckpoints = new TimeCheckpoints();
-  /** The names of the streams that have got records or were deleted since `takeChanged`. The set is
-   * no part of the replicated state. */
+  readonly #holds: StreamHolds;
+  /** The result of the next `takeChanged`. The set is no part of the replicated state. */
   readonly #changed = new Set<string>();
   /** The shortest age limit of any stream; infinite: no stream has one. */
   #shortestAgeMillis = Number.POSITIVE_INFINITY;
@@ -142,6 +146,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
 
   constructor(parts: StreamParts) {
     this.#parts = parts;
+    this.#holds = new StreamHolds(parts);
     this.deletions = new DeletedStreams(parts.streamTable.rows);
   }
 
@@ -209,7 +214,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
         return this.trim(stream.name, change.beforeSeq, index);
       case 'setRetention':
         stream.setRetention(change);
-        stream.retain(index);
+        this.#retain(stream, index);
         if (change.ageMillisMax === null) this.#aging.delete(stream.name);
         else this.#addAgeLimit(stream.name, change.ageMillisMax);
         return;
@@ -223,7 +228,25 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
   trim(name: string, beforeSeq: number, index: Index): void {
     const stream = this.find(name);
     if (stream === undefined || beforeSeq <= stream.firstSeq) return;
+    const slowest = this.#parts.groups.slowest(name);
+    if (slowest !== undefined && slowest.firstOpenSeq < beforeSeq) this.#changed.add(name);
     this.own(stream).trim(beforeSeq, index);
+  }
+
+  /** Deletes what a stream has kept beyond its limits for number and bytes, and no group needs any
+   * more. Call it after a group has acknowledged records, or was deleted. */
+  released(name: string, index: Index): void {
+    const stream = this.find(name);
+    if (stream !== undefined && this.#holds.areActive) this.#retain(stream, index);
+  }
+
+  /** Finds up to `limit` streams that exceed their retention, with the group that each waits for. */
+  heldBack(limit: number): readonly Hold[] {
+    return this.#holds.exceeding(limit, (name) => {
+      const stream = this.find(name) as Stream;
+      const { firstWithinCount, firstWithinBytes } = stream;
+      return [stream, Math.max(firstWithinCount, firstWithinBytes, this.#firstWithinAge(stream))];
+    });
   }
 
   /** Records the cluster's uptime at the log entry `index`, from which the age of records is
@@ -272,7 +295,8 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     }
   }
 
-  /** The names of the streams that have got records or were deleted since the last call. */
+  /** The names of the streams that, since the last call, have got records, have lost records that
+   * a group needed, or were deleted. */
   takeChanged(): readonly string[] {
     const names = [...this.#changed];
     this.#changed.clear();
@@ -361,6 +385,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     if (last !== undefined && last >= name) throw new StateRowError('a stream out of order');
     this.#parts.streamTable.validateOwner(owner);
     const stream = this.make(name, id, owner);
+    if (Object.values(retention).some(Boolean)) this.#holds.suspect(name);
     if (retention.ageMillisMax !== null) this.#addAgeLimit(name, retention.ageMillisMax);
     return stream;
   }
@@ -446,6 +471,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     this.#changed.add(stream.name);
     const firstSeq = stream.append(index, timeMillis, records.length, lengthOf(records));
     assert(stream.nextSeq <= counterMax, 'a sequence can be counted');
+    this.#retain(stream, index);
     return firstSeq;
   }
 
@@ -474,7 +500,12 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     const known = this.find(name);
     const problem = known === undefined ? validateStreamName(name) : null;
     if (problem !== null) return rejected(meta, 'BAD_REQUEST', problem);
-    const error = validateSameStream(known, name, existedAt) ?? validateChange(known, change);
+    const error =
+      validateSameStream(known, name, existedAt) ??
+      validateChange(known, change) ??
+      (change.kind === 'trim' && !change.force
+        ? this.#holds.validateTrim(known as Stream, change.beforeSeq)
+        : null);
     if (error !== null) return rejectedWith(meta, error);
     const stream = this.#ownOrMake(name, known, meta.index);
     const { index, term } = meta;
@@ -501,9 +532,28 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     this.#byName.delete(name);
     this.#inOrder.delete(name);
     this.#aging.delete(name);
+    this.#holds.forget(name);
     this.#changed.add(name);
     this.#parts.streamTable.discardOwner(stream.owner);
     return { kind: 'streamDeleted', records: nextSeq - firstSeq, groups, index, term };
+  }
+
+  /** Deletes a stream's oldest records beyond its limits for number and bytes. */
+  #retain(stream: Stream, index: Index): void {
+    const { name, retention } = stream;
+    if (retention.recordsMax !== null) {
+      this.trim(name, this.#holds.deletableBefore(stream, stream.firstWithinCount), index);
+    }
+    if (retention.bytesMax === null) return;
+    // The trim above may have replaced the stream by a copy.
+    const rest = this.find(name) as Stream;
+    this.trim(name, this.#holds.deletableBefore(rest, rest.firstWithinBytes), index);
+  }
+
+  /** The first record that a stream's age limit allows to keep. */
+  #firstWithinAge({ retention: { ageMillisMax }, offsets, firstSeq }: Stream): number {
+    if (ageMillisMax === null) return firstSeq;
+    return offsets.seqFrom(this.#timeCheckpoints.olderBefore(ageMillisMax));
   }
 
   /** Deletes the records that are too old from the next batch of streams with an age limit. */
@@ -517,7 +567,7 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
       const stream = this.find(this.#agedName);
       if (stream === undefined) return;
       const ageMillisMax = stream.retention.ageMillisMax as number;
-      const seq = stream.offsets.seqFrom(this.#timeCheckpoints.olderBefore(ageMillisMax));
+      const seq = this.#holds.deletableBefore(stream, this.#firstWithinAge(stream));
       this.trim(stream.name, seq, this.#timeCheckpoints.lastIndex);
       this.#shortestAgeMillis = Math.min(this.#shortestAgeMillis, ageMillisMax);
       this.#hasAgingRecords ||= seq < stream.nextSeq;

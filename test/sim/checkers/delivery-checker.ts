@@ -1,7 +1,7 @@
 /**
  * Checks what the handlers of a queue see. Each record is processed at least once or becomes a dead
  * letter, by one handler at a time, and never after its acknowledgement. The actions of an
- * acknowledgement are done once.
+ * acknowledgement are done once. A record whose last delivery was lost gets one more, alone.
  *
  * A server whose clock runs fast may end a lease that its client still trusts. So from the first
  * such clock on, only the log shows who holds a record (group-model.ts).
@@ -47,6 +47,9 @@ export class DeliveryChecker {
   /** All calls of handlers, by `GROUP.SEQ`. */
   readonly #handlings = new Map<string, Handling[]>();
 
+  /** The handlers of each process that may still be active. */
+  readonly #ofProcess = new WeakMap<SimProcess, readonly Handling[]>();
+
   constructor(world: World) {
     this.#world = world;
   }
@@ -65,7 +68,14 @@ export class DeliveryChecker {
     validate.done += 1;
     const known = groups.job({ stream: jobStream, group }, seq);
     demand(known !== undefined && known.deliveries >= deliveries, say('is not in the log'));
-    demand(deliveries <= deliveriesMax, say('is one too many'));
+    demand(deliveries <= deliveriesMax + 1, say('is one too many'));
+    const beside = (this.#ofProcess.get(handling.process) ?? []).filter((one) =>
+      this.#isActive(one),
+    );
+    this.#ofProcess.set(handling.process, [...beside, handling]);
+    const isLone = [handling, ...beside].some((one) => one.job.deliveries > deliveriesMax);
+    demand(!isLone || beside.length === 0, say('runs beside a record that must run alone'));
+    if (isLone) this.#world.marks.hit('lost record ran alone');
     const isTwice = others.some((other) => other.job.deliveries === deliveries);
     demand(!isTwice, say('is handled twice'));
     if (fastestClock.fastMillis - scheduler.nowMillis > sameMillis) return;

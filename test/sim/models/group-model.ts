@@ -78,6 +78,12 @@ export class GroupModel {
     return seqs;
   }
 
+  /** The first record of a stream that some group has not acknowledged; infinite: there is none. */
+  firstOpen(stream: string): number {
+    const groups = this.#groups.filter((group) => group.stream === stream);
+    return Math.min(...groups.map((group) => this.open(group)[0] ?? Number.POSITIVE_INFINITY));
+  }
+
   isPaused(name: GroupName): boolean {
     return this.#find(name)?.isPaused === true;
   }
@@ -142,7 +148,7 @@ export class GroupModel {
 
   /** Delivers the oldest free records. One that was delivered before comes alone.
    * @returns how often they were delivered. */
-  #deliver(group: ModelGroup, { stream, lease, limit }: Consume): number {
+  #deliver(group: ModelGroup, { stream, lease, limit, loneDelivery }: Consume): number {
     for (const seq of this.open(group)) {
       if (this.delivered.length >= limit) break;
       const job = group.jobs.get(seq);
@@ -150,6 +156,7 @@ export class GroupModel {
       const names = [delayName({ stream, group: '' }, seq), delayName(group, seq)];
       if (this.isHeld(job) || names.some((name) => this.#waiting.get(name))) continue;
       if (deliveries > 0 && this.delivered.length > 0) break;
+      if (deliveries > 0 && deliveries + 1 === loneDelivery) return loneDelivery;
       group.jobs.set(seq, { deliveries: deliveries + 1, lease, isDone: false });
       const delays = names.flatMap((name) => this.#delays.get(name) ?? []);
       this.delivered.push({ seq, delays, wasLost: before !== 0 });
@@ -161,8 +168,10 @@ export class GroupModel {
   #trim(index: Index, name: string): void {
     const stream = this.#streams.get(name);
     if (stream === undefined) return;
-    const open = this.#groups.flatMap((group) => (group.stream === name ? this.open(group) : []));
-    stream.change(index, { kind: 'trim', beforeSeq: Math.min(stream.nextSeq, ...open) });
+    stream.change(index, {
+      kind: 'trim',
+      beforeSeq: Math.min(stream.nextSeq, this.firstOpen(name)),
+    });
   }
 
   #find({ stream, group }: GroupName): ModelGroup | undefined {

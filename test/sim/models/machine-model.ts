@@ -215,6 +215,9 @@ export class MachineModel {
     this.groups.delivered = [];
     this.#millis = timeMillis;
     const word = command === null ? null : this.#reply(index, term, command);
+    if (command?.op === 'consume' || command?.op === 'txn') {
+      for (const stream of this.streams.values()) stream.retain(index);
+    }
     while (this.#zxidsMadeBy.length <= this.znodes.zxid) this.#zxidsMadeBy.push(index);
     this.#revisionAt[index] = this.revision;
     for (let made = this.revisionAt(index - 1) + 1; made <= this.revision; made++) {
@@ -407,7 +410,7 @@ export class MachineModel {
 
   /** @returns the sequence number of the first record. */
   #append(index: Index, op: AppendOp): number {
-    const stream = this.streams.get(op.stream) ?? new StreamModel(index);
+    const stream = this.streams.get(op.stream) ?? this.#newStream(index, op.stream);
     this.streams.set(op.stream, stream);
     const { firstSeq, nextSeq: first } = stream;
     stream.append(index, this.#millis, op.records.map(textOf), op);
@@ -417,6 +420,13 @@ export class MachineModel {
       this.groups.delay({ stream: op.stream, group: '' }, seq, { index, delayMillis });
     }
     return first;
+  }
+
+  /** Groups hold the records of their streams from version 2 on. */
+  #newStream(index: Index, name: string): StreamModel {
+    const neededSeq = () =>
+      this.version < 2 ? Number.POSITIVE_INFINITY : this.groups.firstOpen(name);
+    return new StreamModel(index, neededSeq);
   }
 
   #isHeld({ key, createRevision }: Claim): boolean {
@@ -438,7 +448,7 @@ export class MachineModel {
     const known = this.streams.get(name);
     const isMade = change.kind === 'seal' || change.kind === 'setRetention';
     if (known === undefined && !isMade) return errorWord({ code: 'NOT_FOUND' }, index);
-    const stream = known ?? new StreamModel(index);
+    const stream = known ?? this.#newStream(index, name);
     const error = stream.change(index, change);
     if (error !== null) return errorWord(error, index);
     this.streams.set(name, stream);

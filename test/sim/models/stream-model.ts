@@ -51,6 +51,7 @@ export class StreamModel {
   firstSeq = 1;
   fence = 0;
   retention: Retention = { recordsMax: null, bytesMax: null, ageMillisMax: null };
+  readonly #neededSeq: () => number;
   #bytes = 0;
   #marks: Mark[] = [];
   #views: View[] = [{ view: 1, firstSeq: 1, endSeq: null }];
@@ -59,8 +60,10 @@ export class StreamModel {
   /** The first sequence number after each trim. */
   readonly #firstSeqs: { readonly index: Index; readonly firstSeq: number }[] = [];
 
-  constructor(id: Index) {
+  /** @param neededSeq returns the first record that a consumer group needs. @default none does */
+  constructor(id: Index, neededSeq = () => Number.POSITIVE_INFINITY) {
     this.id = id;
+    this.#neededSeq = neededSeq;
   }
 
   get nextSeq(): number {
@@ -138,10 +141,11 @@ export class StreamModel {
       this.#bytes += text.length;
     }
     this.fence = Math.max(this.fence, conditions?.fence ?? 0);
-    this.#retain(index);
+    this.retain(index);
   }
 
-  #retain(index: Index): void {
+  /** Applies the limits for the number and the bytes of records. */
+  retain(index: Index): void {
     const { recordsMax, bytesMax } = this.retention;
     if (recordsMax !== null) this.#trim(index, this.nextSeq - recordsMax);
     if (bytesMax !== null && this.#marks.length > 0) {
@@ -188,13 +192,16 @@ export class StreamModel {
         this.#forgetViews();
         return null;
       case 'trim':
+        if (this.#neededSeq() < change.beforeSeq) {
+          return { code: 'CONFLICT', expected: this.#neededSeq() };
+        }
         this.#trim(index, change.beforeSeq);
         return null;
       case 'setRetention': {
         const { recordsMax, bytesMax, ageMillisMax } = change;
         if ([recordsMax, bytesMax, ageMillisMax].includes(0)) return { code: 'BAD_REQUEST' };
         this.retention = { recordsMax, bytesMax, ageMillisMax };
-        this.#retain(index);
+        this.retain(index);
         return null;
       }
     }
@@ -205,7 +212,7 @@ export class StreamModel {
   }
 
   #trim(index: Index, beforeSeq: number): void {
-    const firstSeq = Math.max(this.firstSeq, Math.min(beforeSeq, this.nextSeq));
+    const firstSeq = Math.max(this.firstSeq, Math.min(beforeSeq, this.nextSeq, this.#neededSeq()));
     if (firstSeq === this.firstSeq) return;
     this.firstSeq = firstSeq;
     this.#firstSeqs.push({ index, firstSeq });

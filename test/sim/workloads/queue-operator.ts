@@ -1,7 +1,8 @@
 /**
  * An operator who pauses the groups of the queue for a moment, again and again. The model checks
  * that a paused group delivers nothing. After the end of all faults, all groups are resumed, and
- * their waiting consumers must complete the work.
+ * their waiting consumers must complete the work. The operator also gives the queue a tight
+ * retention, and tries to trim it, neither of which may cost a job (delivery-checker.ts).
  */
 
 import { jobStream } from '../checkers/delivery-checker.js';
@@ -42,6 +43,17 @@ export class QueueOperator implements Program {
     return `the group ${group} is still paused`;
   }
 
+  #deleteOld({ calls, client, rng }: Life): void {
+    const { model } = this.#world.checkers;
+    // In version 1 of the state machine, no group holds its records.
+    if (model.version < 2) return;
+    const deleting =
+      rng.below(2) === 0
+        ? client.setRetention({ recordsMax: rng.between(1, 3) }, { stream })
+        : client.trim(1 + rng.below(model.records(stream).length + 1), { stream });
+    calls.when(deleting, () => {});
+  }
+
   #pauseLater(life: Life): void {
     const { process, calls, client, rng } = life;
     const group = this.#groups[rng.below(this.#groups.length)] as string;
@@ -53,6 +65,7 @@ export class QueueOperator implements Program {
     };
     process.after(rng.below(gapMillisMax), () => {
       if (life.isResting()) return;
+      this.#deleteOld(life);
       calls.when(client.pauseGroup(group, { stream }), resumeLater, resumeLater);
     });
   }

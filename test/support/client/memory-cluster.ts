@@ -250,6 +250,11 @@ export class MemoryCluster implements ClientDialer {
     return watched;
   }
 
+  /** Applies a command at once, as if another client or the leader had sent it. */
+  apply(command: Command): Reply {
+    return this.#apply(command);
+  }
+
   /** A test has applied an entry to the machine by itself. */
   skipIndex(): void {
     this.#index += 1;

@@ -18,7 +18,17 @@ import type { ForwardMessage } from '../../../src/transport/messages/forward-cod
 import type { Handshake } from '../../../src/transport/messages/handshake.js';
 import type { ControlMessage } from '../../../src/transport/messages/peer-messages.js';
 import { authCommand, authReply } from './auth-arbitraries.js';
-import { addresses, bytes, counter, hexId, label, line, positive } from './basic-arbitraries.js';
+import {
+  addresses,
+  bytes,
+  counter,
+  force,
+  hexId,
+  label,
+  line,
+  positive,
+  withAdded,
+} from './basic-arbitraries.js';
 import { clusterCommand, clusterReply } from './cluster-arbitraries.js';
 import { groupCommand, groupReply } from './group-arbitraries.js';
 import { keyCommandOp, keyCommandResult, put, putResult } from './key-arbitraries.js';
@@ -85,8 +95,8 @@ const condition = fc.option(counter);
 const change: fc.Arbitrary<StreamChange> = fc.oneof(
   fc.record({ kind: fc.constant('seal' as const), view: condition }),
   fc.record({ kind: fc.constant('openView' as const), after: counter }),
-  fc.record({ kind: fc.constant('trim' as const), beforeSeq: counter }),
-  fc.record({
+  withAdded(force, { kind: fc.constant('trim' as const), beforeSeq: counter }),
+  withAdded(force, {
     kind: fc.constant('setRetention' as const),
     recordsMax: condition,
     bytesMax: condition,

@@ -39,3 +39,14 @@ export const addresses = fc.array(
   fc.tuple(fc.domain(), fc.nat(65_535)).map(([host, port]) => `${host}:${port}`),
   { maxLength: 4 },
 );
+
+/** Records of `fields`, half of them with the fields that were added to their format later. */
+export function withAdded<Added, Fields>(
+  added: { [Name in keyof Added]: fc.Arbitrary<Added[Name]> },
+  fields: { [Name in keyof Fields]: fc.Arbitrary<Fields[Name]> },
+): fc.Arbitrary<Fields> {
+  return fc.oneof(fc.record(fields), fc.record({ ...added, ...fields } as typeof fields));
+}
+
+/** The field by which a trim or a retention disregards consumer groups. */
+export const force = { force: fc.constant(true) };

@@ -6,7 +6,7 @@ import * as fc from 'fast-check';
 import type { SessionTag } from '../../../src/base/session-tag.js';
 import type { GroupCommand, GroupReply } from '../../../src/state/commands/group-commands.js';
 import type { StateRow } from '../../../src/state/snapshots/state-rows.js';
-import { counter, line, positive } from './basic-arbitraries.js';
+import { counter, line, positive, withAdded } from './basic-arbitraries.js';
 
 const is = <const Word>(word: Word) => fc.constant(word);
 const names = { stream: line, group: line };
@@ -16,18 +16,21 @@ const place = { index: counter, term: counter };
 /** Every command about groups. */
 export function groupCommand(tag: fc.Arbitrary<SessionTag | null>): fc.Arbitrary<GroupCommand> {
   return fc.oneof(
-    fc.record({
-      op: is('consume'),
-      tag,
-      ...names,
-      lease: counter,
-      createAt: fc.option(counter),
-      acknowledged: seqs,
-      returned: seqs,
-      retries: fc.array(fc.record({ seq: counter, delayMillis: counter }), { maxLength: 2 }),
-      trims: fc.boolean(),
-      limit: counter,
-    }),
+    withAdded(
+      { loneDelivery: counter },
+      {
+        op: is('consume'),
+        tag,
+        ...names,
+        lease: counter,
+        createAt: fc.option(counter),
+        acknowledged: seqs,
+        returned: seqs,
+        retries: fc.array(fc.record({ seq: counter, delayMillis: counter }), { maxLength: 2 }),
+        trims: fc.boolean(),
+        limit: counter,
+      },
+    ),
     fc.record({ op: fc.constantFrom('deleteGroup', 'pauseGroup', 'resumeGroup'), tag, ...names }),
   );
 }

@@ -5,7 +5,7 @@
 import * as fc from 'fast-check';
 import type { StreamState } from '../../../src/base/data.js';
 import { streamViewsReported } from '../../../src/base/limits.js';
-import { counter, positive } from './basic-arbitraries.js';
+import { counter, force, positive, withAdded } from './basic-arbitraries.js';
 
 const view = fc.record({ view: counter, firstSeq: counter, endSeq: fc.option(positive) });
 
@@ -20,7 +20,7 @@ export const streamState: fc.Arbitrary<StreamState> = fc.record({
     fc.array(view, { maxLength: 3 }),
     fc.array(view, { minLength: streamViewsReported, maxLength: streamViewsReported }),
   ),
-  retention: fc.record({
+  retention: withAdded(force, {
     recordsMax: fc.option(positive),
     bytesMax: fc.option(positive),
     ageMillisMax: fc.option(positive),

@@ -78,6 +78,22 @@ test('idle consumers write no command, and one record wakes one of them', async 
   assert.is(commands(), before + 2);
 });
 
+test('a write costs nothing for the waiting consumers of other groups', async () => {
+  const { clock, cluster, client } = await queue(0);
+  const got: string[] = [];
+  for (const at of numbers(30)) {
+    void client.consume({ stream: `q${at % 10}`, group: `g${at}` }, () => got.push(`g${at}`));
+  }
+  await clock.pass(1000);
+  const looked = new Set<string>();
+  const { groups } = cluster.machine;
+  const state = groups.state.bind(groups);
+  groups.state = (name) => looked.add(name.group) && state(name);
+  await clock.until(Promise.all([client.put('k', 'v'), client.append('job', { stream: 'q1' })]));
+  await clock.pass(1000);
+  for (const names of [got, [...looked]]) assert.equal(names.sort(), ['g1', 'g11', 'g21']);
+});
+
 test('a record of a consumer that is cut off goes to another one after its signal', async () => {
   const { clock, cluster, worker, sleep } = await queue(1);
   const events: string[] = [];

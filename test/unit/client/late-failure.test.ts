@@ -6,6 +6,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Consumer, type ConsumerSettings } from '../../../src/client/calls/consumer.js';
 import type { Lease } from '../../../src/client/calls/lease.js';
+import { LoneRuns } from '../../../src/client/calls/lone-runs.js';
+import { Refusals } from '../../../src/client/support/refusals.js';
 import type { Job } from '../../../src/client/types/group-shapes.js';
 import { HandClock } from '../../support/replica/hand-clock.js';
 
@@ -23,6 +25,8 @@ test('a record is returned if its transaction fails after the time to acknowledg
   const handlers = { count: 0, onFree: () => {}, fail: () => {} };
   new Consumer(settings as unknown as ConsumerSettings, handler, handlers, {
     clock,
+    refusals: new Refusals(clock, () => assert.unreachable()),
+    loneRuns: new LoneRuns(),
     lease: { id: 1, signal: new AbortController().signal, remainingMillis: 1 } as Lease,
     consume: async ({ retries }) => {
       retried.push(...(retries ?? []).map(({ seq = 0 }) => seq));

@@ -67,7 +67,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} has a full disk, damaged data, or data near its limit.'
+          summary: '{{ $labels.instance }} has a full disk, damaged data, data near its limit, or a stream that a group holds back.'
           hint: 'Run "quorate status" at this server. It says what to do.'
 
       - alert: QuorateDataNearLimit

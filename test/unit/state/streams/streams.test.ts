@@ -235,10 +235,14 @@ test('a million records take less than 7 MB of rows and 6 KB of heap, alone and 
 });
 
 test('a stream that keeps few records keeps little, however many go through it', () => {
-  const stream = new MachineParts().streams.make('a', 1);
+  const { streams } = new MachineParts();
+  const stream = streams.make('a', 1);
   stream.setRetention({ recordsMax: 10, bytesMax: null, ageMillisMax: null });
   const empty = stream.heapBytes;
-  for (let i = 1; i <= 100_000; i++) stream.append(i * 2, i * 500, 1, 1000);
+  const append = { op: 'append', tag: null, stream: 'a', records: [new Uint8Array(1000)] } as const;
+  for (let i = 1; i <= 100_000; i++) {
+    streams.apply({ index: i * 2, term: 1, timeMillis: i * 500 }, append);
+  }
   assert.ok(stream.heapBytes - empty + stream.rowBytes < 1500, `${stream.heapBytes}`);
 });
 

@@ -1,0 +1,90 @@
+/**
+ * Decides which records of a stream its consumer groups still need. Every deletion of old records
+ * asks here first, unless its caller has asked for `force`. Source: docs/adr/0022.
+ *
+ * Invariant: from version 2 of the state machine on, neither a retention nor a trim deletes a
+ * record that a group has not acknowledged.
+ */
+
+import type { GroupName } from '../../base/data.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Stream } from './stream.js';
+
+/** A consumer group, and the first record that it has not acknowledged. */
+export interface Hold extends GroupName {
+  readonly firstOpenSeq: number;
+}
+
+/** The parts of the machine that know the holds. */
+export interface HoldParts {
+  readonly version: { readonly version: number };
+  readonly groups: { slowest(stream: string): Hold | undefined };
+}
+
+/** The holds of consumer groups on the records of their streams. */
+export class StreamHolds {
+  readonly #parts: HoldParts;
+  /** The streams that may have more records than their retention allows. The set only saves a
+   * search, and is no part of the replicated state. */
+  readonly #suspected = new Set<string>();
+
+  constructor(parts: HoldParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether groups hold records. In version 1 they do not, and its entries are applied again. */
+  get areActive(): boolean {
+    return this.#parts.version.version >= 2;
+  }
+
+  /** Returns why the records below `beforeSeq` may not be trimmed; null: they may. */
+  validateTrim(stream: Stream, beforeSeq: number): ErrorInfo | null {
+    const hold = this.#holdBelow(stream, beforeSeq);
+    if (hold === null) return null;
+    const expected = Math.max(hold.firstOpenSeq, stream.firstSeq);
+    const message =
+      `the group "${hold.group}" has not acknowledged record ${expected}, so nothing was ` +
+      'deleted: trim only the records before it, or use force (--force)';
+    return { code: 'CONFLICT', message, expected };
+  }
+
+  /** The record before which a retention may delete, if its limit is exceeded below `wantedSeq`. */
+  deletableBefore(stream: Stream, wantedSeq: number): number {
+    const hold = stream.retention.force ? null : this.#holdBelow(stream, wantedSeq);
+    if (hold === null) return wantedSeq;
+    this.suspect(stream.name);
+    return hold.firstOpenSeq;
+  }
+
+  /** Makes `exceeding` look at a stream. */
+  suspect(name: string): void {
+    this.#suspected.add(name);
+  }
+
+  /** Makes `exceeding` skip a stream that was deleted. */
+  forget(name: string): void {
+    this.#suspected.delete(name);
+  }
+
+  /**
+   * Finds up to `limit` streams that exceed their retention, with the group that each waits for.
+   * @param wantedOf returns a stream, and the first record that its retention allows to keep
+   */
+  exceeding(limit: number, wantedOf: (name: string) => [Stream, number]): readonly Hold[] {
+    const holds: Hold[] = [];
+    for (const name of this.#suspected) {
+      const [stream, wantedSeq] = wantedOf(name);
+      const hold = stream.retention.force ? null : this.#holdBelow(stream, wantedSeq);
+      if (hold === null) this.forget(name);
+      else if (holds.push(hold) === limit) break;
+    }
+    return holds;
+  }
+
+  /** The hold of the slowest group, if that group needs a kept record below `seq`. */
+  #holdBelow({ name, firstSeq, nextSeq }: Stream, seq: number): Hold | null {
+    const hold = seq > firstSeq && this.areActive ? this.#parts.groups.slowest(name) : undefined;
+    if (hold === undefined) return null;
+    return Math.max(hold.firstOpenSeq, firstSeq) < Math.min(seq, nextSeq) ? hold : null;
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * No way of deleting old records takes one that a consumer group has not acknowledged, unless it is
+ * forced. The simulator checks the same under faults (test/sim/checkers/queue-checker.ts).
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { Retention } from '../../../../src/base/data.js';
+import { RetentionAlarm } from '../../../../src/replica/health/retention-alarm.js';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
+import type { Command, Reply, StreamChange } from '../../../../src/state/commands/commands.js';
+import type { Consume } from '../../../../src/state/commands/group-commands.js';
+import { Machine } from '../../../../src/state/machine.js';
+import { machineVersions } from '../../../../src/state/versions.js';
+import { VirtualClock } from '../../../support/client/virtual-clock.js';
+import { base, outcome, restored } from '../../../support/state/fixtures.js';
+import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
+
+const stream = 'mails';
+const lease = 77;
+const unlimited: Retention = { recordsMax: null, bytesMax: null, ageMillisMax: null };
+
+/** Each of these limits allows to keep only the newest of the records that `append` makes. */
+const limits = [{ recordsMax: 1 }, { bytesMax: 100_000 }, { ageMillisMax: 1000 }];
+
+class Mails {
+  machine = new Machine(base);
+  #uptimeMillis = 0;
+
+  constructor(groups: readonly string[], version = 2) {
+    this.apply({ op: 'raiseVersion', version });
+    this.apply({ op: 'grantLease', tag: null, lease, ttlMillis: 1e9 });
+    for (const group of groups) this.consume(group, { limit: 0 });
+  }
+
+  get firstSeq(): number | undefined {
+    return this.machine.stream(stream)?.firstSeq;
+  }
+
+  apply(command: Command): Reply {
+    const meta = { index: this.machine.appliedIndex + 1, term: 1, timeMillis: 0 };
+    return this.machine.apply(meta, decodeCommand(encodeCommand(command)));
+  }
+
+  change(change: StreamChange): Reply {
+    return this.apply({ op: 'changeStream', tag: null, stream, change });
+  }
+
+  retain(given: Partial<Retention>): void {
+    assert.is(
+      outcome(this.change({ kind: 'setRetention', ...unlimited, ...given })),
+      'streamChanged',
+    );
+  }
+
+  /** Appends records of 70 KB, two seconds apart. */
+  append(count: number, delayMillis?: number): void {
+    for (let made = 0; made < count; made++) {
+      this.#uptimeMillis += 2000;
+      const delay = delayMillis === undefined ? {} : { delayMillis };
+      this.apply({ op: 'append', tag: null, stream, records: [new Uint8Array(70_000)], ...delay });
+      this.tick();
+    }
+  }
+
+  tick(): void {
+    this.apply(timeCheckpoint(this.#uptimeMillis));
+  }
+
+  consume(group: string, given: Partial<Consume>): void {
+    const nothing = { acknowledged: [], returned: [], retries: [], trims: false, limit: 0 };
+    const asked = { stream, group, lease, createAt: 1, ...nothing, ...given };
+    assert.is(outcome(this.apply({ op: 'consume', tag: null, ...asked })), 'delivered');
+  }
+
+  finish(group: string, acknowledged: readonly number[]): void {
+    this.consume(group, { limit: 10 });
+    this.consume(group, { acknowledged });
+  }
+
+  heldBack(): readonly string[] {
+    return this.machine.streams.heldBack(9).map(({ group }) => group);
+  }
+}
+
+test('a retention keeps what any group has not acknowledged, and no longer', () => {
+  for (const limit of limits) {
+    for (const isSetLate of [false, true]) {
+      const mails = new Mails(['send', 'audit']);
+      const seen: unknown[] = [];
+      const look = (): void => {
+        if ('ageMillisMax' in limit) mails.tick();
+        seen.push([mails.firstSeq, ...mails.heldBack()]);
+      };
+      if (!isSetLate) mails.retain(limit);
+      mails.append(5);
+      if (isSetLate) mails.retain(limit);
+      look();
+      mails.finish('audit', [1, 2, 3, 4, 5]);
+      mails.machine = restored(mails.machine);
+      look();
+      mails.finish('send', [1, 3]);
+      look();
+      const success = [{ op: 'acknowledge', stream, group: 'send', lease, seq: 2 }] as const;
+      mails.apply({ op: 'txn', tag: null, compares: [], success, failure: [] });
+      look();
+      mails.apply({ op: 'deleteGroup', tag: null, stream, group: 'send' });
+      look();
+      const wanted = [[1, 'audit'], [1, 'send'], [2, 'send'], [4, 'send'], [5]];
+      assert.equal(seen, wanted, JSON.stringify({ limit, isSetLate }));
+    }
+  }
+});
+
+test('a record is kept while it is delayed, retried, lost with its lease, or paused', () => {
+  const ways: ((mails: Mails) => unknown)[] = [
+    (mails) => mails.consume('send', { retries: [{ seq: 1, delayMillis: 1e8 }] }),
+    (mails) => mails.consume('send', { returned: [1] }),
+    (mails) => mails.apply({ op: 'revokeLease', tag: null, lease }),
+    (mails) => mails.apply({ op: 'pauseGroup', tag: null, stream, group: 'send' }),
+  ];
+  for (const delayMillis of [undefined, 1e8]) {
+    for (const way of ways) {
+      const mails = new Mails(['send']);
+      mails.retain({ recordsMax: 1, ageMillisMax: 1000 });
+      mails.append(1, delayMillis);
+      mails.append(1);
+      mails.finish('send', [2]);
+      way(mails);
+      mails.append(2);
+      assert.is(mails.firstSeq, 1, String(way));
+    }
+  }
+});
+
+test('a trim is refused whole if it would take a job, unless it is forced', () => {
+  const mails = new Mails(['send']);
+  mails.append(4);
+  mails.finish('send', [1, 2, 4]);
+  const refused = mails.change({ kind: 'trim', beforeSeq: 99 });
+  assert.equal(refused.kind === 'rejected' && [refused.error.code, refused.error.expected], [
+    'CONFLICT',
+    3,
+  ]);
+  assert.is(mails.firstSeq, 1);
+  assert.is(outcome(mails.change({ kind: 'trim', beforeSeq: 3 })), 'streamChanged');
+  assert.is(outcome(mails.change({ kind: 'trim', beforeSeq: 99, force: true })), 'streamChanged');
+  assert.is(mails.firstSeq, 5);
+  assert.is(outcome(mails.change({ kind: 'trim', beforeSeq: 99 })), 'streamChanged');
+});
+
+test('a forced retention waits for no group, also after a snapshot', () => {
+  for (const limit of limits) {
+    const mails = new Mails(['send']);
+    mails.retain({ ...limit, force: true });
+    mails.machine = restored(mails.machine);
+    mails.append(3);
+    assert.equal([mails.firstSeq, mails.heldBack()], [3, []]);
+  }
+});
+
+test('entries of version 1 keep their meaning, and force waits for version 2', () => {
+  for (const limit of limits) {
+    const mails = new Mails(['send'], 1);
+    mails.retain(limit);
+    mails.append(3);
+    assert.is(mails.firstSeq, 3);
+    assert.is(outcome(mails.change({ kind: 'trim', beforeSeq: 4 })), 'streamChanged');
+  }
+  const needed = [{}, { force: true }].map((more) => {
+    const change = { kind: 'trim', beforeSeq: 1, ...more } as const;
+    return machineVersions.neededBy({ op: 'changeStream', tag: null, stream, change });
+  });
+  assert.equal(needed, [1, 2]);
+});
+
+test('the alarm names the group, warns once, and ends when the group has caught up', () => {
+  const mails = new Mails(['send']);
+  const warnings: unknown[] = [];
+  const log = { info: () => {}, warn: (fields: object) => warnings.push(fields) } as never;
+  const alarm = new RetentionAlarm({ machine: mails.machine, clock: new VirtualClock(), log });
+  const line = (): string | null => {
+    alarm.ticked();
+    return alarm.line;
+  };
+  mails.retain({ recordsMax: 2 });
+  mails.append(2);
+  assert.is(line(), null);
+  mails.append(1);
+  for (const _ of [1, 2]) assert.match(line() ?? '', '"send" of "mails"');
+  mails.finish('send', [1]);
+  assert.equal([line(), warnings.length], [null, 1]);
+});
+
+test.run();
