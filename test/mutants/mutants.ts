@@ -7,6 +7,7 @@ import { backupMutants } from './backup-mutants.js';
 import { bootstrapMutants } from './bootstrap-mutants.js';
 import { electionMutants } from './election-mutants.js';
 import { etcdMutants } from './etcd-mutants.js';
+import { fleetMutants } from './fleet-mutants.js';
 import { keyMutants } from './key-mutants.js';
 import { lockMutants } from './lock-mutants.js';
 import { membershipMutants } from './membership-mutants.js';
@@ -33,6 +34,7 @@ export const mutants: readonly Mutant[] = [
   ...keyMutants,
   ...streamMutants,
   ...lockMutants,
+  ...fleetMutants,
   ...etcdMutants,
   ...zooKeeperMutants,
   ...permissionMutants,

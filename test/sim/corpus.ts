@@ -15,6 +15,7 @@ import {
   directedClasses,
   etcdClass,
   type FaultClass,
+  fleetClass,
   jobsClass,
   leasesClass,
   linkClasses,
@@ -70,6 +71,7 @@ const additions: readonly { readonly word: string; readonly classes: readonly Fa
   { word: 'zones', classes: [zonesClass] },
   { word: 'pauses', classes: [pausesClass] },
   { word: 'overload', classes: [overloadClass] },
+  { word: 'fleet', classes: [fleetClass] },
 ];
 
 /** Reads the whole corpus. @throws Error for a line that is neither a seed nor a comment. */

@@ -156,6 +156,10 @@ export const markNames = [
   'stop refused',
   'lasting illness healed',
   'safest voters stayed',
+  'shards handed over',
+  'shard taken from a living owner',
+  'machine saved',
+  'machine overtaken by a trim',
 ] as const;
 
 /** The name of a mark. */

@@ -135,6 +135,7 @@ export class QuietPhase {
     this.#queue.finish();
     world.etcd.finish();
     world.zooKeeper.finish();
+    world.fleet.finish();
     world.validate.finish((name) => world.isOrdered(name));
     world.history.validate();
     this.#isClosed = true;
@@ -269,12 +270,12 @@ export class QuietPhase {
 
   /** What a client still waits for, one line; null: nothing. */
   #owed(): string | null {
-    const { clients, etcd, zooKeeper } = this.#world;
+    const { clients, etcd, zooKeeper, fleet } = this.#world;
     for (const { name, open, owed } of clients) {
       if (open > 0) return `${name} waits for ${open} answers`;
       if (owed !== null) return `a watch of ${name} was not notified of revision ${owed}`;
     }
-    return this.#queue.owed() ?? etcd.owed() ?? zooKeeper.owed();
+    return this.#queue.owed() ?? etcd.owed() ?? zooKeeper.owed() ?? fleet.owed();
   }
 
   /** The first difference that remains between members, one line; null: none. */

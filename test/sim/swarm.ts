@@ -145,6 +145,9 @@ export const pausesClass = 'pauses';
 /** Servers get a slow CPU for a time, and clients a thin line (overloads.ts). */
 export const overloadClass = 'overload';
 
+/** Not a fault: programs share shards and a state machine (fleet-work.ts). */
+export const fleetClass = 'fleet';
+
 /** All kinds. */
 export const faultClasses = [
   ...blindClasses,
@@ -176,6 +179,7 @@ export const faultClasses = [
   zonesClass,
   pausesClass,
   overloadClass,
+  fleetClass,
 ] as const;
 
 /** The name of a blind kind. */
@@ -278,6 +282,7 @@ export interface SwarmDraws {
   readonly stores: Rng;
   readonly zones: Rng;
   readonly overloads: Rng;
+  readonly fleet: Rng;
 }
 
 /** Draws the blind kinds, and in two of three worlds directed ones. */
@@ -349,6 +354,7 @@ function drawWithoutZones(draws: SwarmDraws, given: Given): Swarm {
   isOn(restoreClass, draws.restores, 3);
   isOn(lostDiskClass, draws.disks, 3);
   isOn(overloadClass, draws.overloads, 4);
+  isOn(fleetClass, draws.fleet, 4);
   if (isOn(jobsClass, draws.queues, 4) && !given.without.has(pausesClass)) faults.add(pausesClass);
   if (isOn(etcdClass, draws.etcd, 4)) isOn(usersClass, draws.etcd, 2);
   isOn(zooKeeperClass, draws.zookeeper, 4);

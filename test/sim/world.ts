@@ -42,6 +42,7 @@ import { QuietPhase } from './quiet-phase.js';
 import { clocksClass, drawSwarm, type FaultClass, type Swarm, upgradesClass } from './swarm.js';
 import { Trace } from './trace.js';
 import { EtcdWork } from './workloads/etcd-work.js';
+import { FleetWork } from './workloads/fleet-work.js';
 import { QueueWork } from './workloads/queue-work.js';
 import { SimClient } from './workloads/workload.js';
 import { ZooKeeperWork } from './workloads/zookeeper-work.js';
@@ -126,6 +127,7 @@ export class World {
   readonly clients: SimClient[] = [];
   readonly etcd = new EtcdWork(this);
   readonly zooKeeper = new ZooKeeperWork(this);
+  readonly fleet: FleetWork;
   /** Clients that died and were replaced. */
   readonly #departed: SimClient[] = [];
   writtenAfterMillis = 0;
@@ -156,6 +158,7 @@ export class World {
         Math.max(...[this.etcd, ...this.clients].map((one) => one.believedMillis(Number(lease)))),
     });
     this.validate = new ClientChecker(this.checkers.model, marks);
+    this.fleet = new FleetWork(this);
   }
 
   /** Runs all three parts. */
@@ -183,6 +186,7 @@ export class World {
         queue,
         this.etcd,
         this.zooKeeper,
+        this.fleet,
       ];
       for (const trouble of troubles) trouble.start();
       this.runTo(seconds * 1000);

@@ -292,8 +292,8 @@ export class ClientChecker {
   finish(areOrdered: (client: string) => boolean): void {
     const seen = new Set<string>();
     for (const [stream, { records }] of this.#model.streams) {
-      // Dead letters are copies.
-      if (stream.startsWith(deadPrefix)) continue;
+      // Dead letters are copies, and a machine ignores a record that is repeated.
+      if (stream.startsWith(deadPrefix) || stream.startsWith('machine/')) continue;
       const newest = new Map<string, number>();
       let token = 0;
       for (const { text } of records) {

@@ -42,6 +42,7 @@ export interface RandomStreams {
   readonly stores: Rng;
   readonly zones: Rng;
   readonly overloads: Rng;
+  readonly fleet: Rng;
 }
 
 /** The streams for the run of a world. */
@@ -74,6 +75,7 @@ export function randomStreamsOf(seed: number): RandomStreams {
     stores: stream(seed, 47),
     zones: stream(seed, 49),
     overloads: stream(seed, 51),
+    fleet: stream(seed, 59),
   };
 }
 
@@ -104,5 +106,6 @@ export function drawsOf(seed: number): SwarmDraws {
     stores: stream(seed, 46),
     zones: stream(seed, 48),
     overloads: stream(seed, 50),
+    fleet: stream(seed, 58),
   };
 }

@@ -11,7 +11,7 @@
 import type { Rng } from '../../../src/base/rng.js';
 import { probeTopology } from '../../../src/replica/links/probe-topology.js';
 import type { SimHost } from '../env/sim-host.js';
-import { etcdClass, type FaultClass, jobsClass, zooKeeperClass } from '../swarm.js';
+import { etcdClass, type FaultClass, fleetClass, jobsClass, zooKeeperClass } from '../swarm.js';
 import type { World } from '../world.js';
 import type { Nemesis } from './nemesis.js';
 
@@ -82,7 +82,7 @@ export class LostDisks {
 /** Whether no client would write to a second cluster: each has a cluster, and checks its id. If
  * not, the operator empties the directory before the cluster is created. */
 export function allowsSecondCluster({ swarm, clients }: World): boolean {
-  const hasOthers = [etcdClass, zooKeeperClass, jobsClass].some((kind) => {
+  const hasOthers = [etcdClass, zooKeeperClass, jobsClass, fleetClass].some((kind) => {
     return swarm.faults.has(kind as FaultClass);
   });
   return !hasOthers && clients.every(({ clusterId }) => clusterId !== null);

@@ -1,0 +1,50 @@
+/**
+ * Mutants of shards and of programs' state machines: one owner, equal states, each command once.
+ */
+
+import type { Mutant } from './mutant.js';
+
+const killer = { file: 'sim/scenarios/fleet-worlds.test.ts', test: 'shards have one owner' };
+
+export const fleetMutants: readonly Mutant[] = [
+  {
+    name: 'shard-freed-under-its-handler',
+    file: 'src/client/shards/shard-run.ts',
+    from: 'await waitAtMost(clock, stopMillis, working);',
+    to: 'hasReturned = true;',
+    killer,
+    why: 'the next owner of a shard starts while the former one still works on it',
+  },
+  {
+    name: 'remainder-of-shards-unowned',
+    file: 'src/client/shards/shard-table.ts',
+    from: 'Math.ceil(Math.max(0, this.#count - rank) / staying.length)',
+    to: 'Math.floor(this.#count / staying.length)',
+    killer,
+    why: 'some shards never get an owner',
+  },
+  {
+    name: 'repeated-batch-applied-again',
+    file: 'src/client/machine/ledger.ts',
+    from: 'last.number > batch || offset < last.outcomes.length',
+    to: 'last.number > batch',
+    killer,
+    why: 'a command that is sent again after a failure is applied twice',
+  },
+  {
+    name: 'record-after-a-snapshot-skipped',
+    file: 'src/client/machine/replicated-state.ts',
+    from: 'from: head.seq + 1,',
+    to: 'from: head.seq + (head.seq > 0 ? 2 : 1),',
+    killer,
+    why: 'a participant that has loaded a snapshot lacks a command',
+  },
+  {
+    name: 'trimmed-snapshot-published',
+    file: 'src/client/machine/snapshots.ts',
+    from: ' || newest.first > head.first',
+    to: '',
+    killer: { file: 'unit/client/machine/machine.test.ts', test: 'of two snapshots that begin' },
+    why: 'of two snapshots that are saved at once, the one without its pieces replaces the log',
+  },
+];
