@@ -27,6 +27,7 @@ import { type Authorizer, type Credentials, Principal } from '../auth/authorizer
 import { type HostRules, validateHost } from '../auth/foreign-page.js';
 import { type Page as ApiPage, statusFor } from '../common/api.js';
 import type { Front } from '../common/front.js';
+import { countShards } from './shard-counts.js';
 
 /** The most open connections to the port for monitoring. */
 const connectionsMax = 64;
@@ -276,6 +277,7 @@ export class HttpFront implements Front {
     const { metricsText, metricsType } = await import('./metrics.js');
     const replica = this.#served;
     const body = await metricsText({
+      shards: await countShards(replica),
       status: replica.status(),
       details: replica.details(),
       revision: replica.revision,

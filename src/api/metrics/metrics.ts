@@ -13,6 +13,7 @@ import type { ClusterStatus } from '../../proto/client/client-messages.js';
 import { problems } from '../../proto/client/problems.js';
 import type { ReplicaDetails } from '../../replica/api.js';
 import { Exposition, type Labels } from './exposition.js';
+import type { ShardCounts } from './shard-counts.js';
 
 /** The state of a server at one moment, from which its metrics are made. */
 export interface MetricValues {
@@ -21,6 +22,7 @@ export interface MetricValues {
   readonly revision: number;
   readonly usages: readonly Usage[];
   readonly meters: Meters;
+  readonly shards: ShardCounts;
 }
 
 /** The MIME type of `metricsText`. */
@@ -52,7 +54,8 @@ export async function metricsText(values: MetricValues): Promise<string> {
   return page.text + (await ofProcess.metrics());
 }
 
-function addCluster(page: Exposition, { status, details, revision, meters }: MetricValues): void {
+function addCluster(page: Exposition, values: MetricValues): void {
+  const { status, details, revision, meters, shards } = values;
   const { self, leader, backup, version, cluster } = status;
   const gauge = (name: string, help: string, value: number | boolean): void =>
     page.gauge(`quorate_${name}`, help, value);
@@ -84,6 +87,10 @@ function addCluster(page: Exposition, { status, details, revision, meters }: Met
   gauge('keys', 'Keys in the store', details.keys);
   gauge('revision', 'Revision of the store', revision);
   gauge('streams', 'Streams in the store', details.streams);
+  page.gauge('quorate_shards', 'Shards of all sets that have participants', [
+    [{ state: 'owned' }, shards.owned],
+    [{ state: 'unowned' }, shards.unowned],
+  ]);
   gauge('scrub_rounds', 'Completed scrubs of all files since the start', self.scrub?.rounds ?? 0);
   gauge('scrub_percent', 'Progress of the current scrub', self.scrub?.percent ?? 0);
   gauge('damaged_places', 'Damaged places in the files', self.scrub?.damagedPlaces ?? 0);

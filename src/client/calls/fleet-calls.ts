@@ -62,8 +62,8 @@ export class FleetCalls {
    * console.log(rooms.ownerOf('lobby')?.value);
    */
   shards(name: string, options: ShardsOptions, handler?: ShardHandler): Shards {
-    const named = { name: takes.shards.name(name), handler: takes.shards.handler(handler) };
-    const settings = { ...named, ...takes.shards.options(options) };
+    const named = { name: takes.shards.name(name), ...takes.shards.options(options) };
+    const settings = { ...named, handler: takes.shards.handler(handler) };
     this.#caller.begin();
     return this.#keep(new ShardSet(settings, this.#deps));
   }

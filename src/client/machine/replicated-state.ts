@@ -138,7 +138,7 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
   async stop(): Promise<void> {
     if (this.#checks)
       await waitAtMost(this.#deps.core.clock, savingMillisMax, this.#checks.saved());
-    this.#end(new QuorateError('STOPPING', 'this machine or its client was closed'), false);
+    this.#end(closed(), false);
   }
 
   #end(reason: unknown, isFailed: boolean): void {
@@ -180,7 +180,7 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
     const { signal: given, timeoutMillis = core.settings.timeoutMillis } = this.#settings;
     const { signal } = this;
     const stops = new FirstAbort([given, closing]);
-    const stop = () => this.#end(stops.signal.reason, false);
+    const stop = () => this.#end(!this.#isOpen && given?.aborted ? given.reason : closed(), false);
     if (stops.signal.aborted) stop();
     else new AbortWatch(stops.signal, stop);
     await upgraded('machines', { signal, timeoutMillis }).catch(this.#fail);
@@ -234,4 +234,8 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
       this.#changes.notify();
     }
   }
+}
+
+function closed(): QuorateError {
+  return new QuorateError('STOPPING', 'this machine or its client was closed');
 }

@@ -159,6 +159,7 @@ function metricsWith(parts: object): Promise<string> {
     status: { ...log, ...tolerances, ...rest, ...parts } as unknown as ClusterStatus,
     details: { keys: 0, streams: 0, watches: 0, diskPercent: null, peers: [] },
     revision: 1,
+    shards: { owned: 0, unowned: 0 },
     usages: [],
     meters: new Meters(nodeClock),
   });

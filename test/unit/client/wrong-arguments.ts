@@ -40,6 +40,9 @@ const right: Readonly<Record<string, unknown>> = {
   options: undefined,
 };
 
+/** Something right for the arguments that `right` does not fit. */
+const rightFor = new Map<unknown, unknown>([[takes.shards.options, { count: 4 }]]);
+
 /** Memory that was given to another thread. */
 export const detached = new Uint8Array(8);
 structuredClone(detached, { transfer: [detached.buffer] });
@@ -95,7 +98,7 @@ export function* places(
   const isWrong = (place: string): boolean =>
     typeof wrong !== 'function' || (place !== 'handler' && place !== 'onError');
   for (const [at, name] of names.entries()) {
-    const given = names.map((each) => right[each]);
+    const given = names.map((each) => rightFor.get(call[each]) ?? right[each]);
     if (isWrong(name)) yield [name, given.with(at, wrong)];
     for (const option of call[name]?.names ?? []) {
       if (isWrong(option)) yield [option, given.with(at, { [option]: wrong })];
