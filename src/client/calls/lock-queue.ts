@@ -8,6 +8,7 @@
  */
 
 import { hasCode, QuorateError } from '../../base/errors.js';
+import { printable } from '../../base/text/one-line.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
 import { callOf, methods } from '../../proto/client/api.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
@@ -282,7 +283,7 @@ export class LockQueue {
   async #locked(): Promise<QuorateError> {
     const holder = await firstHolder(this.#deps.caller, this.#name, {}).catch(() => null);
     const name = holder === null ? '' : decoder.decode(holder.value);
-    const why = name === '' ? notFreeText : `it is held by ${name}`;
+    const why = name === '' ? notFreeText : `it is held by ${printable(name)}`;
     return new QuorateError('LOCKED', `${why}: nothing was done`);
   }
 }

@@ -14,6 +14,7 @@ import { parseJson } from '../../base/encoding/schemas.js';
 import { QuorateError, unlessThrown } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
+import { readSmallFile } from '../../transport/network/small-file.js';
 
 const markSchema = v.object({ incarnation: v.string(), reason: v.string() });
 
@@ -58,5 +59,5 @@ export function rejectIfCopied(directory: string, incarnation: string): void {
 /** Reads the mark of a copied data directory. Returns null if the mark is unreadable; the caller
  * must then assume that it applies. */
 function readMark(path: string): Mark | null {
-  return unlessThrown(() => parseJson(markSchema, fs.readFileSync(path), path));
+  return unlessThrown(() => parseJson(markSchema, readSmallFile(path), path));
 }

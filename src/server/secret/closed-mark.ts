@@ -12,6 +12,7 @@ import { dirname, join, resolve } from 'node:path';
 import * as v from 'valibot';
 import { syncDirectory } from '../../storage/store/store-files.js';
 import { stateDirectory } from '../../transport/network/account-directories.js';
+import { readSmallFile } from '../../transport/network/small-file.js';
 
 /** The name of the mark in a data directory. */
 export const closedMarkName = 'closed.json';
@@ -63,7 +64,7 @@ function notePath(data: string): string {
 
 function read(path: string): ClosedMark | null {
   try {
-    return v.parse(markSchema, JSON.parse(fs.readFileSync(path, 'utf8')));
+    return v.parse(markSchema, JSON.parse(String(readSmallFile(path))));
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'ENOENT' ? null : { keys: [], file: null };
   }

@@ -104,8 +104,10 @@ function tell(message: Report | 'ready'): void {
   process.send?.(message, () => {});
 }
 
-// Without "node" and "quorate" in its name, the guard is spared by `killall node` and the like.
-process.title = 'command-guard';
+// From its first order on, the guard has a name that `killall node` and the like do not match.
+process.once('message', () => {
+  process.title = 'command-guard';
+});
 // systemd sends these signals to all processes of a unit. At SIGUSR1, Node would open its debugger.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2']) {
   process.on(signal, () => {});

@@ -4,10 +4,10 @@
  * default region, knows neither `ca_bundle` nor `addressing_style`, and reads the files only once.
  */
 
-import { readFile } from 'node:fs/promises';
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
 import { getProfileName, loadSharedConfigFiles } from '@smithy/core/config';
 import { fileErrorText } from '../../../transport/network/file-errors.js';
+import { loadSmallFile } from '../../../transport/network/small-file.js';
 
 export interface S3Settings {
   readonly region: string;
@@ -43,13 +43,16 @@ export async function readS3Settings(): Promise<S3Settings> {
 /** Adds the certificates in a file to those that Node trusts. AWS's tools replace theirs, but the
  * bundle may have been set for another service than this store. */
 async function trusting(file: string): Promise<SecureContext> {
-  const text = await readFile(file, 'utf8').catch((error) => {
+  const text = await loadSmallFile(file).then(String, (error) => {
     throw new Error(`AWS_CA_BUNDLE or ca_bundle cannot be read: ${fileErrorText(error)}`);
   });
   if (!text.includes('CERTIFICATE-----')) {
     throw new Error(`AWS_CA_BUNDLE or ca_bundle names ${file}, which has no certificate as PEM`);
   }
   // Node has warned at its start if this variable names no readable file.
-  const extra = await readFile(process.env['NODE_EXTRA_CA_CERTS'] ?? '', 'utf8').catch(() => '');
+  const extra = await loadSmallFile(process.env['NODE_EXTRA_CA_CERTS'] ?? '').then(
+    String,
+    () => '',
+  );
   return createSecureContext({ ca: [text, extra, ...rootCertificates] });
 }

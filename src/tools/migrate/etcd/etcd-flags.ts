@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { hostOf, isLoopbackHost } from '../../../base/encoding/addresses.js';
 import { invalidInput } from '../../../base/errors.js';
 import { commandBytesMax, txnOpsMax } from '../../../base/limits.js';
+import { oneLine } from '../../../base/text/one-line.js';
 import type { RawConfig } from '../../../server/settings/config.js';
 import { clusterFlags, type EtcdStart, listenAddressOf, urlsOf } from './etcd-cluster-flags.js';
 import { type EtcdSettings, itemsOf, millisOf } from './etcd-settings.js';
@@ -50,6 +51,10 @@ const dayMillis = 86_400_000;
 const historyMib = 2048;
 
 const ownAuthority = 'use an authority that signs only the allowed clients';
+
+/** The longest list of ignored settings in a warning: enough for all of etcd's, but not for the
+ * keys of a wrong file. */
+const ignoredBytesMax = 3000;
 
 /** The settings of etcd that Quorate neither supports nor may ignore, each with advice on what to
  * do instead. */
@@ -91,7 +96,7 @@ export function translateEtcdFlags(given: EtcdSettings, start: EtcdStart): Trans
   const demandsCertificates = Boolean(flags['trustedCaFile'] ?? authorities);
   const decides = !start.hasSecret && !open && !demandsCertificates;
   if (decides && reachesOthers(flags)) flags['open'] = true;
-  const ignored = given.rest.join(', ');
+  const ignored = oneLine(given.rest.join(', '), ignoredBytesMax);
   if (ignored !== '') warnings.push(`these settings have no effect: ${ignored}`);
   const replaced = given.replaced.join(', ');
   if (replaced !== '')
