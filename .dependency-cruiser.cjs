@@ -180,6 +180,7 @@ const table = [
       'age-encryption',
       'pino',
       'pino-pretty',
+      'socket\\.io-adapter',
       'yaml',
       'valibot',
     ],

@@ -8,17 +8,21 @@ import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-import { bundle, earlierFiles, program } from './bundle.js';
+import { bundle, compiling, earlierFiles, program } from './bundle.js';
 
 process.chdir(resolve(import.meta.dirname, '..'));
+const adapter = 'server/fleet/socket-io';
 const compiler = 'node_modules/typescript-native/bin/tsc';
 execFileSync(process.execPath, [compiler, '-p', 'src/tsconfig.build.json'], { stdio: 'inherit' });
 fs.rmSync(`${program}/types`, { recursive: true, force: true });
 copyTypes('index.d.ts');
+copyTypes(`${adapter}.d.ts`);
 await commentSettings();
 copyTypesForRequire();
 const library = await bundle('index', 'dist/index.js');
 await bundleCommonJs();
+await bundleAdapter('esm', 'js');
+await bundleAdapter('cjs', 'cjs');
 const outputs = { ...JSON.parse(fs.readFileSync('dist/outputs.json', 'utf8')), ...library };
 const earlier = ['main', 'index'].flatMap((name) => earlierFiles(name, outputs));
 fs.writeFileSync(`${program}/.npmignore`, earlier.map((name) => `/${name}\n`).join(''));
@@ -71,6 +75,15 @@ function bundleCommonJs() {
     banner: { js: `'use strict';\nconst ownUrl = require('node:url').pathToFileURL(__filename);` },
     logLevel: 'warning',
   });
+}
+
+/** The adapter for Socket.IO. It must extend the class of the program's own Socket.IO. */
+function bundleAdapter(format, extension) {
+  const files = {
+    entryPoints: [`dist/${adapter}.js`],
+    outfile: `${program}/socket-io.${extension}`,
+  };
+  return build({ ...compiling, ...files, bundle: true, packages: 'external', format });
 }
 
 /** Writes which packages are inside: their licences for people, and a CycloneDX list for scanners
