@@ -272,7 +272,7 @@ bench: program ## Measure capacity; ONLY=queue,watches,leases,index,join
 	@exec $(NODE_TS) test/bench/bench.ts
 
 # bench-compare runs test/bench/compare.ts, and so on. They read their options from the environment.
-bench-%: test/bench/%.ts build test-packages
+bench-%: test/bench/%.ts build test-packages bench-packages
 	@PATH="$$PATH:$(TOOLS)/bin" exec $(NODE_TS) $<
 
 deb: build

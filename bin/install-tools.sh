@@ -21,7 +21,7 @@ Usage: bin/install-tools.sh GROUP ...
     system       openssl, curl, script, unshare, lsof, perl, python3, systemd-analyze and libfaketime
   ci           the few of these that .ci/run needs
   outside      etcd's client for Go and kazoo, for `make lab SCENARIO=outside`
-  bench        etcd with its benchmark, ZooKeeper, gnuplot and Kubernetes' API server
+  bench        etcd with its benchmark, ZooKeeper, Serf, Redis, gnuplot and Kubernetes' API server
   compat       the clients and programs of `make compat`; also needs micromamba and npm
   podman       Podman, Compose and Node.js 24, for test/containers without Docker; needs micromamba
   kubelet      Kubernetes, containerd, CoreDNS and Helm, for test/containers; needs micromamba
@@ -209,7 +209,7 @@ install_groups() {
     tests) install_groups etcd zookeeper grpc minio chromium prometheus helm actionlint lab shells system ;;
     ci)
       install_groups etcd actionlint lab
-      packages python3-kazoo python3-pure-sasl openssl bsdutils
+      packages python3-kazoo python3-pure-sasl openssl bsdutils curl
       ;;
     etcd)
       packages etcd-server etcd-client
@@ -236,7 +236,7 @@ install_groups() {
       ;;
     bench)
       install_groups etcd zookeeper lab
-      packages zookeeper gnuplot-nox
+      packages zookeeper gnuplot-nox serf redis-server
       once "$cache/clients" unpack_etcd_clients
       once "$cache/etcd-benchmark" build_etcd_benchmark
       install_etcd_programs

@@ -101,11 +101,6 @@ export interface AgentAsk {
   readonly ask: unknown;
 }
 
-/** The answer of an agent. */
-export type AgentAnswer =
-  | { readonly id: number; readonly give: unknown }
-  | { readonly id: number; readonly fault: string };
-
 /** The time in the clock that all processes of this machine share, microseconds. */
 export function nowMicros(): number {
   return Number(process.hrtime.bigint() / 1000n);

@@ -7,7 +7,8 @@ import * as dgram from 'node:dgram';
 import * as net from 'node:net';
 import type { Client } from '../../src/client/client.js';
 import type { ConnectOptions } from '../../src/client/options.js';
-import type { AgentAnswer, AgentAsk, AgentCalls } from './agent-calls.js';
+import type { Answer } from '../support/process/called-process.js';
+import type { AgentAsk, AgentCalls } from './agent-calls.js';
 import { Flood } from './flood.js';
 import { type Connect, Load, readAll, readOld, textOf } from './load.js';
 
@@ -145,7 +146,7 @@ const calls: {
   },
 };
 
-async function answer({ id, call, ask }: AgentAsk): Promise<AgentAnswer> {
+async function answer({ id, call, ask }: AgentAsk): Promise<Answer> {
   try {
     return { id, give: await calls[call](ask as never) };
   } catch (error) {

@@ -191,7 +191,7 @@ class FleetAdapter extends ClusterAdapterWithHeartbeat {
   }
 }
 
-/** A message as Socket.IO sends data to a client: JSON, and beside it the bytes, by the random texts
+/** A message as Socket.IO sends data to a client: JSON, and beside it the bytes, by random texts
  * that stand for them. Another codec would give the clients of other servers other data, such as
  * the fields that an object's `toJSON` hides. */
 type Packed = readonly [json: string, bytes: Readonly<Record<string, Uint8Array>>];

@@ -1,0 +1,146 @@
+/**
+ * Starts and calls a program with an embedded server (member-main.mjs), and reads its journal.
+ */
+
+import { appendFileSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import type { ClusterStatus, MemberEvent, ServerOptions } from '../../../src/index.js';
+import { CalledProcess } from '../process/called-process.js';
+
+const program = fileURLToPath(new URL('member-main.mjs', import.meta.url));
+
+/** The time that the journals use, milliseconds. */
+export const now = (): number => Number(process.hrtime.bigint()) / 1e6;
+
+type Call<Ask, Give> = { readonly ask: Ask; readonly give: Give };
+
+/** What member-main.mjs answers. */
+export interface MemberCalls {
+  start: Call<{ options: ServerOptions; journal: string }, void>;
+  status: Call<null, ClusterStatus>;
+  /** The last event of each member. */
+  members: Call<null, Record<string, MemberEvent['type']>>;
+  call: Call<{ name: string }, string>;
+  send: Call<{ count: number; bytes: number; everyMillis: number }, number[]>;
+  /** When the messages of `send` arrived, since the last call. */
+  arrivals: Call<null, (number | null)[]>;
+  flood: Call<{ millis: number; bytes: number }, { sent: number; refused: number }>;
+  flooded: Call<null, { received: number; disordered: number }>;
+  shards: Call<{ name: string; count: number; ttlMillis?: number }, void>;
+  owners: Call<null, (string | null)[]>;
+  closeShards: Call<null, void>;
+  machine: Call<{ name: string; keepsIds: boolean }, void>;
+  submit: Call<{ id: string }, number>;
+  read: Call<null, string[]>;
+  closeMachine: Call<null, void>;
+  rate: Call<{ kind: 'submit' | 'append'; outstanding: number; millis: number }, number>;
+  stop: Call<null, void>;
+}
+
+/** A line of a journal: an event of a member, a shard that is taken (with a token) or given up, or
+ * the death of the program. */
+export interface Entry {
+  readonly at: number;
+  readonly type?: MemberEvent['type'];
+  readonly member?: string;
+  readonly set?: string;
+  readonly shard?: number;
+  readonly token?: number;
+  readonly died?: true;
+}
+
+/** The time for which one program owned a shard. */
+export interface Tenure {
+  readonly shard: number;
+  readonly token: number;
+  readonly from: number;
+  /** Infinity: it still does. */
+  readonly to: number;
+}
+
+/** One program, through all its restarts. */
+export class FleetMember {
+  readonly name: string;
+  readonly #options: ServerOptions;
+  readonly #prefix: readonly string[];
+  readonly #journal: string;
+  #process: CalledProcess<MemberCalls> | null = null;
+
+  /** @param prefix the words that run a command in its host */
+  constructor(
+    options: ServerOptions & { id: string; data: string },
+    prefix: readonly string[] = [],
+  ) {
+    this.name = options.id;
+    this.#options = options;
+    this.#prefix = prefix;
+    this.#journal = `${options.data}.journal`;
+  }
+
+  get isRunning(): boolean {
+    return this.#process !== null;
+  }
+
+  /** Resolves when its server is ready. */
+  start(): Promise<void> {
+    this.#process = new CalledProcess([...this.#prefix, process.execPath, program]);
+    return this.call('start', { options: this.#options, journal: this.#journal });
+  }
+
+  call: CalledProcess<MemberCalls>['call'] = (call, ask) =>
+    this.#process?.call(call, ask, 120_000) ?? Promise.reject(new Error(`${this.name} is down`));
+
+  async stop(): Promise<void> {
+    await this.call('stop', null);
+    await this.kill();
+  }
+
+  async kill(): Promise<void> {
+    const running = this.#process;
+    this.#process = null;
+    if (running === null) return;
+    const at = now();
+    await running.kill();
+    appendFileSync(this.#journal, `${JSON.stringify({ at, died: true })}\n`);
+  }
+
+  entries(): readonly Entry[] {
+    const lines = readFileSync(this.#journal, 'utf8').split('\n').slice(0, -1);
+    return lines.map((line) => JSON.parse(line));
+  }
+
+  tenures(set: string): readonly Tenure[] {
+    const all: Tenure[] = [];
+    const open = new Map<number, { to: number }>();
+    for (const { at, shard, token, died, ...entry } of this.entries()) {
+      if (shard !== undefined && entry.set !== set) continue;
+      for (const ended of died ? [...open.keys()] : [shard ?? -1]) {
+        Object.assign(open.get(ended) ?? {}, { to: at });
+        open.delete(ended);
+      }
+      if (shard === undefined || token === undefined) continue;
+      const tenure = { shard, token, from: at, to: Number.POSITIVE_INFINITY };
+      all.push(tenure);
+      open.set(shard, tenure);
+    }
+    return all;
+  }
+}
+
+/** Each change of a shard's owner, as the tenures before and after it. */
+export function handovers(members: readonly FleetMember[], set: string): [Tenure, Tenure][] {
+  const all = members.flatMap((member) => member.tenures(set));
+  all.sort((a, b) => a.shard - b.shard || a.from - b.from);
+  return all.flatMap((before, at) => {
+    const after = all[at + 1];
+    return after?.shard === before.shard ? [[before, after] as [Tenure, Tenure]] : [];
+  });
+}
+
+/** Whether these programs run the handlers of all shards, in shares that differ by at most one. */
+export function areBalanced(members: readonly FleetMember[], set: string, count: number): boolean {
+  const isOpen = ({ to }: Tenure): boolean => to === Number.POSITIVE_INFINITY;
+  const shares = members.map((member) => member.tenures(set).filter(isOpen).length);
+  const sum = shares.reduce((all, share) => all + share);
+  return sum === count && Math.max(...shares) - Math.min(...shares) <= 1;
+}
