@@ -162,6 +162,9 @@ export interface Transport {
   /** Broadcasts to all servers with this cluster name, at most 32 KiB. Best effort: a message may
    * be lost, duplicated or delayed. */
   publish(bytes: Uint8Array): void;
+  /** Publishes a frame by gossipsub to these linked peers, in order with the other frames of the
+   * channel `messages`, on which it arrives. Those must not begin with the byte 0x12. */
+  broadcast(peers: readonly PeerId[], frame: Uint8Array): void;
   gossipSent(): GossipSent;
   /** Sends the handshake to all linked peers again, because it has changed. */
   repeatHandshake(): void;

@@ -9,7 +9,7 @@
 
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
-import { costOf, type MessageEnvelope } from '../../transport/messages/envelope-codec.js';
+import { bytesOf, costOf, type MessageEnvelope } from '../../transport/messages/envelope-codec.js';
 import type { PeerId } from '../../transport/transport.js';
 import { TurnBudget } from './turn-budget.js';
 
@@ -32,7 +32,7 @@ interface Source {
 
 export interface InboxDeps {
   readonly clock: Clock;
-  /** The most cost of waiting messages. The senders' windows normally keep it far lower. */
+  /** The most memory of waiting messages. The senders' windows normally keep it far lower. */
   readonly bytesMax: number;
   readonly deliver: (envelope: MessageEnvelope) => void;
   readonly ack: (peer: PeerId, stream: number, position: number) => void;
@@ -40,7 +40,7 @@ export interface InboxDeps {
 }
 
 export class Inbox {
-  /** The cost of all messages that wait. */
+  /** The memory of all messages that wait. */
   bytes = 0;
   /** How many messages were dropped because of `bytesMax`. */
   overflows = 0;
@@ -66,7 +66,7 @@ export class Inbox {
       this.overflows += 1;
       return this.#deps.dropped();
     }
-    this.bytes += costOf(message);
+    this.bytes += bytesOf(message);
     source.early.set(position, envelope);
     this.#accept(source);
     this.#deliver();
@@ -124,7 +124,7 @@ export class Inbox {
       const cost = costOf(envelope.message);
       if (!this.#budget.take(cost)) return;
       this.#ready.shift();
-      this.bytes -= cost;
+      this.bytes -= bytesOf(envelope.message);
       source.delivered = envelope.position + cost;
       if (envelope.message.kind !== 'probe') this.#deps.deliver(envelope);
       if (envelope.wantsAck) this.#deps.ack(envelope.from, source.stream, source.delivered);

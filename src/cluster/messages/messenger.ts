@@ -1,11 +1,11 @@
 /**
- * Carries the messages of programs between members, without the log. A message goes straight to
- * each receiver. Where two members have no link, one is dialled, and a third member relays
- * meanwhile. outbox.ts and inbox.ts keep the order and the limits; server/fleet knows what the
- * bytes mean.
+ * Carries the messages of programs between members, without the log. A broadcast is published by
+ * gossipsub, and a call goes straight to its receiver. Where two members have no link, one is
+ * dialled, and a third member relays meanwhile. outbox.ts and inbox.ts keep the order and the
+ * limits; server/fleet knows what the bytes mean.
  *
  * Invariant: only members send and relay messages, and none goes to a server of 0.1.0, which would
- * close the link.
+ * close the link. Source: docs/adr/0040.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -15,15 +15,16 @@ import type { Rng } from '../../base/rng.js';
 import type { Peers } from '../../replica/links/peers.js';
 import {
   decodeEnvelope,
-  type Envelope,
   encodeEnvelope,
+  type Message,
   type MessageEnvelope,
+  type RoutedEnvelope,
 } from '../../transport/messages/envelope-codec.js';
 import type { PeerId, Transport } from '../../transport/transport.js';
 import type { Gossip } from '../gossip/gossip.js';
 import { fleetVersion, type Members, type Roster } from '../gossip/roster.js';
 import { Inbox } from './inbox.js';
-import { Outbox, type Outgoing } from './outbox.js';
+import { Outbox, type Outgoing, type Place } from './outbox.js';
 
 /** The most members that relay one frame. The first may lack a link too. */
 const hopsMax = 2;
@@ -35,7 +36,7 @@ const windowsBytes = 4 * 1024 * 1024;
 export interface MessengerDeps {
   readonly clock: Clock;
   readonly rng: Rng;
-  readonly transport: Pick<Transport, 'self' | 'isLinked' | 'send'>;
+  readonly transport: Pick<Transport, 'self' | 'isLinked' | 'send' | 'broadcast'>;
   readonly peers: Pick<Peers, 'self' | 'want' | 'peerHandshake' | 'maySpeakFor'>;
   readonly gossip: Pick<Gossip, 'members' | 'relays' | 'record'>;
   readonly roster: Pick<Roster, 'members' | 'onChanged'>;
@@ -58,7 +59,7 @@ export class Messenger {
 
   /** @param bytesMax the limit of the outbox, and that of the inbox */
   constructor(bytesMax: number, deps: MessengerDeps) {
-    const { clock, rng, transport, peers, gossip } = deps;
+    const { clock, rng, transport, gossip } = deps;
     const from = transport.self;
     this.#deps = deps;
     this.#bytesMax = bytesMax;
@@ -71,11 +72,7 @@ export class Messenger {
       rng,
       dropped,
       windowBytes: () => windowsBytes / Math.max(4, gossip.members.length),
-      transmit: (to, part) => {
-        peers.want(to);
-        const sender = peers.self.name;
-        return this.#route({ type: 'message', from, to, hops: 0, sender, ...part }, from);
-      },
+      transmit: (message, places) => this.#transmit(message, places),
     });
     this.#inbox = new Inbox({
       clock,
@@ -118,7 +115,12 @@ export class Messenger {
     if (memberId === null || !peers.maySpeakFor(peer, memberId)) return;
     for (const frame of frames) {
       const envelope = decodeEnvelope(frame);
-      if (envelope.to === transport.self) this.#received(envelope);
+      if (envelope.type === 'shared') {
+        const { receivers, sender, message } = envelope;
+        const own = receivers.find(({ memberId }) => memberId === peers.self.memberId);
+        const route = { from: peer, to: transport.self, hops: 0 };
+        if (own) this.#received({ type: 'message', ...route, ...own, sender, message });
+      } else if (envelope.to === transport.self) this.#received(envelope);
       else if (!this.#route({ ...envelope, hops: envelope.hops + 1 }, peer)) {
         this.#counts.dropped += 1;
       }
@@ -140,15 +142,37 @@ export class Messenger {
     this.#inbox.stop();
   }
 
-  #received(envelope: Envelope): void {
+  #received(envelope: RoutedEnvelope): void {
     if (this.#isStopped) return;
     if (envelope.type === 'message') this.#inbox.received(envelope);
     else this.#outbox.acked(envelope.from, envelope.stream, envelope.position);
   }
 
+  /** @returns the receivers to which there is no way */
+  #transmit(message: Message, places: readonly Place[]): readonly PeerId[] {
+    const { transport, peers } = this.#deps;
+    const [from, sender] = [transport.self, peers.self.name];
+    const receivers: (Place & { memberId: number })[] = [];
+    const lost: PeerId[] = [];
+    for (const place of places) {
+      const { to } = place;
+      peers.want(to);
+      const isShared = message.kind === 'broadcast' && transport.isLinked(to);
+      const memberId = isShared ? peers.peerHandshake(to)?.memberId : null;
+      if (memberId != null) receivers.push({ memberId, ...place });
+      else if (!this.#route({ type: 'message', from, hops: 0, sender, message, ...place }, from)) {
+        lost.push(to);
+      }
+    }
+    if (receivers.length === 0) return lost;
+    const linked = receivers.map(({ to }) => to);
+    transport.broadcast(linked, encodeEnvelope({ type: 'shared', receivers, sender, message }));
+    return lost;
+  }
+
   /** Sends a frame to its receiver, or to a member that should have a link to the receiver.
    * @param previous the peer from which the frame came. @returns false: there is no way */
-  #route(envelope: Envelope, previous: PeerId): boolean {
+  #route(envelope: RoutedEnvelope, previous: PeerId): boolean {
     const { clock, transport, gossip } = this.#deps;
     const { from, to, hops } = envelope;
     if (to === transport.self) {

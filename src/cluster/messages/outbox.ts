@@ -9,11 +9,7 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import type { Rng } from '../../base/rng.js';
-import {
-  costOf,
-  type Message,
-  type MessageEnvelope,
-} from '../../transport/messages/envelope-codec.js';
+import { bytesOf, costOf, type Message } from '../../transport/messages/envelope-codec.js';
 import type { PeerId } from '../../transport/transport.js';
 import { TurnBudget } from './turn-budget.js';
 
@@ -41,6 +37,14 @@ export interface Outgoing {
   readonly done?: (misses: readonly Miss[]) => void;
   /** Whether a message that had to wait is still to be sent. @default it is */
   readonly isWanted?: () => boolean;
+}
+
+/** Where a message stands in the stream to one of its receivers. */
+export interface Place {
+  readonly to: PeerId;
+  readonly stream: number;
+  readonly position: number;
+  readonly wantsAck: boolean;
 }
 
 interface Item {
@@ -71,15 +75,12 @@ export interface OutboxDeps {
   readonly dropped: () => void;
   /** The most cost of unacknowledged messages to one receiver. One message may exceed it. */
   readonly windowBytes: () => number;
-  /** Hands a message to the network. @returns false: there is no way to the peer */
-  readonly transmit: (
-    peer: PeerId,
-    part: Pick<MessageEnvelope, 'stream' | 'position' | 'wantsAck' | 'message'>,
-  ) => boolean;
+  /** Hands a message to the network. @returns the receivers to which there is no way */
+  readonly transmit: (message: Message, places: readonly Place[]) => readonly PeerId[];
 }
 
 export class Outbox {
-  /** The cost of all messages that wait. A broadcast counts once. */
+  /** The memory of all messages that wait. A broadcast counts once. */
   bytes = 0;
   readonly #deps: OutboxDeps;
   readonly #streams = new Map<PeerId, Stream>();
@@ -93,12 +94,10 @@ export class Outbox {
   /** Sends a message to each of `peers`, at least one, after all earlier messages to that peer. */
   send(peers: readonly PeerId[], outgoing: Outgoing): void {
     const item = { outgoing, misses: [], waits: peers.length };
-    this.bytes += costOf(outgoing.message);
-    for (const peer of peers) {
-      const stream = this.#streams.get(peer) ?? this.#open(peer);
-      stream.queue.push(item);
-      this.#flush(stream);
-    }
+    this.bytes += bytesOf(outgoing.message);
+    const streams = peers.map((peer) => this.#streams.get(peer) ?? this.#open(peer));
+    for (const stream of streams) stream.queue.push(item);
+    for (const stream of streams) this.#flush(stream);
   }
 
   acked(peer: PeerId, id: number, position: number): void {
@@ -132,15 +131,29 @@ export class Outbox {
   }
 
   #flush(stream: Stream): void {
-    const { queue } = stream;
-    for (let item = queue.at(0); item !== undefined; item = queue.at(0)) {
-      if (stream.sent - stream.acked >= this.#deps.windowBytes()) return this.#blocked(stream);
+    for (let item = stream.queue.at(0); item !== undefined; item = stream.queue.at(0)) {
+      if (this.#isFull(stream)) return this.#blocked(stream);
       const { message, isWanted } = item.outgoing;
       if (!this.#budget.take(costOf(message))) return;
-      queue.shift();
-      const isLost = isWanted?.() !== false && !this.#transmit(stream, message);
-      this.#left(item, stream, isLost ? 'unreachable' : null);
+      const streams = [stream, ...this.#alsoReady(item, stream)];
+      const lost = isWanted?.() === false ? [] : this.#transmit(message, streams);
+      for (const one of streams) one.queue.shift();
+      for (const one of streams)
+        this.#left(item, one, lost.includes(one.peer) ? 'unreachable' : null);
     }
+  }
+
+  /** The streams besides `first` that can send an item now, so that it is published only once. */
+  #alsoReady(item: Item, first: Stream): readonly Stream[] {
+    if (item.waits === 1) return [];
+    return [...this.#streams.values()].filter((stream) => {
+      const isNext = stream !== first && stream.queue.at(0) === item;
+      return isNext && !this.#isFull(stream) && this.#budget.take(costOf(item.outgoing.message));
+    });
+  }
+
+  #isFull({ sent, acked }: Stream): boolean {
+    return sent - acked >= this.#deps.windowBytes();
   }
 
   #blocked(stream: Stream): void {
@@ -149,21 +162,27 @@ export class Outbox {
     }
     stream.timer ??= this.#deps.clock.after(probeMillis, () => {
       stream.timer = null;
-      if (stream.sent - stream.acked < this.#deps.windowBytes()) return this.#flush(stream);
+      if (!this.#isFull(stream)) return this.#flush(stream);
       stream.blockedMillis += probeMillis;
-      this.#transmit(stream, probe);
+      this.#transmit(probe, [stream]);
       this.#blocked(stream);
     });
   }
 
-  #transmit(stream: Stream, message: Message): boolean {
-    const { id, peer, sent: position } = stream;
-    const end = position + costOf(message);
-    const wantsAck = message === probe || end - stream.asked >= this.#deps.windowBytes() / 2;
-    if (!this.#deps.transmit(peer, { stream: id, position, wantsAck, message })) return false;
-    stream.sent = end;
-    if (wantsAck) stream.asked = end;
-    return true;
+  /** @returns the peers to which there is no way */
+  #transmit(message: Message, streams: readonly Stream[]): readonly PeerId[] {
+    const cost = costOf(message);
+    const askBytes = message === probe ? 0 : this.#deps.windowBytes() / 2;
+    const wantsAck = ({ sent, asked }: Stream): boolean => sent + cost - asked >= askBytes;
+    const places = streams.map((one) => {
+      return { to: one.peer, stream: one.id, position: one.sent, wantsAck: wantsAck(one) };
+    });
+    const lost = this.#deps.transmit(message, places);
+    for (const stream of streams.filter(({ peer }) => !lost.includes(peer))) {
+      if (wantsAck(stream)) stream.asked = stream.sent + cost;
+      stream.sent += cost;
+    }
+    return lost;
   }
 
   /** Notes that an item has left the queue of a stream. @param reason null: it was sent */
@@ -173,7 +192,7 @@ export class Outbox {
       this.#deps.dropped();
     }
     if (--item.waits > 0) return;
-    this.bytes -= costOf(item.outgoing.message);
+    this.bytes -= bytesOf(item.outgoing.message);
     item.outgoing.done?.(item.misses);
   }
 }

@@ -10,7 +10,7 @@ const turnMillis = 5;
 
 /** The most cost of messages in one turn. Encryption and the rest of asynchronous handlers run
  * after the measured time, so the amount needs a limit too: a thousand small messages. */
-const turnBytes = 256 * 1024;
+const turnBytes = 1024 * 1024;
 
 export class TurnBudget {
   readonly #clock: Clock;

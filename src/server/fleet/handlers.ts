@@ -11,7 +11,7 @@ import type { Meters } from '../../base/metrics/meters.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import { oneLine } from '../../base/text/one-line.js';
 import { decodeValue } from '../../client/support/structured.js';
-import { costOf, type Message } from '../../transport/messages/envelope-codec.js';
+import { bytesOf, type Message } from '../../transport/messages/envelope-codec.js';
 import type { MessageHandler } from './fleet.js';
 
 /** The longest text of a handler's error that is sent to its caller, characters. */
@@ -32,7 +32,7 @@ export interface HandlerEnd {
 
 interface Topic {
   readonly handler: MessageHandler<never>;
-  /** The cost of the messages whose handlers have not returned. */
+  /** The memory of the messages whose handlers have not returned. */
   bytes: number;
 }
 
@@ -93,7 +93,7 @@ export class Handlers {
     try {
       result = topic.handler(decodeValue(message.data) as never, from);
       if (typeof (result as PromiseLike<unknown> | null)?.then === 'function') {
-        const release = this.#hold(name, topic, costOf(message));
+        const release = this.#hold(name, topic, bytesOf(message));
         void Promise.resolve(result).finally(release).then(end.returned, threw);
         return;
       }

@@ -138,7 +138,12 @@ const channelRules: Readonly<Record<Channel, QueueRules>> = {
   control: { frameBytesMax: 256 * kibibyte, queuedBytesMax: 4 * mebibyte, overflow: 'reject' },
   gossip: { frameBytesMax: 64 * kibibyte, queuedBytesMax: mebibyte, overflow: 'dropOldest' },
   snapshot: { frameBytesMax, queuedBytesMax: 8 * mebibyte, overflow: 'reject' },
-  messages: { frameBytesMax: envelopeBytesMax, queuedBytesMax: 8 * mebibyte, overflow: 'reject' },
+  messages: {
+    // Gossipsub's envelope needs extra space.
+    frameBytesMax: envelopeBytesMax + kibibyte,
+    queuedBytesMax: 8 * mebibyte,
+    overflow: 'reject',
+  },
 };
 
 /** The names of all channels, the separate streams between two servers. */

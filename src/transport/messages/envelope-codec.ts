@@ -1,15 +1,17 @@
 /**
  * The frames of the channel `messages`, which carries what the programs of embedded servers send
- * each other. Each frame names both ends, because a third member may relay it.
+ * each other. A frame for one member names both ends, because a third member may relay it.
  */
 
 import {
   flag,
+  list,
   record,
   rest,
   text,
   type UnionOf,
   u8,
+  u16,
   u32,
   u64,
   union,
@@ -24,8 +26,15 @@ export const messageBytesMax = 2 * 1024 * 1024;
 /** Longest topic of a message, bytes. */
 export const topicBytesMax = 256;
 
-/** Largest frame, bytes: a message, and a reserve for the other fields. */
-export const envelopeBytesMax = messageBytesMax + 1024;
+/** The most receivers of one frame, and the size of the entry of each, bytes. */
+const receiversMax = 1024;
+const receiverBytes = 21;
+
+/** The most bytes of a frame besides its data and its receivers. */
+const headerBytesMax = 1024;
+
+/** Largest frame, bytes. */
+export const envelopeBytesMax = messageBytesMax + headerBytesMax + receiversMax * receiverBytes;
 
 /** A broadcast, a call or its answer. A `probe` is empty, and only asks for an acknowledgement. */
 export interface Message {
@@ -36,48 +45,59 @@ export interface Message {
   readonly data: Uint8Array;
 }
 
-/** What a message counts against limits, bytes. The addition stands for its objects, and for the
- * time to handle it: without it, a limit would admit millions of tiny messages. */
-export function costOf({ topic, data }: Message): number {
+/** The memory of a message that waits, bytes. The addition stands for its objects. */
+export function bytesOf({ topic, data }: Message): number {
   return 256 + topic.length + data.length;
+}
+
+/** The work for a message, in bytes that take as long to encrypt and copy. Windows and turns of the
+ * event loop are limited by it, because even an empty message takes microseconds. */
+export function costOf({ data }: Message): number {
+  return 1024 + data.length;
 }
 
 const peerId = text(peerIdBytesMax, 'a peer id');
 
-const common = {
-  from: peerId,
-  to: peerId,
-  /** How many members have relayed the frame. */
-  hops: u8,
+const place = {
   /** A random id for a sequence of messages from one member to another. */
   stream: u32,
   /** The cost of all earlier messages of the stream. In an ack, of all that were handled. */
   position: u64,
 };
 
+/** `hops`: how many members have relayed the frame. */
+const route = { from: peerId, to: peerId, hops: u8 };
+
+const content = {
+  /** The sender's name, which a receiver that is behind cannot look up yet. */
+  sender: text(nameBytesMax, 'a name'),
+  message: record<Message>({
+    kind: word(['broadcast', 'call', 'reply', 'failure', 'probe']),
+    id: u64,
+    topic: text(topicBytesMax, 'a topic'),
+    data: rest,
+  }),
+};
+
+const receiver = record({ memberId: u64, ...place, wantsAck: flag });
+
 const bodies = {
-  message: {
-    code: 1,
-    body: record({
-      ...common,
-      /** The sender's name, which a receiver that is behind cannot look up yet. */
-      sender: text(nameBytesMax, 'a name'),
-      wantsAck: flag,
-      message: record<Message>({
-        kind: word(['broadcast', 'call', 'reply', 'failure', 'probe']),
-        id: u64,
-        topic: text(topicBytesMax, 'a topic'),
-        data: rest,
-      }),
-    }),
+  message: { code: 1, body: record({ ...route, ...place, wantsAck: flag, ...content }) },
+  ack: { code: 2, body: record({ ...route, ...place }) },
+  /** A broadcast for members that have a link to its sender. */
+  shared: {
+    code: 3,
+    body: record({ receivers: list(u16, receiver, receiversMax, 'receivers'), ...content }),
   },
-  ack: { code: 2, body: record(common) },
 };
 
 /** A frame of the channel `messages`. */
 export type Envelope = UnionOf<'type', typeof bodies>;
 
-/** A frame that carries a message. */
+/** A frame for one member. */
+export type RoutedEnvelope = Exclude<Envelope, { type: 'shared' }>;
+
+/** A frame that carries a message to one member. */
 export type MessageEnvelope = Extract<Envelope, { type: 'message' }>;
 
 const name = 'an envelope';
@@ -85,8 +105,9 @@ const codec = frameCodec(union<Envelope, 'type'>('type', bodies, name), name, en
 
 /** Writes a frame. @throws WireError if a field is over its limit */
 export function encodeEnvelope(envelope: Envelope): Uint8Array {
-  const dataBytes = envelope.type === 'message' ? envelope.message.data.length : 0;
-  return codec.encode(envelope, dataBytes + envelopeBytesMax - messageBytesMax);
+  const dataBytes = envelope.type === 'ack' ? 0 : envelope.message.data.length;
+  const receivers = envelope.type === 'shared' ? envelope.receivers.length : 0;
+  return codec.encode(envelope, headerBytesMax + receivers * receiverBytes + dataBytes);
 }
 
 /** Reads a frame. Its data is a view of the bytes. @throws WireError if it is malformed */

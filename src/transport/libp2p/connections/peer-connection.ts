@@ -79,6 +79,8 @@ export interface PeerConnectionDeps {
   readonly copies: CopyDetector;
   /** The handlers of the code that uses the transport; null once the transport stops. */
   owner(): TransportHandlers | null;
+  /** Takes the frames of the channel `messages`, of which some are for gossipsub. */
+  messages(frames: readonly Uint8Array[]): void;
   /** Returns this server's current handshake, to send to the peer. */
   handshake(): Handshake;
   /** Opens a second libp2p connection to the other end. Rejects with a one-line message. */
@@ -448,7 +450,8 @@ export class PeerConnection implements RunConnection {
           return this.end(`a frame on ${channel} before the handshake`);
         }
         meters.peerBytesReceived += lengthOf(frames);
-        owner()?.frames(this.peer, channel, frames);
+        if (channel === 'messages') this.#deps.messages(frames);
+        else owner()?.frames(this.peer, channel, frames);
       },
       signal: (signal) => {
         if (this.#ended) return;
