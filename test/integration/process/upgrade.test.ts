@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as assert from 'uvu/assert';
 import type { Client } from '../../../src/client/client.js';
+import { connect as connectNow } from '../../../src/client/connect.js';
 import { newSecretText } from '../../../src/transport/network/network-secret.js';
 import { connectEtcd } from '../../bench/peers/etcd-client.js';
 import { connectZooKeeper } from '../../bench/peers/zookeeper-client.js';
@@ -166,6 +167,35 @@ test('an open cluster of the older version is upgraded under load, and loses not
   upgradeUnderLoad(undefined));
 
 test('so is a cluster with a secret', () => upgradeUnderLoad(newSecretText()));
+
+test('shards and machines are refused until no member has the older version', async () => {
+  const servers = new Servers(flags);
+  try {
+    const old = await servers.add('old', { program: join(buildOlderVersion(), 'bin/quorate.js') });
+    const outcomesAt = async ({ address }: ServerProcess): Promise<string> => {
+      await using client = await connectNow({ targets: [address], preferLeader: false });
+      const shards = client.shards('rooms', { count: 2, onError: () => {} }, () => {});
+      const calls = [shards.ready(), client.machine('m', { initial: {}, apply: () => {} })];
+      const said = calls.map((call) =>
+        call.then(
+          () => 'works',
+          ({ code, message }) => `${code} ${message}`,
+        ),
+      );
+      return (await Promise.all(said)).join('\n');
+    };
+    assert.match(await outcomesAt(old), /^(UPGRADE_PENDING .*upgrade all servers\n?){2}$/);
+    const young = await servers.add('young');
+    await servers.until('both are members', ({ members }) => members.length === 2);
+    assert.match(await outcomesAt(young), /^(UPGRADE_PENDING .*waits for old .*\n?){2}$/);
+    await old.stop();
+    await servers.start(old);
+    await servers.until('version 2 is active', ({ machine }) => machine?.version === 2);
+    assert.is(await outcomesAt(old), 'works\nworks');
+  } finally {
+    await servers.stopAll();
+  }
+});
 
 test('an open server of the older version that is alone is closed, with its data', async () => {
   const servers = new Servers();
