@@ -67,11 +67,23 @@ export interface ReadableStore extends RowReader {
   view(): StoreView;
 }
 
+/** The space that a store has taken from the disk, and can write to when the disk is full. */
+export interface StoreRoom {
+  /** The space that the current rows take, bytes. */
+  readonly usedBytes: number;
+  /** The space that the store can fill without more of the disk, bytes. */
+  readonly freeBytes: number;
+  /** Takes disk space or gives some back, to bring `freeBytes` as near to `bytes` as possible.
+   * After an error, the store keeps the part that it has got. */
+  resize(bytes: number, done: (error: StoreError | null) => void): void;
+}
+
 /** An open store. */
 export interface Store extends ReadableStore {
   /** The space in the store's files that holds no current row, bytes. This space grows while views
    * are open. */
   readonly spareBytes: number;
+  readonly room: StoreRoom;
   /**
    * Writes all changes atomically. Only one write may be in progress. Readers may see the changes
    * before `done`, and always see them afterwards. After `done` without an error, they survive a

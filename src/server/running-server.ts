@@ -20,6 +20,7 @@ import type { ClusterStatus } from '../proto/client/client-messages.js';
 import type { Membership } from '../raft/types.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
 import type { OpenedLog } from '../replica/data-directory.js';
+import { SpaceWaiter } from '../replica/health/space-waiter.js';
 import { promised } from '../storage/disk/disk-errors.js';
 import { createTransport } from '../transport/libp2p/connections/libp2p-transport.js';
 import { peerIdOfKey } from '../transport/libp2p/peer-key.js';
@@ -32,6 +33,7 @@ import { CopyAlarm } from './data-directory/copy-alarm.js';
 import { markCopied } from './data-directory/copy-mark.js';
 import type { OpenDirectory } from './data-directory/data-directory.js';
 import { DiskUse } from './data-directory/disk-use.js';
+import { shortageIn, waitingForSpace, whenSpace } from './data-directory/full-disk.js';
 import { seedsOf } from './data-directory/repair.js';
 import { RestoredDirectory } from './data-directory/restored-directory.js';
 import { openLogAtStart } from './data-directory/start-log.js';
@@ -89,6 +91,8 @@ export class RunningServer implements ServerRun {
   readonly #greeter: Greeter;
   readonly #clusterName: string;
   readonly #directory: OpenDirectory;
+  readonly #space: SpaceWaiter;
+  readonly #ending = new AbortController();
   readonly #log: Log;
   readonly #fatal: (reason: string) => void;
   readonly #transport: ReturnType<typeof createTransport>;
@@ -119,6 +123,7 @@ export class RunningServer implements ServerRun {
     this.#directory = directory;
     this.#log = deps.log;
     this.#fatal = deps.fatal;
+    this.#space = new SpaceWaiter({ clock: nodeClock, log: deps.log });
     this.#fronts = deps.fronts;
     this.ended = new Promise((resolve) => {
       this.#end = resolve;
@@ -178,7 +183,7 @@ export class RunningServer implements ServerRun {
       signed: directory.signed,
       signer,
       hash: sha256,
-      store: directory,
+      store: waitingForSpace(directory, this.#space),
       randomHex,
     };
     // `former` is set if a cluster has evicted this server. Such a server must create no cluster
@@ -356,14 +361,14 @@ export class RunningServer implements ServerRun {
       this.#log.info({}, 'giving up the unused cluster, because this server has peers');
       return 'gaveUp';
     }
-    await this.#startReplica(membership && opened && { membership, opened });
+    await this.#startReplica(membership && opened && { membership, opened }, giveUp);
     const [address] = this.#config.advertise.length === 0 ? this.addresses : [];
     if (address !== undefined) this.#deps.port ||= portOf(address);
     this.#greeter.start();
     return 'started';
   }
 
-  async #startReplica(member: Parameters<Replica['start']>[0]): Promise<void> {
+  async #startReplica(member: Parameters<Replica['start']>[0], giveUp: AbortSignal): Promise<void> {
     if (member !== null) {
       const { membership, opened } = member;
       if (this.#restored !== null) {
@@ -371,7 +376,8 @@ export class RunningServer implements ServerRun {
         return this.#replica.start(null);
       }
       if (this.#directory.identity.restored !== undefined) {
-        await promised((done) => this.#directory.saveMembership(membership, done));
+        const save = () => promised((done) => this.#directory.saveMembership(membership, done));
+        await whenSpace(save, { clock: nodeClock, log: this.#log }, giveUp);
       }
       return this.#replica.start({ membership, opened });
     }
@@ -381,13 +387,14 @@ export class RunningServer implements ServerRun {
     const isUnknown = port === 0 && !mdns;
     if (this.#createsAlone && (leader || isUnknown)) {
       for (const one of [{ host, port }, ...this.#httpListen]) await checkPort(one.host, one.port);
-      return this.#replica.start(await this.#found());
+      return this.#replica.start(await this.#found(giveUp));
     }
     return this.#replica.start(null);
   }
 
   /** Releases the resources of a failed start. */
   async abandon(): Promise<void> {
+    this.#endWaits();
     this.#greeter.stop();
     for (const front of this.#fronts.all) front.leave();
     this.#upkeep.stop();
@@ -409,6 +416,7 @@ export class RunningServer implements ServerRun {
   }
 
   async #stopOnce(end: Omit<ServerRunEnd, 'others'>, more: readonly string[]): Promise<void> {
+    this.#endWaits();
     this.#greeter.stop();
     // The replica reports a removal in the middle of applying the log, and must not stop there.
     await Promise.resolve();
@@ -422,6 +430,7 @@ export class RunningServer implements ServerRun {
   }
 
   async #handOver({ leave, timeUp }: Handover): Promise<void> {
+    this.#endWaits();
     await this.#founding;
     await Promise.race([new Promise<void>((done) => this.#replica.handOver(leave, done)), timeUp]);
     const { members, self } = this.status();
@@ -430,13 +439,21 @@ export class RunningServer implements ServerRun {
     }
   }
 
+  /** Ends the waits for disk space of a server that is not a member yet. */
+  #endWaits(): void {
+    this.#ending.abort();
+    this.#space.stop();
+  }
+
   /** Creates a cluster of one in the data directory, and opens its log. */
-  async #found(): Promise<{ readonly membership: Membership; readonly opened: OpenedLog }> {
+  async #found(
+    giveUp: AbortSignal,
+  ): Promise<{ readonly membership: Membership; readonly opened: OpenedLog }> {
     this.#greeter.creates();
     const { incarnation, privateKey } = this.#directory.identity;
     const self = { peerId: peerIdOfKey(privateKey), incarnation, name: this.#config.id };
     const { membership: own, base } = bootstrapAlone(this.#clusterName, self);
-    const opened = await this.#directory.initializeLog(own, base);
+    const opened = await this.#directory.initializeLog(own, base, giveUp);
     this.#log.info({ clusterId: own.clusterId.slice(0, 12) }, 'created a new, empty cluster');
     return { membership: own, opened };
   }
@@ -444,10 +461,12 @@ export class RunningServer implements ServerRun {
   /** Called when there is no cluster to join, and this server may create one. */
   #create(): void {
     if (this.#stopping !== null) return;
-    this.#founding = this.#found().then(
+    this.#founding = this.#found(this.#ending.signal).then(
       ({ membership, opened }) => this.#replica.found(membership, opened),
-      (error: unknown) =>
-        this.#fatal(`the cluster could not be created: ${(error as Error).message}`),
+      (error: unknown) => {
+        if (this.#ending.signal.aborted && shortageIn(error) !== null) return;
+        this.#fatal(`the cluster could not be created: ${(error as Error).message}`);
+      },
     );
   }
 

@@ -13,7 +13,7 @@ import type { ZooKeeperPath } from '../../proto/client/client-path.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { softQuotaExceeded } from '../../state/zookeeper/quotas.js';
 import type { Znode } from '../../state/zookeeper/znode.js';
-import type { ZkError, ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
+import { addsData, type ZkError, type ZnodeWrite } from '../../state/zookeeper/znode-commands.js';
 import { eventType, type ZnodeEvent } from '../../state/zookeeper/znode-ops.js';
 import { configPath } from '../../state/zookeeper/znode-path.js';
 import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
@@ -81,6 +81,8 @@ export class Connections implements ConnectionHost, ZnodeListener {
    * session is disconnected only once. */
   readonly #drainedSessions = new Set<LeaseId>();
   #willWork = false;
+  /** True from a write that a full disk has rejected until a write adds data again. */
+  #wasDiskFull = false;
   #lastAttachment: number;
   #timer: Timer | null = null;
   readonly #rates = new KeyedTokenBucket(() => this.deps.clock.monotonicMillis());
@@ -191,13 +193,31 @@ export class Connections implements ConnectionHost, ZnodeListener {
     if (this.#bySession.get(session) === connection) this.#bySession.delete(session);
   }
 
-  /** Sends the writes of one turn of the event loop to the log as one command. After a failure the
-   * writes may or may not be applied, which ZooKeeper reports by closing their connections. */
+  /** Sends the writes of one turn of the event loop to the log as one command. A full disk rejects
+   * a whole command that adds data. So after such a rejection, connections that add nothing get a
+   * command of their own, and can delete while other clients keep trying to write. */
   #propose(writes: readonly ZnodeWrite[]): void {
+    if (!this.#wasDiskFull) return this.#execute(writes);
+    const adding = new Set(
+      writes.filter(({ request }) => addsData(request)).map((one) => one.attachment),
+    );
+    for (const adds of [false, true]) {
+      const some = writes.filter(({ attachment }) => adding.has(attachment) === adds);
+      if (some.length > 0) this.#execute(some);
+    }
+  }
+
+  /** After a failure the writes may or may not be applied, which ZooKeeper reports by closing their
+   * connections. */
+  #execute(writes: readonly ZnodeWrite[]): void {
     const { session, replica } = this.#context;
     session.execute({ op: 'writeZnodes', isFull: replica.isStateFull, writes }, (outcome) => {
-      if (outcome.ok) return;
-      for (const { attachment } of writes) this.all.get(attachment)?.close(outcome.error.message);
+      if (!outcome.ok) {
+        this.#wasDiskFull ||= outcome.error.code === 'DISK_FAILED';
+        for (const { attachment } of writes) this.all.get(attachment)?.close(outcome.error.message);
+      } else if (this.#wasDiskFull) {
+        this.#wasDiskFull = !writes.some(({ request }) => addsData(request));
+      }
     });
   }
 

@@ -50,7 +50,8 @@ export interface SelfReportDeps {
 type Reported = Pick<Member, 'writeTimes' | 'standbys'> & {
   readonly membership: Pick<Member['membership'], 'isLeading' | 'unhealthy'>;
   readonly roundTrips: Pick<Member['roundTrips'], 'links'>;
-  readonly alarm: Pick<Member['alarm'], 'line' | 'freeableBytes'>;
+  readonly alarm: Pick<Member['alarm'], 'line'>;
+  readonly fullMembers: Pick<Member['fullMembers'], 'sample'>;
   readonly snapshots: { readonly scrub: Pick<ScrubReport, 'isUnfitToLead'> };
 };
 
@@ -94,7 +95,7 @@ export class SelfReport {
       writeMillis: this.#writeMillis,
       majorityMillis: this.#majorityMillis,
       unlinkedVoters,
-      freeableBytes: member.alarm.freeableBytes,
+      ...member.fullMembers.sample(),
       ...backups?.(),
       ...(settings !== undefined && { settings }),
     });

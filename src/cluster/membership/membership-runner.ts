@@ -59,8 +59,8 @@ export interface MembershipDeps
   readonly driver: Driver;
   /** The removed members, so that `why` can tell an operator which log entry removed a server. */
   readonly tombstones: () => readonly { readonly name: string; readonly removedAtIndex: Index }[];
-  /** The size of this server's state, bytes. */
-  readonly stateBytes: () => number;
+  /** The disk space that a new server needs for this server's state, bytes. */
+  readonly joinBytes: () => number;
 }
 
 /** Carries out the membership changes of one server while it leads. */
@@ -413,7 +413,7 @@ export class MembershipRunner {
       unwellForMillis: this.#tracker.unwellForMillis,
       mayTransfer: !this.#transfer.isBackingOff,
       lastIndex: status.lastIndex,
-      stateBytes: this.#deps.stateBytes(),
+      joinBytes: this.#deps.joinBytes(),
       members: this.#tracker.views(status, now),
       policy: policy(),
     };

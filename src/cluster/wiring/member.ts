@@ -48,6 +48,7 @@ import { isKeepalive, Requests } from '../../replica/consensus/requests.js';
 import { RoundTripTracker } from '../../replica/consensus/round-trip-tracker.js';
 import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.js';
 import { DiskAlarm } from '../../replica/health/disk-alarm.js';
+import { FullMembers } from '../../replica/health/full-members.js';
 import { HistoryGuard } from '../../replica/health/history-guard.js';
 import { RetentionAlarm } from '../../replica/health/retention-alarm.js';
 import { StateCheck, strangeState } from '../../replica/health/state-check.js';
@@ -70,11 +71,7 @@ import type { Machine } from '../../state/machine.js';
 import { sessionsMax } from '../../state/sessions/sessions.js';
 import type { MachineVersions } from '../../state/versions.js';
 import type { Halt } from '../../storage/codecs/notes-codec.js';
-import {
-  type LogStore,
-  segmentBytesMaxDefault,
-  type WriteTimes,
-} from '../../storage/log/log-store.js';
+import type { LogStore, WriteTimes } from '../../storage/log/log-store.js';
 import { type Standbys, standbysMax } from '../../transport/messages/member-record.js';
 import type { Channel, PeerId, Transport } from '../../transport/transport.js';
 import type { GossipOfMembers } from '../gossip/gossip-options.js';
@@ -167,6 +164,8 @@ export class Member {
   readonly versions: VersionGate;
   readonly states: StateCheck;
   readonly quota: StateQuota;
+  /** Brings back this member, or the members that it leads, from a full disk. */
+  readonly fullMembers: FullMembers;
   readonly pendingAuth: PendingAuth;
   readonly history: HistoryGuard;
   /** The membership policy in the applied log. */
@@ -232,14 +231,7 @@ export class Member {
     this.roundTrips = new RoundTripTracker(options.tickMillis, { transport, driver, clock });
     this.requests = this.#makeRequests();
     const { requests } = this;
-    const execute = requests.execute.bind(requests);
-    this.quota = new StateQuota(options.stateBounds ?? null, {
-      clock,
-      log,
-      machine,
-      execute,
-      diskSpace,
-    });
+    this.quota = this.#makeQuota();
     this.retention = new RetentionAlarm({ clock, log, machine });
     this.#keepalives = new Keepalives({ clock, requests });
     this.reads = this.#makeReads();
@@ -247,8 +239,9 @@ export class Member {
     this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace, rows: opened.state.store });
     this.membership = this.#makeMembership(newest.configuration);
     const parts = { clock, core, requests, machine };
-    const { segmentBytes = segmentBytesMaxDefault } = options;
-    this.alarm = new DiskAlarm({ ...parts, self, log, store, gossip, segmentBytes });
+    const expectsRoom = (): boolean => this.fullMembers.expectsRoom;
+    this.alarm = new DiskAlarm({ ...parts, self, log, store, gossip, expectsRoom });
+    this.fullMembers = this.#makeFullMembers();
     this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
     store.watchSpace((shortage) => this.alarm.changed(shortage));
     [this.versions, this.states] = this.#makeGuards();
@@ -578,7 +571,7 @@ export class Member {
       isLinked: (peerId) => this.#deps.transport.isLinked(peerId),
       snapshotBytes: (id) => this.snapshots.orders.snapshotBytes(id),
       tombstones: () => this.machine.members.tombstones,
-      stateBytes: () => this.machine.weight.total,
+      joinBytes: () => this.fullMembers.joinBytes,
     });
   }
 
@@ -598,6 +591,33 @@ export class Member {
         differs: (index, majority) => distrusted(strangeState(index, majority)),
       }),
     ];
+  }
+
+  #makeQuota(): StateQuota {
+    const { machine, requests } = this;
+    return new StateQuota(this.#options.stateBounds ?? null, {
+      ...this.#deps,
+      machine,
+      execute: requests.execute.bind(requests),
+      isHistoryInTheWay: () => this.fullMembers.isHistoryInTheWay,
+    });
+  }
+
+  #makeFullMembers(): FullMembers {
+    const { core, machine, alarm } = this;
+    const { gossip } = this.#deps;
+    return new FullMembers({
+      ...this.#deps,
+      self: this.identity.memberId,
+      core,
+      machine,
+      alarm,
+      room: this.#opened.state.store.room,
+      wal: this.#opened.store,
+      lacksSnapshotSpace: () => this.snapshots.receiver.line !== null,
+      reports: () =>
+        core.status().configuration.members.flatMap(({ peerId }) => gossip.record(peerId) ?? []),
+    });
   }
 
   #makeHistoryGuard(): HistoryGuard {

@@ -39,10 +39,6 @@ export interface CheckpointOptions {
    * bytes.
    */
   readonly unwrittenBytesMax: number;
-  /** Applying also pauses while writing the changed rows could take too large a share of the free
-   * disk. This many bytes are always allowed; twice as many must fit into the disk space that the
-   * log reserves. */
-  readonly diskBytesMin: number;
 }
 
 /** The default thresholds for checkpoints. With these values, a restart replays entries for about
@@ -53,7 +49,6 @@ export const checkpointDefaults: CheckpointOptions = {
   overlayBytes: 8 * mebibyte,
   idleMillis: 10_000,
   unwrittenBytesMax: 16 * mebibyte,
-  diskBytesMin: 32 * mebibyte,
 };
 
 /** The overhead of an entry in the log, bytes. */
@@ -64,8 +59,9 @@ const entryOverheadBytes = 32;
 const pageBytes = 4096;
 
 /**
- * The share of the free disk that writing the changed rows may need. The share is small because the
- * store reuses replaced pages only two checkpoints later.
+ * Applying also pauses while writing the changed rows could take more than this share of the free
+ * space, on the disk and in the store. The share is small because the store reuses replaced pages
+ * only two checkpoints later.
  */
 const diskShare = 1 / 8;
 
@@ -97,6 +93,9 @@ export interface CheckpointerDeps extends PartDeps<'clock' | 'log' | 'core' | 'd
   readonly machine: Machine;
   readonly store: GuardedStore;
   readonly wal: Pick<LogStore, 'reportShortage'>;
+  /** The size of the store's reserve (store-reserve.ts), bytes. The changed rows may always take
+   * half as much. */
+  readonly reserveBytes: () => number;
   /** False while the machine prepares a long command. */
   readonly isBetweenEntries: () => boolean;
   /** Called when the store has a new checkpoint at `base`, so that a paused applier can go on. */
@@ -144,6 +143,18 @@ export class Checkpointer {
   get hasRoom(): boolean {
     const { unwrittenBytes, unwrittenCount } = this.#deps.machine.rows;
     return this.#shareOf(unwrittenBytes, unwrittenCount) < (this.#retryAt === null ? 1 : 2);
+  }
+
+  /** The size of the state on the heap in the last checkpoint, bytes. */
+  get heapBytes(): number {
+    return this.#heapBytes;
+  }
+
+  /** The most space that the store needs to write the changed rows, bytes. New pages may be half
+   * empty, and each row may replace one of the store's `usedBytes` of pages. */
+  unwrittenPagesBytes(usedBytes: number): number {
+    const { unwrittenBytes, unwrittenCount } = this.#deps.machine.rows;
+    return 2 * unwrittenBytes + Math.min(unwrittenCount * pageBytes, usedBytes);
   }
 
   /** Counts an applied entry towards the next checkpoint. */
@@ -202,8 +213,10 @@ export class Checkpointer {
    * on the disk, whichever share is larger.
    */
   #shareOf(bytes: number, count: number): number {
-    const { unwrittenBytesMax, diskBytesMin } = this.#options;
-    const diskBytesMax = Math.max(diskBytesMin, diskShare * freeBytesOf(this.#deps));
+    const { unwrittenBytesMax } = this.#options;
+    const { store, reserveBytes } = this.#deps;
+    const freeBytes = freeBytesOf(this.#deps) + store.room.freeBytes;
+    const diskBytesMax = Math.max(reserveBytes() / 2, diskShare * freeBytes);
     return Math.max(bytes / unwrittenBytesMax, (bytes + count * pageBytes) / diskBytesMax);
   }
 

@@ -15,6 +15,7 @@ import {
   StoreClosedError,
   StoreDamageError,
   type StoreError,
+  type StoreRoom,
   type StoreView,
   ViewEndedError,
 } from '../../base/store.js';
@@ -48,6 +49,10 @@ export class GuardedStore implements Store {
 
   get spareBytes(): number {
     return this.#store.spareBytes;
+  }
+
+  get room(): StoreRoom {
+    return this.#store.room;
   }
 
   get(key: string): Uint8Array | null {

@@ -25,6 +25,10 @@ import { freeBytesOf, isDiskShort } from '../reads/read-holds.js';
  * reboots is back by then. */
 const laggardMillisMax = 5 * 60 * 1000;
 
+/** While the disk lacks space, entries are kept for followers only this long after their
+ * checkpoint, milliseconds. A follower that stores nothing would keep the leader's disk full. */
+const shortLaggardMillis = 10_000;
+
 /** How often the archive is checked for trimmed records, milliseconds. */
 const sweepMillis = 60_000;
 
@@ -177,19 +181,21 @@ export class Compactor {
   /** Chooses the newest checkpoint up to which the log can be compacted while it keeps what
    * followers and backups need, within the limit in bytes. */
   #choose(): LogBase {
-    const { store, stateBytes, hasSpace } = this.#deps;
+    const { clock, store, stateBytes, hasSpace } = this.#deps;
     const { keptEntries, keptBytes } = this.#options;
     const newest = (this.#bases.at(-1) as LogBase).index;
     const needed = Math.min(this.#neededAfter(), this.#unshippedAfter());
     const indexMax = this.#snapshotsNeedAfter();
     const bytesMax = Math.max(this.#options.laggardBytesMax, stateBytes());
+    const oldAt = clock.monotonicMillis() - shortLaggardMillis;
     let chosen = this.#bases[0] as LogBase;
     for (const base of this.#bases) {
       if (base.index > indexMax) break;
       const isRecent = newest - base.index < keptEntries && hasSpace();
       if (isRecent && store.bytesAfter(base.index) <= keptBytes) break;
       const isTooLong = store.bytesAfter(chosen.index) > bytesMax;
-      if (base.index <= needed || isTooLong) chosen = base;
+      const isOverdue = !hasSpace() && (this.#writtenAt.get(base) ?? oldAt) <= oldAt;
+      if (base.index <= needed || isTooLong || isOverdue) chosen = base;
     }
     return chosen;
   }

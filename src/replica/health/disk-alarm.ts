@@ -8,13 +8,14 @@
  * Commands that only free space (trims, deletions) are an exception, or the disks would stay full.
  * A leader that rejects writes accepts such commands. When no majority has space, the full
  * followers accept appends again: the appends hold only the commands in flight when the disks
- * filled up, and those that free space.
+ * filled up, and those that free space. So does a follower that expects room from the appends.
  *
  * Invariants: the ordering rules (raft/effects.ts) hold unchanged, because the core only sees lost
- * appends. While the disk is full, no command starts a new segment: the reserve is for terms, votes
- * and a restart, which rewrites the last segment. Source: docs/adr/0016.
+ * appends. While the disk is full, commands go only into segments that exist: the reserve is for
+ * terms, votes and a restart, which rewrites the last segment. Source: docs/adr/0016.
  */
 
+import { WireError } from '../../base/encoding/wire-error.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { DiskFitness } from '../../proto/client/problems.js';
 import { isVoter, quorumIndex } from '../../raft/configuration/quorum.js';
@@ -22,11 +23,12 @@ import type { Message } from '../../raft/messages.js';
 import { entryBytes } from '../../raft/replication/log.js';
 import type { CoreStatus } from '../../raft/status.js';
 import type { Index, MemberId, MemberInfo } from '../../raft/types.js';
+import { tryDecodeCommand } from '../../state/commands/command-codec.js';
+import { weightOf } from '../../state/formats.js';
 import type { Machine } from '../../state/machine.js';
 import type { LogStore, Shortage } from '../../storage/log/log-store.js';
 import type { Requests } from '../consensus/requests.js';
 import type { PartDeps } from '../part-deps.js';
-import { weigh } from './state-quota.js';
 
 /** How often the disks of all members are checked, milliseconds. */
 const checkMillis = 500;
@@ -41,6 +43,10 @@ const stableMillis = 1500;
 /** On a full disk, this share of the log's current segment is kept free for terms and votes: 64 KiB
  * of the smallest segment. */
 const keptShare = 1 / 64;
+
+/** Leases are renewed on a full disk while this share of a segment is left, which is then kept for
+ * deletions. Without renewals, a client of ZooKeeper would lose its connection while it deletes. */
+const renewalShare = 1 / 4;
 
 /** After an append that did not fit, a follower with a full disk also drops empty appends for this
  * time, milliseconds. Each reply would make the leader send the same commands again. */
@@ -65,9 +71,9 @@ export interface DiskNews {
 export interface DiskAlarmDeps extends PartDeps<'clock' | 'log' | 'core'> {
   readonly self: MemberId;
   readonly requests: Pick<Requests, 'rejectCommands'>;
-  readonly machine: Pick<Machine, 'stream' | 'weight'>;
-  /** Length of a segment of the log, bytes. */
-  readonly segmentBytes: number;
+  readonly machine: Pick<Machine, 'stream'>;
+  /** Whether the entries that this member lacks would give it room (full-members.ts). */
+  readonly expectsRoom: () => boolean;
   readonly store: Pick<LogStore, 'segmentLeft'>;
   readonly gossip: DiskNews;
 }
@@ -123,15 +129,13 @@ export class DiskAlarm {
     return this.#deps.core.status().lastIndex;
   }
 
-  /**
-   * The space for data that this server would have if it deleted its own, bytes. Two segments are
-   * subtracted, because its log may lack the next segment and the reserve. Undefined unless the
-   * disk is full while a majority has space: only then does no deletion reach this server, so that
-   * the leader may have to evict it (cluster/membership/planner/eviction.ts).
-   */
-  get freeableBytes(): number | undefined {
-    if (this.#shortage === null || this.#blockedAt !== null) return undefined;
-    return Math.max(0, Math.floor(this.#deps.machine.weight.total) - 2 * this.#deps.segmentBytes);
+  get isFull(): boolean {
+    return this.#shortage !== null;
+  }
+
+  /** Whether so many voters have full disks that no majority can write. */
+  get isMajorityFull(): boolean {
+    return this.#blockedAt !== null;
   }
 
   // ---- events ----
@@ -180,23 +184,26 @@ export class DiskAlarm {
     return isOwn || this.#acceptsAppend(message);
   }
 
-  /** Whether this follower accepts an append although its disk is full. It does so only while no
-   * majority has space, and only if all entries that it lacks fit into its current log segment;
-   * otherwise it would fill the segment in vain. */
+  /** Whether this follower accepts an append although its disk is full. While no majority has
+   * space, all entries that it lacks must fit into its log's segments, or it would fill them in
+   * vain. A follower that expects room goes as far as it can, and reuses its segments meanwhile. */
   #acceptsAppend({ entries, commit }: Extract<Message, { type: 'append' }>): boolean {
     const { clock, core } = this.#deps;
     const now = clock.monotonicMillis();
-    if (this.#blockedAt === null || now < this.#pausedUntil) return false;
-    if (now - this.#blockedAt < stableMillis) return false;
-    const missing = Math.max(0, commit - core.status().lastIndex - entries.length);
+    const expectsRoom = this.#deps.expectsRoom();
+    const isBlocked = this.#blockedAt !== null && now - this.#blockedAt >= stableMillis;
+    if (!(isBlocked || expectsRoom) || now < this.#pausedUntil) return false;
+    const missing = expectsRoom
+      ? 0
+      : Math.max(0, commit - core.status().lastIndex - entries.length);
     const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0);
     if (this.#accept(bytes, missing)) return true;
     this.#pausedUntil = now + pauseMillis;
     return false;
   }
 
-  /** Whether `bytes`, and `entries` further entries of average length, fit into the log's current
-   * segment. Always true while the disk has space. */
+  /** Whether `bytes`, and `entries` further entries of average length, fit into the log's
+   * segments. Always true while the disk has space. */
   #fits(bytes: number, entries = 0): boolean {
     if (this.#shortage === null) return true;
     const more = { entries, bytes: this.#acceptedBytes + overheadBytes + bytes };
@@ -204,7 +211,7 @@ export class DiskAlarm {
   }
 
   /**
-   * Reserves `bytes` in the log's current segment if they fit, along with `entries` further entries
+   * Reserves `bytes` in the log's segments if they fit, along with `entries` further entries
    * of average length. Returns whether they fit.
    */
   #accept(bytes: number, entries = 0): boolean {
@@ -231,15 +238,29 @@ export class DiskAlarm {
   // ---- as a leader ----
 
   #limitCommands(status: CoreStatus, full: readonly MemberInfo[]): void {
-    const { clock, requests, machine } = this.#deps;
+    const { clock, requests } = this.#deps;
     const { commit, lastIndex } = status;
     if (commit > this.#commit || commit === lastIndex) {
       this.#commit = commit;
       this.#committedAt = clock.monotonicMillis();
     }
     requests.rejectCommands(this.#error(full), (command) => {
-      return this.#mayFree() && weigh(command, machine) === 'frees' && this.#accept(command.length);
+      return this.#mayFree() && this.#helpsToFree(command) && this.#accept(command.length);
     });
+  }
+
+  /** Whether a command frees space, or keeps a client connected that may free some. */
+  #helpsToFree(encoded: Uint8Array): boolean {
+    const { machine, store } = this.#deps;
+    const command = tryDecodeCommand(encoded);
+    if (command instanceof WireError) return false;
+    if (command.op === 'renewLeases') {
+      const hasRoom = store.segmentLeft({ entries: 0, bytes: 0 }) > renewalShare;
+      // A leader with space does not know what the full followers have left.
+      return this.#shortage !== null && hasRoom;
+    }
+    const write = command.op === 'writeOnce' ? { ...command.write, tag: null } : command;
+    return weightOf(write, (name) => machine.stream(name) !== null) === 'frees';
   }
 
   /** Why this leader rejects commands now; null when it accepts them. */

@@ -8,12 +8,10 @@
  * apply the same entries, even with different limits.
  */
 
-import { WireError } from '../../base/encoding/wire-error.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import { mebibyte } from '../../base/text/units.js';
-import type { CommandWeight } from '../../state/command-format.js';
-import { encodeCommand, tryDecodeCommand } from '../../state/commands/command-codec.js';
+import { encodeCommand } from '../../state/commands/command-codec.js';
 import type { Command } from '../../state/commands/commands.js';
 import { weightOf } from '../../state/formats.js';
 import { shortBoundBytesMax } from '../../state/keys/key-span.js';
@@ -55,6 +53,9 @@ export interface StateBounds {
 export interface StateQuotaDeps extends HistoryCompactorDeps, PartDeps<'diskSpace'> {
   readonly machine: HistoryCompactorDeps['machine'] &
     Pick<Machine, 'weight' | 'stream' | 'isRepeat' | 'idempotencyBytes'>;
+  /** Whether a member with a full disk would get room if the history of keys were compacted.
+   * @default never */
+  readonly isHistoryInTheWay?: () => boolean;
 }
 
 /** Whether a command may be proposed. */
@@ -169,7 +170,8 @@ export class StateQuota {
     const { total, heap } = this.#measure();
     const limits = this.#limits();
     this.#warnOfCap();
-    this.#history.check(total, Math.min(limits.total - total, freeBytesOf(this.#deps)));
+    const diskBytes = this.#deps.isHistoryInTheWay?.() ? 0 : freeBytesOf(this.#deps);
+    this.#history.check(total, Math.min(limits.total - total, diskBytes));
     if (heap >= limits.heap) this.#history.heapFull(limits.heap);
     const isNear = this.#share >= (this.#isNear ? farShare : nearShare);
     const wasFull = this.isFull || (this.#wasFull && isNear);
@@ -288,11 +290,4 @@ export function defaultQuota(diskBytes: number): number {
 /** The largest `state-bytes-max` that takes effect on a disk of this size, bytes. */
 export function largestQuota(diskBytes: number): number {
   return Math.floor(diskBytes * diskShareMax);
-}
-
-/** Whether an encoded command adds to the state, frees space or does neither. */
-export function weigh(encoded: Uint8Array, machine: Pick<Machine, 'stream'>): CommandWeight {
-  const command = tryDecodeCommand(encoded);
-  if (command instanceof WireError) return 'adds';
-  return weightOf(command, (name) => machine.stream(name) !== null);
 }

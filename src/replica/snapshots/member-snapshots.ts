@@ -25,6 +25,7 @@ import {
   checkpointDefaults,
 } from '../checkpoints/checkpointer.js';
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
+import { StoreReserve } from '../checkpoints/store-reserve.js';
 import { Compactor } from '../compaction/compactor.js';
 import { SegmentCleaner } from '../compaction/segment-cleaner.js';
 import type { Applier } from '../consensus/applier.js';
@@ -110,6 +111,7 @@ export class MemberSnapshots {
   readonly #senders: SnapshotSenders;
   readonly #compactor: Compactor | null;
   readonly #cleaner: SegmentCleaner;
+  readonly #reserve: StoreReserve;
   #isStopped = false;
 
   /** @param base the entry before the log's first entry, when the log was opened. */
@@ -148,6 +150,8 @@ export class MemberSnapshots {
     this.orders = this.#makeOrders();
     this.backups = new Backups({ ...sources, logBytesAfter: (index) => store.bytesAfter(index) });
     this.checkpointer = this.#makeCheckpointer(options);
+    const { checkpointer } = this;
+    this.#reserve = new StoreReserve({ ...local, room: rows.room, wal: store, checkpointer });
     this.scrub = new ScrubReport({
       log,
       scrub: deps.scrub,
@@ -158,12 +162,15 @@ export class MemberSnapshots {
     const kept = { tickMillis, keptEntries: options.snapshotEntries, keptBytes, keptMillis };
     const keeping = {
       ...local,
-      hasSpace: () => hasSpace() && !store.lacksSegment(),
+      hasSpace: () => hasSpace() && !store.lacksSegment() && !this.#reserve.lacksSpace,
       taken: (taken: LogBase) => driver.input({ type: 'snapshotTaken', base: taken }),
       stateBytes: () => machine.weight.total,
       keepAfter: () => this.orders.keepAfter(),
       isHeld: () => this.backups.isHolding,
-      compacted: () => this.#cleaner.wake(),
+      compacted: () => {
+        this.#cleaner.wake();
+        this.#reserve.retry();
+      },
     };
     this.#cleaner = new SegmentCleaner({ ...keeping, damageMet });
     this.#compactor =
@@ -213,9 +220,9 @@ export class MemberSnapshots {
       clusterId: identity.clusterId,
       store: rows,
       wal: store,
+      reserveBytes: () => this.#reserve.bytes,
       isBetweenEntries: () => applier.isBetweenEntries,
       written: (base) => {
-        store.reportFreePages(rows.spareBytes);
         this.#compactor?.checkpointed(base);
         this.receiver.checkpointed(base.index);
         applier.wake();
@@ -224,9 +231,9 @@ export class MemberSnapshots {
   }
 
   ticked(): void {
-    const { store, rows, machine } = this.#deps;
+    const { store, machine } = this.#deps;
     store.reportStateBytes(machine.weight.total);
-    store.reportFreePages(rows.spareBytes);
+    this.#reserve.ticked();
     // The log can reuse a segment only when a checkpoint covers its entries, so a log that lacks a
     // segment needs a checkpoint now.
     if (store.lacksSegment()) this.checkpointer.want();

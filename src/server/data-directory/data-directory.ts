@@ -25,7 +25,7 @@ import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.js
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
 import type { LogBase, Membership } from '../../raft/types.js';
 import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.js';
-import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
+import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.js';
 import {
   type Identity,
   loadAddressBook,
@@ -39,7 +39,6 @@ import type { CheckedDirectory } from '../../storage/disk/checked-file.js';
 import { type DiskError, type Done, inSequence, type Step } from '../../storage/disk/disk.js';
 import { attempted, diskErrorOf, logErrorText, promised } from '../../storage/disk/disk-errors.js';
 import { NodeDisk } from '../../storage/disk/node-disk.js';
-import { reserveName } from '../../storage/log/disk-space-guard.js';
 import { newestConfiguration } from '../../storage/log/log-store.js';
 import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
 import type { WalDeps } from '../../storage/log/wal-options.js';
@@ -54,7 +53,15 @@ import { peekIdentity } from '../migrations/migrate-directory.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
 import { rejectIfCopied } from './copy-mark.js';
 import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
-import { hasMark, type Mark, makeMark, removeMarks, shortageIn, whenSpace } from './full-disk.js';
+import {
+  deleteUnusedLogFile,
+  hasMark,
+  type Mark,
+  makeMark,
+  removeMarks,
+  shortageIn,
+  whenSpace,
+} from './full-disk.js';
 import { asideName, freeBytesAt, setLogAside } from './log-aside.js';
 import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
 import { removeState, stateDirectories, withState } from './snapshots.js';
@@ -86,7 +93,7 @@ export interface DirectoryDeps extends Pick<WalDeps, 'meters'> {
 
 /**
  * Opens or creates a data directory, and takes its lock. Migrates a directory of an older version.
- * A server that has run before waits if its disk is full.
+ * Waits while the disk is full.
  * @param giveUp ends that wait, and a migration
  * @throws QuorateError with one line: unreadable, in use, damaged, or of another cluster.
  */
@@ -98,9 +105,7 @@ export async function openDataDirectory(
   const { path, clusterName } = options;
   // Without the storage engine, a server must fail now, and not once a cluster has admitted it.
   addonPath();
-  const open = () => openOnce(options, deps);
-  const hasRun = fs.existsSync(`${path}/identity.json`);
-  const directory = await (hasRun ? whenSpace(open, deps, giveUp) : open());
+  const directory = await whenSpace(() => openOnce(options, deps), deps, giveUp);
   try {
     await deps.accept?.(directory);
     await migrateAtStart(directoryAt(path), clusterName, deps, giveUp);
@@ -117,7 +122,7 @@ async function openOnce(options: DirectoryOptions, deps: DirectoryDeps): Promise
   const { log, fatal } = deps;
   const lock = await takeLock(path, {
     lost: fatal,
-    reserve: `${path}/log/${reserveName}`,
+    freeSpace: () => deleteUnusedLogFile(path),
     watching: (holder) => {
       const event = 'waiting a few seconds: another process may still use the data directory';
       log.info({ holder }, event);
@@ -312,14 +317,22 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     else this.#saveIdentity((identity) => identity, done);
   }
 
-  /** Creates an empty log, then makes this server the member that owns it, durably. */
-  async initializeLog(membership: Membership, base: LogBase): Promise<OpenedLog> {
-    // The identity is written first. After a crash, a log without an identity would count as a
-    // damaged directory.
-    await promised((done) => this.keepIdentity(done));
-    const opened = await promised<OpenedLog>((done) => this.createLog(membership, base, done));
-    await promised((done) => this.saveMembership(membership, done));
-    return opened;
+  /** Creates an empty log, then makes this server the member that owns it, durably. Waits while the
+   * disk is full.
+   * @param giveUp ends that wait */
+  initializeLog(membership: Membership, base: LogBase, giveUp?: AbortSignal): Promise<OpenedLog> {
+    const initialize = async (): Promise<OpenedLog> => {
+      // The identity is written first. After a crash, a log without an identity would count as a
+      // damaged directory.
+      await promised((done) => this.keepIdentity(done));
+      const opened = await promised<OpenedLog>((done) => this.createLog(membership, base, done));
+      await promised((done) => this.saveMembership(membership, done)).catch(async (error) => {
+        await new Promise<void>((closed) => closeOpened(opened, closed));
+        throw error;
+      });
+      return opened;
+    };
+    return whenSpace(initialize, this.#deps, giveUp);
   }
 
   createLog(

@@ -33,7 +33,8 @@ export function makeDirectory(path: string): void {
   } catch (error) {
     const { code = 'EIO' } = error as NodeJS.ErrnoException;
     const problem = errors[code] ?? ` (${code}): choose another with --data`;
-    throw new QuorateError('DISK_FAILED', `data directory ${path} cannot be used${problem}`);
+    const message = `data directory ${path} cannot be used${problem}`;
+    throw Object.assign(new QuorateError('DISK_FAILED', message), { cause: error });
   }
 }
 

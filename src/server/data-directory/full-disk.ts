@@ -1,6 +1,6 @@
 /**
- * What a data directory does when its disk has no space even for identity.json: it waits, or it
- * records a decision as an empty file, which needs no block of the disk.
+ * What a data directory does when its disk has no space even for identity.json: it waits, it
+ * deletes an unused file, or it records a decision as an empty file, which needs no block.
  *
  * Invariant: a mark counts only for the incarnation that made it, so a new identity ends it.
  */
@@ -8,9 +8,14 @@
 import * as fs from 'node:fs';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.js';
 import { SpaceWaiter } from '../../replica/health/space-waiter.js';
-import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
+import { type DiskError, isOutOfSpace, type Step } from '../../storage/disk/disk.js';
 import { diskErrorOf } from '../../storage/disk/disk-errors.js';
+import { reserveName } from '../../storage/log/disk-space-guard.js';
+import { liveSegments } from '../../storage/segments/manifest.js';
+import { segmentPath } from '../../storage/segments/segment-files.js';
+import { endOfNonZero } from '../../storage/segments/segment-scan.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
 
 /** `discarded`: the member is gone, and its server starts over. `distrusted`: its state is wrong. */
@@ -33,6 +38,30 @@ export function hasMark(path: string, mark: Mark, incarnation: string): boolean 
 export async function removeMarks(path: string): Promise<void> {
   const names = await fs.promises.readdir(path);
   for (const name of names) if (markPattern.test(name)) await fs.promises.rm(`${path}/${name}`);
+}
+
+/** Deletes a file of zeros from the log of a data directory, which no server may be using: the
+ * reserve, or else the next segment. The opened log makes the file again. */
+export async function deleteUnusedLogFile(path: string): Promise<void> {
+  const log = `${path}/log`;
+  const names = fs.existsSync(log) ? await fs.promises.readdir(log) : [];
+  if (names.includes(reserveName)) return fs.promises.rm(`${log}/${reserveName}`);
+  const ids = liveSegments(names, null);
+  if (ids.length < 2) return;
+  const newest = segmentPath(log, Math.max(...ids));
+  if (endOfNonZero(await fs.promises.readFile(newest), 0) === 0) await fs.promises.rm(newest);
+}
+
+/** Wraps the files of a server that creates a cluster with others, so that writes wait for space. */
+export function waitingForSpace(store: BootstrapStore, space: SpaceWaiter): BootstrapStore {
+  const waiting = (write: Step, done: (error: DiskError | null) => void): void => {
+    space.repeat((ended) => write((error) => ended(error, null)), done);
+  };
+  return {
+    keepIdentity: (done) => waiting((next) => store.keepIdentity(next), done),
+    saveBootstrap: (signed, done) => waiting((next) => store.saveBootstrap(signed, next), done),
+    saveIncarnation: (fresh, done) => waiting((next) => store.saveIncarnation(fresh, next), done),
+  };
 }
 
 /** The full disk that has caused an exception; null: it has another cause. */

@@ -7,14 +7,17 @@
  */
 
 import type { Log } from '../../base/log.js';
+import { nodeClock } from '../../base/node-clock.js';
 import type { ReplicaOptions } from '../../cluster/wiring/replica.js';
 import type { Membership } from '../../raft/types.js';
 import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
+import type { Step } from '../../storage/disk/disk.js';
 import { promised } from '../../storage/disk/disk-errors.js';
 import type { RestoredReport } from '../../transport/messages/handshake.js';
 import type { ServerConfig } from '../settings/config.js';
 import { hasPeers } from '../settings/seed-sources.js';
 import type { OpenDirectory } from './data-directory.js';
+import { shortageIn, whenSpace } from './full-disk.js';
 
 export interface RestoredDirectoryDeps {
   readonly directory: OpenDirectory;
@@ -49,7 +52,7 @@ export class RestoredDirectory {
   #opened: OpenedLog | null = null;
   /** Resolves when the latest write to the directory has ended. */
   #writing: Promise<unknown> = Promise.resolve();
-  #isClosed = false;
+  readonly #closing = new AbortController();
 
   /** Creates a `RestoredDirectory` if the server must first look for other restored servers.
    * Returns null if the server starts at once: it was not just restored, cannot meet another
@@ -83,8 +86,10 @@ export class RestoredDirectory {
         // waits for all of its seed addresses anyway.
         expect: expect === 'srv' ? null : expect,
         saveGroup: (group, saved) => {
-          const saving = promised((done) => deps.directory.saveGroup(group, done));
-          this.#write(saving, saved);
+          this.#write(
+            this.#whenSpace((done) => deps.directory.saveGroup(group, done)),
+            saved,
+          );
         },
         start: () => this.#start(),
         join: (clusterId, addresses) => this.#join(clusterId, addresses),
@@ -100,7 +105,7 @@ export class RestoredDirectory {
 
   /** Waits for the last write, and closes the log unless it was handed to the running member. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closing.abort();
     await this.#writing;
     await this.#closeLog();
   }
@@ -108,7 +113,7 @@ export class RestoredDirectory {
   #start(): void {
     const { directory, log, started, mayStart } = this.#deps;
     if (!mayStart()) return;
-    const unmarked = promised((done) => directory.saveMembership(this.#membership, done));
+    const unmarked = this.#whenSpace((done) => directory.saveMembership(this.#membership, done));
     this.#write(unmarked, () => {
       const opened = this.#opened as OpenedLog;
       this.#opened = null;
@@ -125,7 +130,7 @@ export class RestoredDirectory {
     const event = 'a cluster has started from the same backup: this server joins it';
     log.info({ clusterId: clusterId.slice(0, 12) }, event);
     const moved = this.#closeLog().then(() =>
-      directory.setAside({ ...this.#membership, clusterId }),
+      directory.setAside({ ...this.#membership, clusterId }, { giveUp: this.#closing.signal }),
     );
     this.#write(moved, () => setAside(addresses));
   }
@@ -135,9 +140,17 @@ export class RestoredDirectory {
   #write(write: Promise<unknown>, then: () => void): void {
     this.#writing = write
       .then(() => {
-        if (!this.#isClosed) then();
+        if (!this.#closing.signal.aborted) then();
       })
-      .catch((error: Error) => this.#deps.fatal(`the restored server fails: ${error.message}`));
+      .catch((error: Error) => {
+        if (this.#closing.signal.aborted && shortageIn(error) !== null) return;
+        this.#deps.fatal(`the restored server fails: ${error.message}`);
+      });
+  }
+
+  #whenSpace(write: Step): Promise<void> {
+    const deps = { clock: nodeClock, log: this.#deps.log };
+    return whenSpace(() => promised(write), deps, this.#closing.signal);
   }
 
   async #closeLog(): Promise<void> {

@@ -43,7 +43,6 @@ export function memberOptions(config: ServerConfig, directory: OpenDirectory): M
     checkpoints: {
       logBytes: Math.min(segmentBytes, checkpointDefaults.logBytes),
       unwrittenBytesMax: memory.logTail,
-      diskBytesMin: segmentBytes / 2,
     },
     transferBytesPerSecond: config.snapshotBytesPerSecond,
     versions: machineVersions,

@@ -46,9 +46,9 @@ export interface DirectoryLockOptions {
   /** Called with a description of the present holder, before this process spends several seconds to
    * check whether that holder still runs. @default no call */
   readonly watching?: (holder: string) => void;
-  /** A file that may be deleted if the disk has no space for the lock, and no process holds the
-   * directory. @default none */
-  readonly reserve?: string;
+  /** Deletes some unused file. Called if the disk has no space for the lock, and no process holds
+   * the directory. @default nothing is deleted */
+  readonly freeSpace?: () => Promise<void>;
   /** A holder counts as dead if it does not renew its file for this many milliseconds. File servers
    * and busy machines may pause for seconds. @default 8000 */
   readonly silenceMillisMax?: number;
@@ -99,11 +99,11 @@ export async function lockDirectory(
 ): Promise<DirectoryLock> {
   try {
     const claim = await takeClaim(directory, options).catch(async (error) => {
-      const { reserve } = options;
-      if (reserve === undefined || !isOutOfSpace(error)) throw error;
-      // The reserve file must not be deleted under a running server, so check for a holder first.
+      const { freeSpace } = options;
+      if (freeSpace === undefined || !isOutOfSpace(error)) throw error;
+      // No file may be deleted under a running server, so check for a holder first.
       rejectHeld(directory, await removeDead(new LockDirectory(directory, options)));
-      await rm(reserve, { force: true });
+      await freeSpace();
       return await takeClaim(directory, options);
     });
     claim.hold(options.lost ?? (() => {}));

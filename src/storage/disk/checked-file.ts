@@ -69,17 +69,30 @@ export const readDurable: typeof readChecked = (location, name, format, schema, 
   });
 };
 
+/** The content of a checked file. */
+export interface CheckedFields {
+  readonly format: number;
+  readonly [name: string]: unknown;
+}
+
 /** Writes `fields`. The file is on disk under its name when done. */
 export function writeChecked(
   location: CheckedDirectory,
   name: string,
-  fields: { readonly format: number; readonly [name: string]: unknown },
+  fields: CheckedFields,
   done: Done,
 ): void {
   const { disk, directory, checksum } = location;
-  const body = JSON.stringify(fields);
-  const content = utf8Bytes(`${body}\n${crcText(utf8Bytes(body), checksum)}\n`);
+  const content = encodeChecked(fields, checksum);
   writeWhole(disk, { directory, name, content, bytes: content.length }, done);
+}
+
+/** The bytes of a checked file. Spaces after the JSON make the file at least `bytesMin` long. */
+export function encodeChecked(fields: CheckedFields, checksum: Checksum, bytesMin = 0): Uint8Array {
+  const encode = (body: string) => utf8Bytes(`${body}\n${crcText(utf8Bytes(body), checksum)}\n`);
+  const json = JSON.stringify(fields);
+  const content = encode(json);
+  return content.length < bytesMin ? encode(json + ' '.repeat(bytesMin - content.length)) : content;
 }
 
 function decode(bytes: Uint8Array, checksum: Checksum): Readonly<Record<string, unknown>> | null {

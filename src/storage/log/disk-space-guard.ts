@@ -35,8 +35,9 @@ import { lengthWithin, type SegmentBounds, usableLength } from './segment-length
 /** How often the guard checks for free space during a shortage, milliseconds. */
 const checkMillis = 2000;
 
-/** Time from opening a log to creating its next segment and its reserve file, milliseconds. A
- * starting server has more urgent writes. */
+/** Time from creating a log to creating its next segment and its reserve file, milliseconds. A new
+ * member has more urgent writes. Any other log lacks these files only because its start needed
+ * their space, and takes it back at once. */
 const reserveAfterMillis = 1000;
 
 /**
@@ -69,6 +70,7 @@ export interface DiskSpaceGuardDeps {
 
 /** The files that exist when a log is opened, with their lengths; null: the file is missing. */
 export interface DiskSpaceGuardStart {
+  readonly isNew: boolean;
   readonly nextSegmentId: number;
   readonly spareBytes: number | null;
   readonly reserveBytes: number | null;
@@ -133,6 +135,8 @@ export class DiskSpaceGuard {
   #noSpace: DiskError | null = null;
   /** The size of the free pages within the LMDB store's file, as last reported, bytes. */
   #freePagesBytes = 0;
+  /** Why the reserve in the store's file is incomplete; null while it is complete. */
+  #storeLack: DiskError | null = null;
   /** True if a write of the log has failed for lack of space since the reserve was created. The log
    * only overwrites existing space, so the file system may be copy-on-write. Free pages in the
    * store's file are then of no use. */
@@ -159,7 +163,8 @@ export class DiskSpaceGuard {
     this.#reserve = reserveBytes === null ? 'none' : 'there';
     this.#reserveBytes = reserveBytes ?? 0;
     if (spareBytes !== null) this.#makeSpare({ bytes: spareBytes, make: (_, done) => done(null) });
-    if (spareBytes === null || reserveBytes === null) this.#checkLater(reserveAfterMillis);
+    const pauseMillis = start.isNew ? reserveAfterMillis : 0;
+    if (spareBytes === null || reserveBytes === null) this.#checkLater(pauseMillis);
   }
 
   /** Whether the log waits for space, which may take long. */
@@ -169,7 +174,21 @@ export class DiskSpaceGuard {
 
   /** Whether the next segment is missing because the disk had no space for it. */
   get lacksSegment(): boolean {
-    return this.#noSpace !== null && this.#spare === 'none';
+    return this.#isDiskFull && this.#spare === 'none';
+  }
+
+  /** The length of the next segment, bytes; 0 unless that segment is ready. */
+  get nextSegmentBytes(): number {
+    return typeof this.#spare === 'object' ? this.#spare.bytes : 0;
+  }
+
+  /** The length of the next segment and the reserve together, bytes. */
+  get fileBytes(): number {
+    return this.nextSegmentBytes + (this.#reserve === 'there' ? this.#reserveBytes : 0);
+  }
+
+  get #isDiskFull(): boolean {
+    return this.#noSpace !== null || this.#shortage !== null;
   }
 
   /** Sets the callback that is told about a shortage of disk space. It gets the shortage when one
@@ -185,7 +204,7 @@ export class DiskSpaceGuard {
     this.#isSpareDue = true;
     if (this.#spare !== 'none' || this.#error !== null || this.#isStopped) return;
     // If the disk was found full before, do not try again now: the timer of `#check` does that.
-    if (this.#noSpace !== null || this.#shortage !== null) this.#updateShortage();
+    if (this.#isDiskFull) this.#updateShortage();
     else this.#makeSpare(this.#newZeros());
   }
 
@@ -241,9 +260,10 @@ export class DiskSpaceGuard {
   }
 
   /** Notes how many bytes of free pages the LMDB store has in its file. Enough free pages make up
-   * for a missing reserve file. */
-  reportFreePages(bytes: number): void {
+   * for a missing reserve file. With `lack`, the store has too few, which is a shortage. */
+  reportFreePages(bytes: number, lack: DiskError | null): void {
     this.#freePagesBytes = bytes;
+    this.#storeLack = lack;
     this.#updateShortage();
   }
 
@@ -255,11 +275,12 @@ export class DiskSpaceGuard {
    */
   recycle(path: string, bytes: number, done: () => void): boolean {
     const usableBytes = usableLength(this.#options, bytes);
-    if (this.#noSpace === null || this.#isStopped || usableBytes === null) return false;
+    if (!this.#isDiskFull || this.#isStopped || usableBytes === null) return false;
     const reuse = this.#zerosIn(path, Math.min(usableBytes, 2 * this.#deps.segmentBytes()));
     // The next segment has priority over the reserve. And while the store waits for space, the old
     // segment must be deleted to free some, not kept as the reserve.
-    const mayBeReserve = typeof this.#spare === 'object' && !this.#isStoreWaiting;
+    const isStoreShort = this.#isStoreWaiting || this.#storeLack !== null;
+    const mayBeReserve = typeof this.#spare === 'object' && !isStoreShort;
     if (this.#spare === 'none' && !this.#isReserveGiven) this.#makeSpare(reuse, done);
     else if (this.#reserve === 'none' && mayBeReserve) this.#makeReserve(reuse, done);
     else return false;
@@ -381,7 +402,9 @@ export class DiskSpaceGuard {
       this.#timer?.cancel();
       this.#timer = null;
     }
-    if (this.#shortage === null) {
+    if (this.#storeLack !== null) {
+      if (this.#shortage === null) this.#beginShortage(this.#storeLack);
+    } else if (this.#shortage === null) {
       const lacksSpare = this.#isSpareDue && this.#spare === 'none';
       const lacksReserve = this.#reserve === 'none' && !this.#hasFreePages;
       if (this.#noSpace !== null && (lacksSpare || lacksReserve))
@@ -392,10 +415,10 @@ export class DiskSpaceGuard {
     }
   }
 
-  /** Whether the LMDB store has as much free space within its own file as deleting the reserve
-   * would give it. */
+  /** Whether the LMDB store has as much free space within its own file as deleting the shortest
+   * reserve would give it. */
   get #hasFreePages(): boolean {
-    return !this.#hasWriteFailed && this.#freePagesBytes >= this.#deps.segmentBytes();
+    return !this.#hasWriteFailed && this.#freePagesBytes >= this.#options.segmentBytesMin;
   }
 
   #checkLater(pauseMillis = this.#pauseMillis): void {
@@ -427,6 +450,7 @@ export class DiskSpaceGuard {
     // that waits for its next segment has priority.
     if (this.#isStoreWaiting && this.#segmentWaiter === null) return this.#checkLater();
     const wantsSpare = this.#spare === 'none';
+    if (this.#storeLack !== null && !wantsSpare) return this.#checkLater();
     const wantsReserve = this.#reserve === 'none';
     if (!wantsSpare && !wantsReserve) {
       this.#updateShortage();

@@ -17,11 +17,13 @@ import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import type { Index, LogBase } from '../../raft/types.js';
 import { type Disk, type DiskError, type Done, isOutOfSpace, TaskQueue } from '../disk/disk.js';
+import { keepSpares } from '../disk/spare-files.js';
 import {
   type ArchivedSegment,
   cleanedSegmentsFrom,
   foreignSegmentsFrom,
   type Manifest,
+  manifestName,
   readManifest,
   saveManifest,
 } from '../segments/manifest.js';
@@ -64,7 +66,8 @@ export class LogCleaner implements Archive {
   /** Counts the changes that removed, archived or replaced segments. A reader repeats a failed read
    * if this number has changed meanwhile. */
   moves = 0;
-  /** The length of the longest archived file at the last survey, bytes. */
+  /** The length of all archived files, and of the longest, at the last survey; bytes. */
+  archivedBytes = 0;
   archivedBytesMax = 0;
   readonly #deps: LogCleanerDeps;
   #manifest: Manifest;
@@ -117,7 +120,8 @@ export class LogCleaner implements Archive {
   survey(done: (survey: ArchiveSurvey) => void): void {
     const { disk, directory, segmentBytes, meters } = this.#deps;
     this.archive.list((files) => {
-      if (meters) meters.archiveBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
+      this.archivedBytes = files.reduce((sum, { bytes }) => sum + bytes, 0);
+      if (meters) meters.archiveBytes = this.archivedBytes;
       this.archivedBytesMax = files.reduce((max, { bytes }) => Math.max(max, bytes), 0);
       disk.space(directory, (error, bytes) => {
         const freeBytes = error === null ? bytes : Number.POSITIVE_INFINITY;
@@ -256,8 +260,8 @@ export class LogCleaner implements Archive {
     this.#copy = null;
   }
 
-  /** Writes the manifest. If the disk is too full even for that, and the change will free space,
-   * deletes the reserve file and tries again. */
+  /** Writes the manifest. If not even its spare takes it, and the change will free space, deletes
+   * the reserve file and tries again. */
   #save(manifest: Manifest, willFree: boolean, done: Done): void {
     saveManifest(this.#deps, manifest, (error) => {
       if (error === null || !willFree || !isOutOfSpace(error)) return done(error);
@@ -271,7 +275,9 @@ export class LogCleaner implements Archive {
   /** Deletes or recycles segments. If that fails, the next opening of the log deletes them. */
   #remove(ids: readonly number[], freedBytes: number, done: (freedBytes: number) => void): void {
     const [segmentId, ...rest] = ids;
-    if (segmentId === undefined) return done(freedBytes);
+    // The manifest may have grown. A spare that cannot be made now is made after the next change.
+    if (segmentId === undefined)
+      return keepSpares(this.#deps, manifestName, () => done(freedBytes));
     const { archive, firstSegment } = this.#manifest;
     const isLive = segmentId >= firstSegment && segmentId < foreignSegmentsFrom;
     const isNamed = isLive || archive.some((range) => range.segmentId === segmentId);

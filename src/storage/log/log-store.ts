@@ -228,19 +228,25 @@ export interface LogStore {
    * The shortage lasts at least until that null, and the log deletes its reserve file for the
    * store. */
   reportShortage(error: DiskError | null): void;
-  /** Reports how many bytes of free pages the LMDB store has in its file. With a segment's worth of
-   * them, the store does not need the log's reserve file, and a missing reserve is no shortage. */
-  reportFreePages(bytes: number): void;
+  /**
+   * Reports how many bytes the LMDB store can write within its file. With a short segment's worth,
+   * the store does not need the log's reserve file, and a missing reserve is no shortage.
+   * @param lack why the store's own reserve is incomplete, which is a shortage. @default it is not
+   */
+  reportFreePages(bytes: number, lack?: DiskError | null): void;
   /** Reports the size of the state, bytes. New segments and the reserve grow and shrink with it. */
   reportStateBytes(bytes: number): void;
   /** The length that new segments and the reserve get now, bytes. */
   segmentBytes(): number;
+  /** How much more space the files of this log take than those of a new server, bytes. It is
+   * negative if files are missing. */
+  freeableBytes(): number;
   /** Whether the disk has no space for the next segment. A compaction must then free an old segment
    * for reuse before the current segment is half full, or a shortage begins. */
   lacksSegment(): boolean;
   /**
-   * The share of the current segment that is free once all queued appends are written, 0 … 1; 0
-   * while a write waits for space.
+   * The space that is left in the current segment and the next one once all queued appends are
+   * written, as a share of the current segment; 0 while a write waits for space.
    * @param more further data to count as written: a number of entries of average length, and a
    * number of bytes.
    */

@@ -11,6 +11,7 @@
 
 import { ProgressLog } from '../../base/progress-log.js';
 import { type DiskError, type Done, inSequence, isOutOfSpace, type Step } from '../disk/disk.js';
+import { keepSpares } from '../disk/spare-files.js';
 import {
   liveSegments,
   loadManifest,
@@ -46,6 +47,8 @@ export interface RecoveredFiles {
   /** True if the last batch has data. Until an empty batch (a mark) follows, damage to the last
    * batch would be mistaken for a torn tail. */
   readonly needsMark: boolean;
+  /** True if this process has just written the log. */
+  readonly isNew: boolean;
   /** Bytes of the torn tail that was cut. */
   readonly tornBytes: number;
 }
@@ -190,6 +193,9 @@ function repairEnd(repair: Repair, done: RecoveryDone): void {
   }
   if (steps.length > 0) steps.push((next) => deps.disk.syncDirectory(directory, next));
   if (repair.made === null || tail === 'torn') steps.push(rewrite(repair));
+  if (options.waitsForDiskSpace) {
+    steps.push((next) => keepSpares({ ...deps, directory }, manifestName, next));
+  }
   let reserveBytes: number | null = null;
   if (names.includes(reserveName)) {
     steps.push((next) => {
@@ -205,7 +211,7 @@ function repairEnd(repair: Repair, done: RecoveryDone): void {
     const lengths = { segmentBytes: lastLength(repair), spareBytes, reserveBytes };
     const found = { segmentId, end, nextSequence, ...lengths, tornBytes };
     const needsMark = repair.made === null && walk.image.needsMark;
-    done(null, { image: walk.image, manifest, needsMark, ...found });
+    done(null, { image: walk.image, manifest, needsMark, isNew: repair.made !== null, ...found });
   });
 }
 
@@ -233,8 +239,8 @@ function copyTorn(repair: Repair, segmentId: number, offset: number, content: Ui
 
 /**
  * Replaces the last segment by a new file with its valid part, then zeros. If a full disk has no
- * space for the zeros, and no unused file is left to delete, the zeros are omitted. The file then
- * grows with each write.
+ * space for the zeros, and no unused file is left to delete, the zeros are omitted at first. If
+ * they do not fit in place of the old file either, the file grows with each write.
  */
 function rewrite(repair: Repair): Step {
   const { walk, names, last, options, deps } = repair;
@@ -249,6 +255,9 @@ function rewrite(repair: Repair): Step {
     writeWhole(deps.disk, whole, (error) => {
       const isLastResort = error !== null && isOutOfSpace(error) && spareFile(walk, names) === null;
       if (!isLastResort) return done(error);
-      writeWhole(deps.disk, { ...whole, bytes: end }, done);
+      writeWhole(deps.disk, { ...whole, bytes: end }, (failure) => {
+        if (failure !== null) return done(failure);
+        writeWhole(deps.disk, whole, (last) => done(last && isOutOfSpace(last) ? null : last));
+      });
     });
 }

@@ -52,6 +52,10 @@ const writeBytesMax = frameBytesMax;
  */
 const markDelayMillis = 100;
 
+/** What a new server takes, in segments: the current one, the next, the reserve, and the reserve of
+ * its store. */
+const newServerSegments = 3.5;
+
 /** A queued append, and how much of it was already passed to a write. */
 interface Pending {
   readonly request: LogAppend;
@@ -244,8 +248,8 @@ export class Wal implements LogStore {
     this.#space.reportShortage(error);
   }
 
-  reportFreePages(bytes: number): void {
-    this.#space.reportFreePages(bytes);
+  reportFreePages(bytes: number, lack: DiskError | null = null): void {
+    this.#space.reportFreePages(bytes, lack);
   }
 
   reportStateBytes(bytes: number): void {
@@ -259,6 +263,11 @@ export class Wal implements LogStore {
     return segmentLength(this.#options, this.#stateBytes + this.#index.fileBytes, neededBytes);
   }
 
+  freeableBytes(): number {
+    const bytes = this.#index.fileBytes + this.#cleaner.archivedBytes + this.#space.fileBytes;
+    return bytes - newServerSegments * segmentLength(this.#options);
+  }
+
   lacksSegment(): boolean {
     return this.#space.lacksSegment;
   }
@@ -269,7 +278,10 @@ export class Wal implements LogStore {
     const written = this.#index.fileBytes - this.#segmentBytes + this.#end;
     const wanted = (more.entries * written) / Math.max(1, lastIndex + 1 - firstIndex);
     const taken = this.#end + this.#unwrittenBytes() + more.bytes + wanted;
-    return Math.max(0, 1 - taken / this.#segmentBytes);
+    const rest = this.#segmentBytes - taken;
+    // An entry that does not fit leaves the rest of its segment unused.
+    const left = this.#space.nextSegmentBytes + (rest < 0 ? rest - more.bytes : rest);
+    return Math.max(0, left / this.#segmentBytes);
   }
 
   writeTimes(): WriteTimes {

@@ -20,7 +20,8 @@ import {
   readDurable,
   writeChecked,
 } from '../disk/checked-file.js';
-import type { Done } from '../disk/disk.js';
+import { type Done, isOutOfSpace, withFile } from '../disk/disk.js';
+import { findCurrent, writeInSpare } from '../disk/spare-files.js';
 import { segmentIdOf } from './segment-header.js';
 import type { SegmentRange } from './segment-index.js';
 
@@ -92,14 +93,27 @@ export function firstManifest(origin: LogBase): Manifest {
  * Errors: DAMAGED, NEWER_FORMAT, or the disk's own.
  */
 export function loadManifest(directory: CheckedDirectory, done: CheckedDone<Manifest>): void {
-  // The caller next deletes files that the manifest does not name. So the manifest's rename must be
-  // on disk, or a power cut could bring back an old manifest that needs these files.
-  readDurable(directory, manifestName, format, manifestFile, advised(done));
+  findCurrent(directory, manifestName, (error, current) => {
+    if (current === null) return done(error, null);
+    // The caller next deletes files that the manifest does not name. So the manifest's rename, or
+    // the write to its spare, must be on disk. A power cut could otherwise bring back an old
+    // manifest that needs these files.
+    const read: Done = (failure) => {
+      if (failure !== null) done(failure, null);
+      else readDurable(directory, current.name, format, manifestFile, advised(done));
+    };
+    if (current.name === manifestName) return read(null);
+    const spare = { path: `${directory.directory}/${current.name}`, write: true };
+    withFile(directory.disk, spare, (file) => [(next) => file.sync(next)], read);
+  });
 }
 
 /** Like `loadManifest`, but changes nothing on disk. */
 export function readManifest(directory: CheckedDirectory, done: CheckedDone<Manifest>): void {
-  readChecked(directory, manifestName, format, manifestFile, advised(done));
+  findCurrent(directory, manifestName, (error, current) => {
+    if (current === null) done(error, null);
+    else readChecked(directory, current.name, format, manifestFile, advised(done));
+  });
 }
 
 function advised(done: CheckedDone<Manifest>): CheckedDone<Manifest> {
@@ -109,11 +123,16 @@ function advised(done: CheckedDone<Manifest>): CheckedDone<Manifest> {
   };
 }
 
-/** Writes the manifest; on disk when done. */
+/** Writes the manifest; on disk when done. On a full disk it goes into a spare (spare-files.ts),
+ * because the log can free or reuse a segment only after that. */
 export function saveManifest(directory: CheckedDirectory, manifest: Manifest, done: Done): void {
   const { begins } = manifest;
   const beginning = begins === null ? null : { ...begins.hardState, sequence: begins.sequence };
-  writeChecked(directory, manifestName, { format, ...manifest, begins: beginning }, done);
+  const fields = { format, ...manifest, begins: beginning };
+  writeChecked(directory, manifestName, fields, (error) => {
+    if (error !== null && isOutOfSpace(error)) writeInSpare(directory, manifestName, fields, done);
+    else done(error);
+  });
 }
 
 /** The ids of the segments that a starting server reads, ascending. `names`: files of the log's

@@ -9,9 +9,17 @@
 import { statfs } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { assert } from '../../base/assert.js';
-import type { RowChanges, Scan, Store, StoreError, StoreView } from '../../base/store.js';
+import type {
+  RowChanges,
+  Scan,
+  Store,
+  StoreError,
+  StoreRoom,
+  StoreView,
+} from '../../base/store.js';
 import { isOutOfSpace } from '../disk/disk.js';
 import { addonPath } from './addon-path.js';
+import { tailBytesOf } from './file-tail.js';
 import { LmdbFile, loadAddon } from './lmdb-file.js';
 import { addTo } from './record-totals.js';
 import { fitsOnDisk, ShrinkPolicy, type StoreSizes } from './shrink-policy.js';
@@ -95,7 +103,7 @@ function openShared({ path, link }: SharedFile): LmdbFile {
 }
 
 /** An open store. It shrinks its file by itself when much of the file is free. */
-export class LmdbStore implements Store {
+export class LmdbStore implements Store, StoreRoom {
   readonly #directory: string;
   readonly #writer: WriterThread | null;
   readonly #options: OpenedOptions;
@@ -107,6 +115,10 @@ export class LmdbStore implements Store {
   readonly #snapshots = new Set<Snapshot>();
   #current: Snapshot;
   #sizes: StoreSizes;
+  /** The length of the zeros after the file's pages (file-tail.ts), bytes. */
+  #tailBytes: number;
+  /** The room that was last asked for, bytes. */
+  #roomBytes = 0;
   /** Resolves when all tasks that were passed to `#exclusively` so far have ended. */
   #lastTask: Promise<unknown> = Promise.resolve();
   #writing: Promise<unknown> | null = null;
@@ -129,6 +141,7 @@ export class LmdbStore implements Store {
     this.#options = options;
     this.#current = this.#snapshotOf(file);
     this.#sizes = file.sizes();
+    this.#tailBytes = tailBytesOf(file);
     if (writer !== null) this.#timer = setInterval(() => void this.#shrinkIfDue(), 1000).unref();
   }
 
@@ -144,6 +157,37 @@ export class LmdbStore implements Store {
     let bytes = this.#sizes.fileBytes - this.#sizes.usedBytes;
     for (const file of files) bytes += file.sizes().fileBytes;
     return bytes;
+  }
+
+  get room(): StoreRoom {
+    return this;
+  }
+
+  get usedBytes(): number {
+    return this.#sizes.usedBytes;
+  }
+
+  get freeBytes(): number {
+    return this.#sizes.fileBytes - this.#sizes.usedBytes + this.#tailBytes;
+  }
+
+  resize(bytes: number, done: (error: StoreError | null) => void): void {
+    this.#roomBytes = bytes;
+    const step = async (writer: WriterThread): Promise<boolean> => {
+      this.#closing.signal.throwIfAborted();
+      try {
+        return await writer.call('resizeRoom', bytes);
+      } finally {
+        this.#tailBytes = await writer.call('tailBytes');
+      }
+    };
+    const resize = async (): Promise<void> => {
+      while (!(await this.#withWriter(step)));
+    };
+    resize().then(
+      () => process.nextTick(done, null),
+      (error) => process.nextTick(done, storeError(error)),
+    );
   }
 
   get(key: string): Uint8Array | null {
@@ -199,7 +243,9 @@ export class LmdbStore implements Store {
       const change = await writer.call('write', chunks, scrubbed?.last ?? '');
       if (scrubbed !== null) addTo(scrubbed.tally, change.count, change.sum);
       this.#policy.noteWrite(rows, bytes);
+      const { fileBytes } = this.#sizes;
       this.#advance(this.#current.file);
+      this.#tailBytes = Math.max(0, this.#tailBytes - (this.#sizes.fileBytes - fileBytes));
     });
   }
 
@@ -249,9 +295,10 @@ export class LmdbStore implements Store {
     if (this.#shrinking === null && this.#policy.isDue(this.#sizes, diskBytes)) await this.shrink();
   }
 
+  /** The disk space that a copy of the rows may take, bytes. The copy needs its own room too. */
   async #diskBytes(): Promise<number> {
     const { bavail, bsize } = await statfs(this.#directory);
-    return bavail * bsize;
+    return bavail * bsize - this.#roomBytes;
   }
 
   async #shrink(): Promise<void> {
@@ -264,7 +311,9 @@ export class LmdbStore implements Store {
       this.#closing.signal.throwIfAborted();
       if (!(await writer.call('copySlice'))) return false;
       try {
-        this.#advance(openShared(await writer.call('switchToCopy')));
+        const shared = await writer.call('switchToCopy');
+        this.#tailBytes = await writer.call('tailBytes');
+        this.#advance(openShared(shared));
       } catch (error) {
         this.#failure = { code: 'EIO', message: storeError(error).message };
         throw error;

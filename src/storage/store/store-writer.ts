@@ -12,6 +12,7 @@ import { dirname } from 'node:path';
 import { PackedRows } from '../../base/encoding/packed-rows.js';
 import type { RowChange, RowChanges } from '../../base/store.js';
 import { isOutOfSpace } from '../disk/disk.js';
+import { resizeTail, tailBytesOf } from './file-tail.js';
 import type { LmdbFile } from './lmdb-file.js';
 import { checkBeforeOpening, pageBytes } from './lmdb-pages.js';
 import { RecordCursor, totalsKey } from './record-cursor.js';
@@ -35,6 +36,10 @@ import {
  * such slice, which takes some tens of milliseconds. */
 const copySliceBytes = 2 * 1024 * 1024;
 
+/** How many zeros are added to the file's tail in one step, bytes. They are not synced, so a step
+ * takes about as long as a slice of a copy. */
+const tailSliceBytes = 8 * 1024 * 1024;
+
 /**
  * How often a write is attempted after EIO. LMDB reports a write that filled the disk as EIO. If
  * space is free again right afterwards, only another attempt distinguishes that case from a broken
@@ -52,6 +57,8 @@ export class StoreWriter {
   readonly #fileBytesMax = fileBytesMax();
   #file: LmdbFile;
   #copy: { readonly file: LmdbFile; last: string } | null = null;
+  /** The room that was last asked for, bytes. A copy gets as much before it replaces the file. */
+  #roomBytes = 0;
   /** Old files that a shrink has replaced, by path. They stay open while views still read them. */
   readonly #replaced = new Map<string, LmdbFile>();
 
@@ -82,6 +89,7 @@ export class StoreWriter {
   write(chunks: readonly ArrayBuffer[], tallyTo: string): Tally {
     this.#checkAddressSpace(chunks);
     const { lastTransaction } = this.#file;
+    const { size } = fs.statSync(this.#file.path);
     for (let attempt = 1; ; attempt++) {
       try {
         return this.#write(chunks, tallyTo);
@@ -89,7 +97,7 @@ export class StoreWriter {
         // If the transaction was committed despite the error, it must not be repeated. The repeat
         // would change nothing, and so return a wrong tally.
         if (this.#file.lastTransaction !== lastTransaction) throw error;
-        const reason = this.#afterFailedWrite(error);
+        const reason = this.#afterFailedWrite(error, size);
         const mayHaveBeenFull = storeError(reason).code === 'EIO' && attempt < attemptsMax;
         if (this.#copy !== null && isOutOfSpace(storeError(reason))) this.#abandonCopy();
         else if (!mayHaveBeenFull) throw reason;
@@ -143,10 +151,10 @@ export class StoreWriter {
   }
 
   /** Gives back the space that a failed write took, and returns why the write failed. An EIO counts
-   * as a full disk if the file cannot grow. */
-  #afterFailedWrite(error: unknown): unknown {
+   * as a full disk if the file cannot grow.
+   * @param size the length of the file before the write */
+  #afterFailedWrite(error: unknown, size: number): unknown {
     if (storeError(error).code !== 'EIO' && !isOutOfSpace(storeError(error))) return error;
-    const size = Math.min(fs.statSync(this.#file.path).size, this.#file.sizes().fileBytes);
     try {
       fs.appendFileSync(this.#file.path, new Uint8Array(256 * pageBytes));
       return error;
@@ -156,6 +164,24 @@ export class StoreWriter {
       return isOutOfSpace(full) ? toThrow(full) : error;
     } finally {
       fs.truncateSync(this.#file.path, size);
+    }
+  }
+
+  /** The length of the file's tail (file-tail.ts), bytes. */
+  tailBytes(): number {
+    return tailBytesOf(this.#file);
+  }
+
+  /** Takes one step towards this much room for writes. The room has priority over a copy.
+   * @returns whether the file has that room now */
+  resizeRoom(bytes: number): boolean {
+    this.#roomBytes = bytes;
+    try {
+      return resizeTail(this.#file, bytes, tailSliceBytes);
+    } catch (error) {
+      if (this.#copy === null || !isOutOfSpace(storeError(error))) throw error;
+      this.#abandonCopy();
+      return false;
     }
   }
 
@@ -175,6 +201,7 @@ export class StoreWriter {
         if (last === null) this.#completeCopy(cursor, records);
         else copy.last = last;
       });
+      if (isComplete) resizeTail(copy.file, this.#roomBytes, Number.POSITIVE_INFINITY);
       return isComplete;
     } catch (error) {
       this.#abandonCopy();

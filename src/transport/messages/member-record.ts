@@ -92,6 +92,12 @@ export const memberRecord = v.object({
   /** The space for data that the server would have if it deleted its own, bytes.
    * @default the server is not left behind with a full disk */
   freeableBytes: v.optional(counter),
+  /** Whether the server cannot catch up within its disk, and so asks to be evicted.
+   * @default it reports no `freeableBytes`, or is of version 0.1.0, which cannot catch up */
+  isStranded: v.optional(v.boolean()),
+  /** The size of the server's state, bytes.
+   * @default the server has space, and does not lead a member with a full disk */
+  stateBytes: v.optional(counter),
   /** The learners that are ready to replace a voter; null if the server does not lead, or has no
    * such learner. */
   standbys: v.nullish(standbys, null),

@@ -165,6 +165,36 @@ onSmallDisk('a full disk changes nothing, and space comes back by itself', async
   }
 });
 
+onSmallDisk('a store writes into its room on a full disk, and keeps that room', async () => {
+  const directory = newDirectory();
+  execFileSync(system.mount, ['-t', 'tmpfs', '-o', 'size=24m', 'small', directory]);
+  const other = join(directory, 'other');
+  const fill = () => assert.throws(() => fs.appendFileSync(other, new Uint8Array(3e7)), /ENOSPC/);
+  try {
+    let store = await openStore(directory);
+    const resize = (bytes: number) => new Promise((done) => store.room.resize(bytes, done));
+    await write(store, numbered('a', 3000, 1000));
+    assert.is(await resize(10e6), null);
+    assert.is(await resize(2e6), null);
+    assert.ok(fs.statSync(join(directory, '1.mdb')).size < store.sizes.usedBytes + 2.1e6);
+    assert.is(await store.shrink(), null);
+    fill();
+    assert.is(storeError(await resize(3e6)).code, 'ENOSPC');
+    assert.is((await tryWrite(store, numbered('b', 3000, 1000)))?.code, 'ENOSPC');
+    await close(store);
+    fill();
+    store = await openStore(directory);
+    assert.ok(store.room.freeBytes >= 2e6, `${store.room.freeBytes} bytes`);
+    await write(store, numbered('b', 1000, 1000));
+    assert.ok(store.room.freeBytes < 1e6, `${store.room.freeBytes} bytes`);
+    assert.is(scanned(store).length, 4000);
+    await close(store);
+    assert.equal(await verifyStore(directory), null);
+  } finally {
+    execFileSync(system.unmount, ['-l', directory]);
+  }
+});
+
 onSmallDisk('a disk with space for two copies of the rows can rewrite them for ever', async () => {
   const directory = newDirectory();
   execFileSync(system.mount, ['-t', 'tmpfs', '-o', 'size=10m', 'small', directory]);

@@ -21,6 +21,15 @@ export class MemoryStore implements Store {
   openViews = 0;
   /** Tests set it. */
   spareBytes = 0;
+  /** Memory is no disk, so every size is there at once. */
+  readonly room = {
+    usedBytes: 0,
+    freeBytes: 0,
+    resize(bytes: number, done: (error: null) => void): void {
+      this.freeBytes = bytes;
+      done(null);
+    },
+  };
   readonly #rows: Tree;
 
   constructor(rows: Tree = new sortedBTree.default()) {

@@ -16,6 +16,7 @@ import {
   type Store,
   StoreDamageError,
   type StoreError,
+  type StoreRoom,
   type StoreView,
   type TakeRow,
 } from '../../../src/base/store.js';
@@ -41,6 +42,7 @@ const pageBytes = 4096;
 const scrubMillisMax = 15_000;
 
 const allRows: RowSpan = { from: '', end: null };
+const noSpace: StoreError = { code: 'ENOSPC', message: 'store: ENOSPC' };
 const damagedPage: StoreError = { code: 'DAMAGED', message: 'store: a page is damaged' };
 const damagedHeader: StoreError = { code: 'DAMAGED', message: 'store: its header is damaged' };
 
@@ -53,7 +55,7 @@ export interface StoreWatcher {
   isChecking(): boolean;
 }
 
-/** The file of a store. Its size is the most that its rows have ever taken. */
+/** The file of a store. Its size is that of its rows, and of the room that they may grow into. */
 export class StoreFile extends Content {
   rows = new MemoryStore();
   /** The keys of a page that cannot be read; null: all can. */
@@ -61,7 +63,9 @@ export class StoreFile extends Content {
   isHeaderDamaged = false;
   /** The rows before the last batch. */
   #previous = new MemoryStore();
-  #rowBytes = 0;
+  rowBytes = 0;
+  /** The most that the rows have ever taken. The file never gets shorter than that. */
+  pagesBytes = 0;
 
   /** The store on a disk; null: it has none. */
   static on(contents: DiskContents): StoreFile | null {
@@ -91,10 +95,11 @@ export class StoreFile extends Content {
   commit(changes: RowChanges): number {
     this.#previous = this.rows.clone();
     for (const [key, value] of changes) {
-      this.#rowBytes += bytesOf(key, value) - bytesOf(key, this.rows.get(key));
+      this.rowBytes += bytesOf(key, value) - bytesOf(key, this.rows.get(key));
     }
     this.rows.write(changes, () => {});
-    const growth = Math.max(0, this.#rowBytes - this.size);
+    this.pagesBytes = Math.max(this.pagesBytes, this.rowBytes);
+    const growth = Math.max(0, this.rowBytes - this.size);
     this.size += growth;
     return growth;
   }
@@ -120,7 +125,7 @@ export function simStoreDirectory(disk: SimDisk, watcher: StoreWatcher): StoreDi
 }
 
 /** An open store. */
-export class SimStore implements Store {
+export class SimStore implements Store, StoreRoom {
   readonly #disk: SimDisk;
   readonly #file: StoreFile;
   readonly #watcher: StoreWatcher;
@@ -134,6 +139,27 @@ export class SimStore implements Store {
     this.#disk = disk;
     this.#file = file;
     this.#watcher = watcher;
+  }
+
+  get room(): StoreRoom {
+    return this;
+  }
+
+  get usedBytes(): number {
+    return this.#file.rowBytes;
+  }
+
+  get freeBytes(): number {
+    return this.#file.size - this.#file.rowBytes;
+  }
+
+  resize(bytes: number, done: (error: StoreError | null) => void): void {
+    const [{ habits }, file] = [this.#disk, this.#file];
+    const wanted = Math.max(file.pagesBytes, file.rowBytes + bytes);
+    const growth = Math.min(wanted - file.size, habits.spaceBytes);
+    habits.spaceBytes -= growth;
+    file.size += growth;
+    done(file.size < wanted ? noSpace : null);
   }
 
   get(key: string): Uint8Array | null {
@@ -199,10 +225,10 @@ export class SimStore implements Store {
       watcher.reached('store damage found by a batch');
       return damagedPage;
     }
-    // It writes copies of pages, so even a batch that adds nothing needs free space.
-    if (bytes > disk.habits.spaceBytes) {
+    // It writes copies of pages, so even a batch that adds nothing needs room.
+    if (bytes > disk.habits.spaceBytes + (disk.habits.isCopying ? 0 : this.freeBytes)) {
       watcher.reached('batch of the store met a full disk');
-      return { code: 'ENOSPC', message: 'store: ENOSPC' };
+      return noSpace;
     }
     if (disk.takeFault('write')) {
       watcher.reached('batch of the store failed');

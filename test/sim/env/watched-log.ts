@@ -42,9 +42,10 @@ export function watchedLog(store: LogStore, watcher: LogWatcher): LogStore {
       });
     },
     reportShortage: (error) => store.reportShortage(error),
-    reportFreePages: (bytes) => store.reportFreePages(bytes),
+    reportFreePages: (bytes, lack) => store.reportFreePages(bytes, lack),
     reportStateBytes: (bytes) => store.reportStateBytes(bytes),
     segmentBytes: () => store.segmentBytes(),
+    freeableBytes: () => store.freeableBytes(),
     lacksSegment: () => store.lacksSegment(),
     segmentLeft: (more) => store.segmentLeft(more),
     writeTimes: () => store.writeTimes(),

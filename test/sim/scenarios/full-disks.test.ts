@@ -110,8 +110,8 @@ const scripts: readonly [string, FaultScript][] = [
   ['three of three, one after the other', { servers: 3, small: 3, step: 6000, late: 1 }],
   ['two of three', { servers: 3, small: 2, step: 0 }],
   ['three that copy on write', { servers: 3, small: 3, step: 0, isCopying: true }],
-  // The third disk has room for one more segment, and for its store until the next one is due.
-  ['three of five', { servers: 5, small: 3, step: 2000, late: 2 }],
+  // The first disk fills so long before the others that the entries up to the trim do not fit.
+  ['three of five', { servers: 5, small: 3, step: 2000, late: 1 }],
   // The next checkpoint finds no space, when a fifth of the segment is left.
   ['three late in a segment', { servers: 3, small: 3, step: 0, takenAfter: 385 }],
 ];

@@ -24,10 +24,6 @@ import {
 import { nameOf, type Plan, type PlannerInput, rest } from './plan.js';
 import { checked } from './quorums.js';
 
-/** A server that joins needs up to this many times the size of the state on its disk: once for the
- * snapshot, and twice for the store. */
-const joinSpaceFactor = 3;
-
 /** Plans the eviction of one learner that is dead or stuck; null: no learner is to be evicted. */
 export function evictLearner(input: PlannerInput): Plan | null {
   const { configuration, policy } = input;
@@ -47,16 +43,18 @@ export function evictLearner(input: PlannerInput): Plan | null {
 }
 
 /**
- * Plans the next step to evict a member with a full disk, if the state has shrunk so much that it
- * would fit in place of the member's old data; null: there is no such member. The member stores no
- * entries, so no deletion reaches it. Once evicted, it deletes its data and joins again. Until
- * then the cluster may have fewer voters than its minimum. A drained member is left alone.
+ * Plans the next step to evict a member that cannot catch up within its disk, if the state would
+ * fit in place of the member's old data; null: there is no such member. Once evicted, it deletes
+ * its data and joins again. Until then the cluster may have fewer voters than its minimum. A
+ * drained member is left alone.
  */
 export function evictFull(input: PlannerInput): Plan | null {
   const member = input.configuration.members.find(({ id }) => {
-    const freeableBytes = input.members.get(id)?.report?.freeableBytes ?? 0;
-    const isFull = id !== input.leader && isUp(input, id) && problemOf(input, id) === 'full';
-    return isFull && !isDrained(input, id) && freeableBytes > joinSpaceFactor * input.stateBytes;
+    const { freeableBytes = 0, isStranded = true } = input.members.get(id)?.report ?? {};
+    const problem = problemOf(input, id);
+    const isBehind = id !== input.leader && (problem === 'full' || problem === 'behind');
+    const isOffered = isBehind && isStranded && isUp(input, id) && !isDrained(input, id);
+    return isOffered && freeableBytes > input.joinBytes;
   });
   if (member === undefined) return null;
   const frozen = whyPaused(input);

@@ -28,6 +28,7 @@ export type MemberReport = Pick<
   | 'phase'
   | 'disk'
   | 'freeableBytes'
+  | 'isStranded'
   | 'writeMillis'
   | 'loopDelayMillis'
   | 'localHealth'
@@ -72,8 +73,8 @@ export interface PlannerInput {
   /** False for a while after a transfer of the leadership has failed. */
   readonly mayTransfer: boolean;
   readonly lastIndex: Index;
-  /** The size of the leader's state, bytes. */
-  readonly stateBytes: number;
+  /** The disk space that a new server needs for the leader's state, bytes. */
+  readonly joinBytes: number;
   /** What the leader knows about each member. A member that is missing here is unknown: neither
    * healthy nor dead. */
   readonly members: ReadonlyMap<MemberId, MemberView>;

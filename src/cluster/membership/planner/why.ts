@@ -3,7 +3,7 @@
  * same checks as the planner and decides nothing.
  */
 
-import { formatDuration } from '../../../base/text/units.js';
+import { formatDuration, mebibyte } from '../../../base/text/units.js';
 import type { WhyReport } from '../../../proto/client/client-messages.js';
 import type { MemberId } from '../../../raft/types.js';
 import { obstacleText } from './leadership.js';
@@ -36,6 +36,7 @@ export function explainMember(input: PlannerInput, id: MemberId, leaving: boolea
   const problem = problemText(input, id);
   if (problem !== null) lines.push(`it ${problem}`);
   lines.push(...(isVoter ? voterLines(input, id) : learnerLines(input, id)));
+  lines.push(...fullDiskLines(input, id));
   const view = input.members.get(id);
   if (view !== undefined && id !== input.leader) {
     lines.push(`${witnesses(view)}; its log ends at ${view.matchIndex}`);
@@ -48,6 +49,21 @@ export function explainMember(input: PlannerInput, id: MemberId, leaving: boolea
     state: leaving ? 'leaving' : state,
     lines,
   };
+}
+
+/** Lines that say how a member with a full disk comes back (eviction.ts); none if it has space. */
+function fullDiskLines(input: PlannerInput, id: MemberId): readonly string[] {
+  const { disk, freeableBytes } = input.members.get(id)?.report ?? {};
+  if (disk !== 'full' && freeableBytes === undefined) return [];
+  const advice = 'free space on its disk, or delete data in the cluster: it then goes on by itself';
+  if (freeableBytes === undefined || id === input.leader || isDrained(input, id)) return [advice];
+  const needs = Math.ceil(input.joinBytes / mebibyte);
+  const has = Math.floor(freeableBytes / mebibyte);
+  return [
+    advice,
+    'if it cannot catch up, it is evicted and joins again once the data fits: a join takes ' +
+      `${needs} MiB now, and it would have ${has} MiB`,
+  ];
 }
 
 function voterLines(input: PlannerInput, id: MemberId): readonly string[] {

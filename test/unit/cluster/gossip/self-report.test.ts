@@ -28,7 +28,7 @@ class Stage {
   loopDelayMillis = 0;
   isMember = true;
   ids: readonly number[] = [];
-  alarm = { line: null as string | null, freeableBytes: undefined };
+  alarm = { line: null as string | null };
   isDamaged = false;
   times: WriteTimes = { count: 0, millis: 0 };
   readonly report: SelfReport;
@@ -44,6 +44,7 @@ class Stage {
     const member = {
       writeTimes: () => this.times,
       alarm: this.alarm,
+      fullMembers: { sample: () => ({}) },
       snapshots: { scrub },
       membership: this.membership,
       roundTrips: { links: () => this.links },

@@ -225,6 +225,16 @@ test('why tells of drains, problems, roles and longer waits', () => {
       1,
       /it has a full disk.*no other voter is fit/,
     ],
+    [
+      world(
+        [1, 2, 3],
+        [],
+        { 3: reporting({ disk: 'full', freeableBytes: 5e6 }) },
+        { joinBytes: 9e6 },
+      ),
+      3,
+      /free space on its disk, or delete data.*takes 9 MiB now, and it would have 4 MiB/,
+    ],
     [world([1], [2], { 2: { ...well, report: null } }), 2, /has not brought its zone and role/],
   ];
   for (const [input, id, pattern] of rows) {

@@ -195,7 +195,7 @@ export class HealingModel {
       leadingForMillis: this.nowMillis - this.#leadingSinceMillis,
       localHealthGood: true,
       unwellForMillis: 0,
-      stateBytes: 0,
+      joinBytes: 0,
       mayTransfer: true,
       lastIndex: 100_000,
       members,

@@ -206,12 +206,19 @@ test('a member that is full of deleted data loses its vote, and is then evicted'
   const behind = { ...well, matchIndex: 5, behindForMillis: defaultPolicy.deadAfterMillis };
   const full = reporting({ disk: 'full', freeableBytes: 3001 }, behind);
   const five = [1, 2, 3, 4, 5];
+  const offering = (disk: 'full' | 'well', isStranded: boolean) => {
+    return world([1, 2, 3], [], {
+      3: reporting({ disk, freeableBytes: 3001, isStranded }, behind),
+    });
+  };
   validate(evictFull, [
+    ['it may still catch up', offering('full', false), null],
+    ['its snapshot does not fit', offering('well', true), [demote(3)]],
     ['a voter', world([1, 2, 3], [], { 3: full }), [demote(3)]],
     ['a learner', world([1, 2], [3], { 3: full }), [remove(3)]],
     ['a standby takes its vote', world([1, 2, 3], [4], { 3: full }), [demote(3), promote(4)]],
     ['one of five', world(five, [], { 3: full, 4: silent }), [demote(3), demote(4)]],
-    ['the state would not fit', world([1, 2, 3], [], { 3: full }, { stateBytes: 1001 }), null],
+    ['the state would not fit', world([1, 2, 3], [], { 3: full }, { joinBytes: 3001 }), null],
     ['not for long', world([1, 2, 3], [], { 3: { ...full, behindForMillis: 100 } }), null],
     ['it is silent', world([1, 2, 3], [], { 3: { ...full, alive: false } }), null],
     ['it is drained', world([1, 2, 3], [], { 3: full }, { drained: [3] }), null],

@@ -116,7 +116,7 @@ export function world(
     unwellForMillis: 0,
     mayTransfer: true,
     lastIndex: 100,
-    stateBytes: 1000,
+    joinBytes: 3000,
     members: new Map(ids.map((id) => [id, views[id] ?? well])),
     policy: { ...defaultPolicy, lagEntriesMax: 50 },
     ...over,

@@ -77,7 +77,7 @@ export class Stage {
       refs: new Refs(new Rng(1)),
       policy: () => this.policy,
       isLinked: () => true,
-      stateBytes: () => 0,
+      joinBytes: () => 0,
       gossip: {
         health: (peerId) => this.updates.get(peerId) ?? alive,
         localHealthGood: () => this.localHealthGood,

@@ -63,7 +63,7 @@ class Bench {
   readonly reported: number[] = [];
   persisted = Number.POSITIVE_INFINITY;
   readonly checkpointer = new Checkpointer(
-    { ...checkpointDefaults, entries: 10, unwrittenBytesMax: 100_000, diskBytesMin: 200_000 },
+    { ...checkpointDefaults, entries: 10, unwrittenBytesMax: 100_000 },
     {
       clusterId: 'cluster-1',
       machine: this.machine,
@@ -73,6 +73,7 @@ class Bench {
       clock: this.clock,
       log: new EventLog(),
       diskSpace: () => ({ totalBytes: 2 ** 40, freeBytes: this.freeBytes }),
+      reserveBytes: () => 400_000,
       isBetweenEntries: () => true,
       written: ({ index }) => this.reported.push(index - base.index),
       fatal: assert.unreachable,

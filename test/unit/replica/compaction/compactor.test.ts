@@ -212,6 +212,19 @@ for (const [what, followers, laggardBytesMax, expected] of rows) {
   });
 }
 
+test('a leader without space keeps the log for a follower only for ten seconds', () => {
+  const server = new Server(plenty);
+  server.followers = [{ match: 0 }];
+  server.hasSpace = false;
+  server.cover(300);
+  server.clock.pass(8000);
+  server.tick();
+  assert.equal(server.taken, []);
+  server.clock.pass(2000);
+  server.tick();
+  assert.equal(server.taken, [300]);
+});
+
 test('a large snapshot frees space for as much of the log', () => {
   const server = new Server(0);
   server.followers = [{ match: 0 }];

@@ -45,6 +45,7 @@ export class Stage {
   passes: (command: Uint8Array) => boolean = () => false;
   /** Segments of 1 MiB that the log can still write; an entry that is missing takes a tenth. */
   left = 1.25;
+  expectsRoom = false;
   lastIndex = 9;
   commit = 9;
   configuration: Configuration = configurationOf(3);
@@ -63,8 +64,8 @@ export class Stage {
         },
       },
       store: { segmentLeft: ({ entries, bytes }) => this.left - entries / 10 - bytes / 2 ** 20 },
-      machine: { stream: () => null, weight: { total: 5 * 2 ** 20, heap: 0 } },
-      segmentBytes: 2 ** 20,
+      machine: { stream: () => null },
+      expectsRoom: () => this.expectsRoom,
       gossip: {
         disk: (fitness) => void this.reported.push(fitness),
         isDiskFull: (peer) => this.full.has(peer),

@@ -12,6 +12,7 @@ import type { Input } from '../../../../src/raft/inputs.js';
 import type { Message } from '../../../../src/raft/messages.js';
 import type { MemberId } from '../../../../src/raft/types.js';
 import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.js';
+import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import { HandClock } from '../../../support/replica/hand-clock.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { WalFixture } from '../../../support/storage/wal-fixture.js';
@@ -33,14 +34,29 @@ test('it is said once when it begins and once when it ends, with what to do', ()
   assert.equal(stage.reported, ['full', 'well']);
 });
 
-test('it offers the space of its data only while no deletion can reach it', () => {
+test('a full follower that expects room takes what fits, however much it lacks', () => {
   const stage = new Stage();
-  assert.is(stage.alarm.freeableBytes, undefined);
+  const at = { from: 2, to: 1, term: 1, prevIndex: 9, prevTerm: 1, commit: 900, sequence: 1 };
+  const message: Message = { type: 'append', ...at, entries: [entry(10, 1, 'command')] };
   stage.alarm.changed(shortage);
-  assert.is(stage.alarm.freeableBytes, 3 * 2 ** 20, 'its data, less two segments');
-  stage.full.add(peerOf(stage, 2));
-  stage.pass(600);
-  assert.is(stage.alarm.freeableBytes, undefined, 'no majority has space');
+  assert.not(stage.alarm.admits(message));
+  stage.expectsRoom = true;
+  assert.ok(stage.alarm.admits(message));
+  stage.left = 1 / 64;
+  assert.not(stage.alarm.admits(message), 'the rest is for terms and votes');
+});
+
+test('a full leader renews leases while that leaves room for deletions', () => {
+  const stage = new Stage();
+  stage.alarm.roleChanged(true);
+  stage.alarm.changed(shortage);
+  const renewal = encodeCommand({ op: 'renewLeases', leases: [] });
+  const write = { op: 'deleteRange', key: Uint8Array.of(1), end: null, prevKv: false } as const;
+  const once = { op: 'writeOnce', tag: null, key: Uint8Array.of(1), ttlMillis: 1 } as const;
+  const deletion = encodeCommand({ ...once, write });
+  assert.equal([renewal, deletion].map(stage.passes), [true, true]);
+  stage.left = 0.2;
+  assert.equal([renewal, deletion].map(stage.passes), [false, true]);
 });
 
 test('a leader rejects commands for as long as it leads', () => {

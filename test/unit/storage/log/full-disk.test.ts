@@ -293,12 +293,12 @@ test('a full disk is no reason not to open: the reserve gives the space, and is 
   bare.settle();
   bare.disk.spaceBytes = 0;
   assert.is(bare.openError()?.code, 'ENOSPC');
-  // What is in the log must fit, the zeros behind it need not.
+  // What is in the log must fit, the zeros behind it get the space of the old file.
   bare.disk.spaceBytes = segmentBytesMax / 2;
   const short = bare.begin('open');
   bare.append(short, [{ ...none, entries: [command(10, 2, 100)] }]);
   assert.is(bare.done.length, 1);
-  assert.ok(bare.disk.peek('data/wal/000000000001.wal').length < segmentBytesMax);
+  assert.is(bare.disk.peek('data/wal/000000000001.wal').length, segmentBytesMax);
   assert.is(new Fixture(bare.disk.afterCrash(() => 'old')).open().recovered.lastIndex, 10);
 });
 

@@ -17,10 +17,15 @@ class Stage extends FullDiskFixture {
   readonly store: LogStore = this.begin('create');
   #lastIndex = base.index;
 
-  constructor() {
+  /** @param hasNeighbour whether another program takes that space too, and all that becomes free.
+   * Only an existing file can grow then, within its last block. */
+  constructor(hasNeighbour = false) {
     super();
     this.look();
     this.disk.spaceBytes = segmentBytesMax / 2;
+    if (!hasNeighbour) return;
+    this.disk.faultAt = (_, name) => (name.startsWith('create') ? { code: 'ENOSPC' } : null);
+    this.disk.space = (_, done) => this.clock.afterTurn(() => done(null, 0));
   }
 
   get acknowledgedIndex(): number {
@@ -69,13 +74,24 @@ test('a log goes on without a shortage, and without creating a segment', () => {
   assert.equal(created, []);
 });
 
+test('a log goes on although another program takes every block that becomes free', () => {
+  const stage = new Stage(true);
+  stage.work(200);
+  assert.equal([stage.done.length, stage.reported, stage.log.events], [200, [], []]);
+  assert.is(stage.disk.peek(reserve).length, segmentBytesMax);
+});
+
 test('a crash at every step of reusing segments loses nothing, and shows no old byte', () => {
-  const sound = new Stage();
+  for (const hasNeighbour of [false, true]) crashEverywhere(hasNeighbour);
+});
+
+function crashEverywhere(hasNeighbour: boolean): void {
+  const sound = new Stage(hasNeighbour);
   const first = sound.disk.operations + 1;
   sound.work(30);
   assert.ok(sound.disk.trace.filter((name) => /^rename .*\.wal$/.test(name)).length >= 3);
   for (let crashAt = first; crashAt <= sound.disk.operations; crashAt++) {
-    const stage = new Stage();
+    const stage = new Stage(hasNeighbour);
     stage.disk.crashAt = crashAt;
     stage.work(30);
     const rng = new Rng(crashAt);
@@ -95,7 +111,7 @@ test('a crash at every step of reusing segments loses nothing, and shows no old 
       );
     }
   }
-});
+}
 
 test('a read of a segment that is reused meanwhile reports no damage', () => {
   const stage = new Stage();
@@ -129,6 +145,19 @@ test('free pages of the store stand in for the reserve, as long as they last', (
   assert.equal([stage.done.length, stage.reported], [100, ['ENOSPC', null]]);
   stage.store.reportFreePages(segmentBytesMax - 1);
   assert.equal(stage.reported, ['ENOSPC', null, 'ENOSPC']);
+});
+
+test('an incomplete reserve in the store is a shortage, which costs the log nothing', () => {
+  const stage = new Stage();
+  stage.store.reportFreePages(100 * segmentBytesMax, { code: 'EDQUOT', message: 'the store' });
+  stage.work(100);
+  stage.look();
+  assert.equal([stage.done.length, stage.reported], [100, ['EDQUOT']]);
+  assert.is(stage.disk.peek(reserve).length, segmentBytesMax);
+  stage.compact();
+  stage.look();
+  stage.store.reportFreePages(100 * segmentBytesMax);
+  assert.equal(stage.reported, ['EDQUOT', null]);
 });
 
 test('where overwriting needs space, only a real reserve ends the shortage', () => {

@@ -9,6 +9,8 @@ import type { LogStore } from '../../../../src/storage/log/log-store.js';
 import { base, command, commands } from '../../../support/storage/wal-fixture.js';
 import { FullDiskFixture as Fixture, none, reserve, segmentBytesMax } from './full-disk-fixture.js';
 
+const spares = [1, 2].map((number) => `data/wal/manifest.spare-${number}`);
+
 /** A log that has its reserve. */
 function withReserve(): { fixture: Fixture; store: LogStore } {
   const fixture = new Fixture();
@@ -20,7 +22,7 @@ function withReserve(): { fixture: Fixture; store: LogStore } {
 }
 
 test('a log lets go of its beginning though the disk has not a byte of space', () => {
-  for (const hasReserve of [true, false]) {
+  for (const source of ['a spare', 'the reserve', 'nothing']) {
     const { fixture, store } = withReserve();
     let index = 7;
     while (index < 90) {
@@ -33,7 +35,8 @@ test('a log lets go of its beginning though the disk has not a byte of space', (
       fixture.append(store, [{ ...none, entries: [command(index++, 1, 700)] }]);
       fixture.look();
     }
-    if (!hasReserve) disk.remove(reserve, () => {});
+    if (source !== 'a spare') for (const spare of spares) disk.remove(spare, () => {});
+    if (source === 'nothing') disk.remove(reserve, () => {});
     fixture.settle();
     disk.spaceBytes = 0;
     let freed = -1;
@@ -46,7 +49,7 @@ test('a log lets go of its beginning though the disk has not a byte of space', (
       },
     );
     fixture.settle();
-    if (!hasReserve) {
+    if (source === 'nothing') {
       assert.is(freed, 0, 'nothing is deleted that the manifest names');
       continue;
     }
@@ -63,7 +66,7 @@ test('it is told how much can be written on a full disk', () => {
   const { fixture, store } = withReserve();
   const left = (entries = 0, bytes = 0): number => store.segmentLeft({ entries, bytes });
   const before = left();
-  assert.ok(before > 0.5 && before < 1, `${before}`);
+  assert.ok(before > 1.5 && before < 2, `${before}: the next segment counts too`);
   assert.ok(left(30) < before - 0.3, 'entries that come first take their part');
   assert.is(left(0, segmentBytesMax / 4), before - 0.25);
   for (const index of [7, 8])

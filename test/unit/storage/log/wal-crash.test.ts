@@ -61,7 +61,9 @@ test('a crash at every operation keeps what was done', () => {
 
 test('a crash at every step of the bootstrap leaves no log, or a whole one', () => {
   const outcomes = new Set<string>();
-  for (let crashAt = 1; crashAt <= 12; crashAt++) {
+  const sound = new WalFixture(new MemoryDisk(), options);
+  sound.create();
+  for (let crashAt = 1; crashAt <= sound.disk.operations + 1; crashAt++) {
     for (const [name, fate] of fates(crashAt)) {
       const fixture = new WalFixture(new MemoryDisk(), options);
       fixture.disk.crashAt = fixture.disk.operations + crashAt;

@@ -260,7 +260,8 @@ test('a full disk leaves the log as it was', () => {
   const follower = Follower.bootstrapped();
   const incoming = follower.take(snapshot.offer) as IncomingSnapshot;
   assert.is(follower.receive(incoming, snapshot.bytes, { last: 200 }), null);
-  follower.wal.disk.spaceBytes = 0;
+  // Without copy on write, the manifest would go into its spare.
+  Object.assign(follower.wal.disk, { spaceBytes: 0, isCopying: true });
   assert.is(follower.install()?.code, 'ENOSPC');
   follower.wal.disk.spaceBytes = Number.POSITIVE_INFINITY;
   assert.is(opened(follower), oldLog);

@@ -80,6 +80,8 @@ const record: fc.Arbitrary<MemberRecord> = fc
       fc.record({ index: fc.nat(), hash: fc.constantFrom('0'.repeat(32), 'ab'.repeat(16)) }),
     ),
     freeableBytes: counter,
+    isStranded: fc.boolean(),
+    stateBytes: counter,
     backupAt: fc.nat(),
     backupError: fc.constantFrom('s3://bucket: Access Denied', 'größer'),
     settings: fc.constantFrom('', 'backup-to=0123abcd tls'),

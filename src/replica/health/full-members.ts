@@ -1,0 +1,126 @@
+/**
+ * Brings back a member whose disk is full while a majority has space. Such a member stores no
+ * commands, so no deletion reaches it by itself. The member and its leader gossip their states'
+ * sizes. Once the leader's state is smaller, the member uses its reserves to catch up. If the
+ * entries in between do not fit, or a snapshot that it needs, the member reports that it is
+ * stranded. The leader may then evict it (cluster/membership/planner/eviction.ts).
+ *
+ * Invariant: a member that stores entries, or has no reason to expect room, is never stranded.
+ * Source: docs/adr/0016.
+ */
+
+import type { StoreRoom } from '../../base/store.js';
+import type { RaftCore } from '../../raft/core.js';
+import type { Index, MemberId } from '../../raft/types.js';
+import type { Machine } from '../../state/machine.js';
+import type { LogStore } from '../../storage/log/log-store.js';
+import type { MemberRecord } from '../../transport/messages/member-record.js';
+import type { PartDeps } from '../part-deps.js';
+import type { DiskAlarm } from './disk-alarm.js';
+
+/** A state counts as smaller below this share of another. Reported sizes are rounded by less. */
+const smallerShare = 63 / 64;
+
+/** A member that has applied nothing for this long has failed to catch up, milliseconds. The time
+ * covers gossip, and several checkpoints that wait for space. */
+const strandedMillis = 10_000;
+
+/** A snapshot and the files of records are a little larger than the state that they hold. */
+const snapshotFactor = 9 / 8;
+
+/** A new store takes at most this many times the size of the state (docs/adr/0029). The leader's
+ * own store may be larger, because deletions leave pages partly empty. */
+const storeFactorMax = 2;
+
+/** What a member gossips about its space. */
+export type SpaceReport = Pick<MemberRecord, 'stateBytes' | 'freeableBytes' | 'isStranded'>;
+
+export interface FullMembersDeps extends PartDeps<'clock' | 'diskSpace'> {
+  readonly core: Pick<RaftCore, 'leader'>;
+  readonly self: MemberId;
+  readonly machine: Pick<Machine, 'appliedIndex' | 'weight' | 'keyChanges'>;
+  readonly room: StoreRoom;
+  readonly wal: Pick<LogStore, 'freeableBytes'>;
+  readonly alarm: Pick<DiskAlarm, 'isFull' | 'isMajorityFull'>;
+  /** Whether this member needs a snapshot that does not fit beside its data. */
+  readonly lacksSnapshotSpace: () => boolean;
+  /** What the members report about themselves, with their ids. */
+  readonly reports: () => readonly Pick<MemberRecord, 'memberId' | 'disk' | 'stateBytes'>[];
+}
+
+/** The part of one member, as a follower or as the leader, in bringing back full members. */
+export class FullMembers {
+  readonly #deps: FullMembersDeps;
+  #expectsRoom = false;
+  /** The size of the largest state of another member with a full disk, while this member leads;
+   * otherwise null. Bytes. */
+  #fullStateBytes: number | null = null;
+  #appliedIndex: Index = 0;
+  /** When this member last applied an entry or had no reason to, monotonic milliseconds. */
+  #movedAt = 0;
+
+  constructor(deps: FullMembersDeps) {
+    this.#deps = deps;
+  }
+
+  /** Whether this member's disk is full, and the entries that it lacks would make its state
+   * smaller. */
+  get expectsRoom(): boolean {
+    return this.#expectsRoom;
+  }
+
+  /** Whether a full disk would get room if the history of keys were compacted. Deleted keys take
+   * space until then, and clients of ZooKeeper cannot compact. */
+  get isHistoryInTheWay(): boolean {
+    const { alarm, machine } = this.#deps;
+    if (alarm.isFull) return true;
+    if (this.#fullStateBytes === null) return false;
+    const excess = machine.weight.total - smallerShare * this.#fullStateBytes;
+    return excess >= 0 && excess < machine.keyChanges.historyBytes;
+  }
+
+  /** The disk space that a new server needs for this member's state, besides an empty log: for a
+   * snapshot, and for the store that is built from it. Bytes. */
+  get joinBytes(): number {
+    const { machine, room } = this.#deps;
+    const { total } = machine.weight;
+    return snapshotFactor * total + Math.min(room.usedBytes, storeFactorMax * total);
+  }
+
+  /** Compares the members' states. Call it about once a second.
+   * @returns what this member gossips from now on */
+  sample(): SpaceReport {
+    const { self, clock, core, machine, alarm, reports } = this.#deps;
+    const { total } = machine.weight;
+    const others = reports().filter(({ memberId }) => memberId !== self);
+    const full = core.leader === self ? others.filter(({ disk }) => disk === 'full') : [];
+    const sizes = full.map(({ stateBytes = 0 }) => stateBytes);
+    this.#fullStateBytes = sizes.length === 0 ? null : Math.max(...sizes);
+    const { stateBytes = total } = others.find(({ memberId }) => memberId === core.leader) ?? {};
+    this.#expectsRoom = alarm.isFull && stateBytes < smallerShare * total;
+    const now = clock.monotonicMillis();
+    if (!this.#expectsRoom || machine.appliedIndex > this.#appliedIndex) this.#movedAt = now;
+    this.#appliedIndex = machine.appliedIndex;
+    const isSizeWanted = alarm.isFull || full.length > 0;
+    return { stateBytes: isSizeWanted ? rounded(total) : undefined, ...this.#offer(now) };
+  }
+
+  /** Offers the space of this member's data, unless deletions can reach the member anyway. */
+  #offer(now: number): Omit<SpaceReport, 'stateBytes'> {
+    const { alarm, room, wal, diskSpace } = this.#deps;
+    const lacksSnapshotSpace = this.#deps.lacksSnapshotSpace();
+    if (alarm.isMajorityFull || !(alarm.isFull || lacksSnapshotSpace)) {
+      return { freeableBytes: undefined, isStranded: undefined };
+    }
+    const ownBytes = room.usedBytes + room.freeBytes + wal.freeableBytes();
+    return {
+      freeableBytes: rounded(Math.max(0, ownBytes + (diskSpace?.()?.freeBytes ?? 0))),
+      isStranded: lacksSnapshotSpace || now - this.#movedAt >= strandedMillis,
+    };
+  }
+}
+
+/** Rounds to three digits, because gossip sends each new value to all members. */
+function rounded(bytes: number): number {
+  return Math.round(Number(bytes.toPrecision(3)));
+}
