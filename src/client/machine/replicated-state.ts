@@ -2,14 +2,14 @@
  * What `client.machine` returns. It loads the newest snapshot and follows the log from there. If
  * the log was trimmed ahead of it, or the cluster was restored, it does that again.
  *
- * Invariant: the ledger has exactly the records up to `#recordSeq`. Source: docs/adr/0043.
+ * Invariant: the ledger has exactly the records up to `#recordSeq`. Source: docs/adr/0022.
  */
 
 import { hasCode, invalidInput, QuorateError } from '../../base/errors.js';
 import { waitAtMost } from '../../base/node-clock.js';
 import { machineTakes, type takes } from '../arguments.js';
 import { isTemporary } from '../calls/holding-loop.js';
-import { AbortWatch, FirstAbort, until } from '../support/abort.js';
+import { AbortWatch, FirstAbort } from '../support/abort.js';
 import { Changes } from '../support/changes.js';
 import { type FleetDeps, reporter } from '../support/fleet.js';
 import type { CallOptions } from '../types/calls.js';
@@ -20,9 +20,6 @@ import { parseRecord, type StoredCommand, streamsOf } from './records.js';
 import { Snapshots } from './snapshots.js';
 import { Submitter } from './submitter.js';
 import { tokensOf } from './values.js';
-
-/** The pause before a snapshot is loaded after an error, milliseconds. */
-const reloadMillis = 100;
 
 /** How long `close` waits for a snapshot that this participant saves, milliseconds. Without the
  * wait, programs that run only briefly would never trim the log. */
@@ -61,14 +58,12 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
     this.#changes = new Changes(core.clock);
     this.signal = this.#changes.ended;
     this.#deps = {
-      ...{
-        ...deps,
-        snapshotBytes,
-        totals,
-        fail,
-        names: streamsOf(name),
-        program: { apply, version },
-      },
+      ...deps,
+      snapshotBytes,
+      totals,
+      fail,
+      names: streamsOf(name),
+      program: { apply, version },
       writer: [0, 1, 2].map(() => core.rng.uint32().toString(36)).join('.'),
       report: reporter({ onError, subject: () => `machine "${name}"`, totals, fail }),
       catchUp: (signal) => this.#catchUp({ signal, timeoutMillis: Number.POSITIVE_INFINITY }),
@@ -136,8 +131,8 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
   }
 
   async stop(): Promise<void> {
-    if (this.#checks)
-      await waitAtMost(this.#deps.core.clock, savingMillisMax, this.#checks.saved());
+    const saved = this.#checks?.saved() ?? Promise.resolve();
+    await waitAtMost(this.#deps.core.clock, savingMillisMax, saved);
     this.#end(closed(), false);
   }
 
@@ -188,15 +183,16 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
     while (!signal.aborted) {
       // A restore ends all work on the former log. Its snapshot would replace other commands.
       const epoch = new FirstAbort([signal, cluster()]);
-      await this.#follow(epoch.signal).catch((error: unknown) => {
-        if (!hasCode(error, 'TRIMMED') && !isTemporary(error)) this.#fail(error);
-        else if (hasCode(error, 'STATE_FULL')) this.#fail(error);
-        else core.refusals.note(this, 'a state machine', error);
-      });
+      const error = await this.#follow(epoch.signal).then(closed, (thrown: unknown) => thrown);
       this.#recordSeq = -1;
       epoch.stop();
       epoch.abort();
-      await until(signal, (done) => core.clock.after(reloadMillis, done));
+      // Only a new machine writes while it loads, and its caller must learn of a full store.
+      const goesOn =
+        hasCode(error, 'TRIMMED') || (isTemporary(error) && error.code !== 'STATE_FULL');
+      if (goesOn)
+        await core.refusals.pause(this, `the machine "${this.#settings.name}"`, error, signal);
+      else this.#fail(error);
     }
     core.holdProcess(false);
     stops.stop();
@@ -217,9 +213,9 @@ export class ReplicatedState implements StateMachine<object, unknown, unknown> {
       signal.throwIfAborted();
       const record = parseRecord(data);
       checks.read(record, data.length);
-      if (record === null)
+      if (record === null) {
         report(invalidInput(`record ${seq} of "${names.log}" is no command: skipped`));
-      else if (record.kind === 'commands') {
+      } else if (record.kind === 'commands') {
         ledger.apply(record, timeMillis);
         if (record.writer === writer) this.#submitter.settle(ledger.books);
       } else if (record.kind === 'check' && record.after === ledger.books.checkSeq) {

@@ -4,7 +4,7 @@
  * table only makes claims that fail.
  *
  * Invariants: the key of a shard is created only if it does not exist, and its owner deletes it
- * only after the run of its handler has ended. Source: docs/adr/0043.
+ * only after the run of its handler has ended. Source: docs/adr/0021.
  */
 
 import { QuorateError } from '../../base/errors.js';

@@ -118,10 +118,11 @@ export class ShardSet implements Shards {
   #ownerAt(shard: number): ShardOwner | null {
     this.signal.throwIfAborted();
     const { lease = 0, token = 0 } = this.#table.owners.get(shard) ?? {};
-    const value = this.#table.participants.get(lease)?.value;
+    const { value = '', count } = this.#table.participants.get(lease) ?? {};
     const isMine = lease === this.#participant?.lease.id;
-    if (value === undefined || (isMine && !this.#participant?.runs.get(shard)?.isServing))
-      return null;
+    // Until a wrong count has ended this participant, it must not route by the shards of others.
+    if (count !== this.count) return null;
+    if (isMine && !this.#participant?.runs.get(shard)?.isServing) return null;
     return { shard, value, key: this.#keys.shard(shard), token, isMine };
   }
 
