@@ -141,9 +141,9 @@ function workOf(directory: string, { to }: Migration): string {
 }
 
 function stepsFrom(format: number, { directory }: CheckedDirectory): readonly Migration[] {
-  const steps = migrations.filter(({ to }) => to > format);
-  if (format >= (steps[0]?.from ?? format)) return steps;
-  const what = `${directory} has format ${format}, which is older than every migration`;
+  const steps = migrations.filter(({ from }) => from >= format);
+  if (format === (steps[0]?.from ?? identityFormat)) return steps;
+  const what = `${directory} has format ${format}, which has no migration`;
   const advice = 'use the version that wrote it, or start with an empty data directory';
   throw new QuorateError('DISK_FAILED', `${what}, and was not changed: ${advice}`);
 }

@@ -1,6 +1,5 @@
 /**
- * The step from format 9 to format 11, that of 0.1.0. Format 10 had only some of these changes, and
- * was never released:
+ * The step from format 9 to format 11, that of 0.1.0. No release had format 10.
  *
  *  - The identity of an evicted server names its cluster.
  *  - The store keeps long values in pieces (store.ts).

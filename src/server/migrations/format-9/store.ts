@@ -15,7 +15,7 @@ import { StoreDamageError } from '../../../base/store.js';
 import { mebibyte } from '../../../base/text/units.js';
 import { isOutOfSpace } from '../../../storage/disk/disk.js';
 import { addonPath } from '../../../storage/store/addon-path.js';
-import type { LmdbFile } from '../../../storage/store/lmdb-file.js';
+import { type LmdbFile, loadAddon } from '../../../storage/store/lmdb-file.js';
 import { checkPages, pageBytes } from '../../../storage/store/lmdb-pages.js';
 import {
   checksumOf,
@@ -47,17 +47,12 @@ const sliceBytes = 2 * mebibyte;
 
 const longValuePrefix = '\x00';
 
-/** The length of the payload of a record that has a long value, bytes. */
-const oldPayloadBytes = 4;
-
 /** Receives the bytes of one more slice. */
 type Moved = (bytes: number) => void;
 
 class OldCursor extends RecordCursor {
   override value(): Uint8Array {
-    if (this.kind === recordKind.value || this.payload.length !== oldPayloadBytes) {
-      return super.value();
-    }
+    if (this.kind === recordKind.value) return super.value();
     const checksum = Buffer.from(this.payload).readInt32LE();
     const value = this.raw.get(longValuePrefix + this.key)?.slice();
     if (value !== undefined && checksumOf(this.hash, this.kind, value) === checksum) return value;
@@ -74,7 +69,7 @@ export async function convertStore(
 ): Promise<void> {
   const path = currentFile(from);
   if (path === null) return;
-  addonPath();
+  loadAddon(addonPath());
   const old = openToRead(path);
   try {
     const { usedBytes } = old.sizes();

@@ -254,7 +254,8 @@ test('an evicted server keeps its former cluster, under the name in its settings
 
 test('doctor tells a format that is migrated from those that cannot be read', async () => {
   const cases = [
-    [8, /^problem .* older than every migration/],
+    [8, /^problem .* has no migration/],
+    [10, /^problem .* has no migration/],
     [9, /^warning .* The next start migrates it/],
     [identityFormat, /^$/],
     [identityFormat + 1, /^problem .* newer version/],
