@@ -144,7 +144,7 @@ function consumeOptions(given: WorkValues): ConsumeOptions {
     deleteAcknowledged: given.deleteAcknowledged,
     onError: (error, { seq, deliveries }) => {
       const why = error instanceof Error ? error.message : String(error);
-      const isLast = deliveries === (given.deliveries ?? deliveriesMaxDefault);
+      const isLast = deliveries >= (given.deliveries ?? deliveriesMaxDefault);
       const next = isLast ? '; it goes to the dead letters' : '';
       warn(`record ${seq} failed (delivery ${deliveries}): ${why}${next}`);
     },

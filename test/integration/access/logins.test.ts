@@ -23,6 +23,7 @@ import { password, type Stage, secret, withStage } from '../../support/access/st
 import { call } from '../../support/api/batch-line.js';
 import { failureText, GrpcClient } from '../../support/api/grpc-client.js';
 import { AuthClient } from '../../support/etcd/auth-client.js';
+import { eventually } from '../../support/process/eventually.js';
 import { text } from '../../support/state/fixtures.js';
 import { digestOf } from '../../support/zookeeper/random-requests.js';
 import { askWord, ZkClient } from '../../support/zookeeper/zk-client.js';
@@ -305,6 +306,43 @@ test('before authentication is on, a user has its own idempotency keys, and can 
     await stage.change({ kind: 'deleteUser', user: 'ann' });
     assert.is((await zooKeeper.call({ op: 'sync' })).error, -4);
     assert.is(await outcome(client.status()), 'UNAUTHENTICATED');
+  }));
+
+test('a program keeps its idempotency keys when authentication is turned off and on', () =>
+  withStage({}, async (stage) => {
+    await stage.addUser('ann', [may('keys', 'a')]);
+    const add = async (idempotencyKey: string): Promise<number> => {
+      await using client = await library(stage, { user: 'ann', password });
+      return await client.add('a', 1, { idempotencyKey });
+    };
+    const sums = [await add('while on')];
+    await stage.change({ kind: 'disable' });
+    sums.push(await add('while on'), await add('while off'));
+    await stage.change({ kind: 'enable' });
+    sums.push(await add('while on'), await add('while off'), await add('new'));
+    assert.equal(sums, [1, 1, 2, 1, 2, 3]);
+  }));
+
+test('only root learns from the alarm which group holds a stream back', () =>
+  withStage({}, async (stage) => {
+    const { operator } = stage;
+    const queue = { stream: 'payroll', group: 'clerks' };
+    await stage.addUser('ann', []);
+    await operator.appendBatch(['1', '2', '3'], { stream: queue.stream });
+    const stop = new AbortController();
+    await operator.consume({ ...queue, signal: stop.signal }, () => stop.abort());
+    await operator.setRetention({ recordsMax: 1 }, { stream: queue.stream });
+    const alarm = async (client = operator) => (await client.status()).self.alarm;
+    await eventually('the alarm is raised', async () => (await alarm()) !== null);
+    assert.match(String(await alarm()), '"clerks" of "payroll"');
+    await using ann = await library(stage, { user: 'ann', password });
+    assert.match(String(await alarm(ann)), /^a consumer group holds .*: root sees which$/);
+    assert.is(await outcome(operator.trim(4, { stream: queue.stream })), 'CONFLICT');
+    const limits = { recordsMax: 1, force: true };
+    const { state } = await operator.setRetention(limits, { stream: queue.stream });
+    assert.equal([state.firstSeq, state.retention.force], [3, true]);
+    await eventually('the alarm ends', async () => (await alarm()) === null);
+    assert.is((await operator.trim(4, { stream: queue.stream, force: true })).state.firstSeq, 4);
   }));
 
 test('wrong passwords count together on all interfaces', () =>

@@ -121,6 +121,11 @@ export class QueueWorker implements Program {
     const sleep = (millis: number) => new Promise<void>((done) => process.after(millis, done));
     // The process dies during the work, or while it reports the result.
     if (rng.below(15) === 0) life.crash(rng.below(4000) / 1000);
+    // Last deliveries are rare, and one that is lost must run alone afterwards.
+    else if (job.deliveries === deliveriesMax && rng.below(3) === 0) {
+      life.crash(0);
+      await sleep(1);
+    }
     // Every handler fails on some records, so that they become dead letters.
     if (job.seq % 13 === 0) throw new Error('poison');
     if (rng.below(2) === 0) await sleep(rng.below(rng.below(5) === 0 ? 2 * ackTimeoutMillis : 300));
