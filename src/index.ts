@@ -67,6 +67,7 @@ export type { ClusterMember, MemberEvent } from './proto/client/member-events.js
 export type { DiskFitness, Problem } from './proto/client/problems.js';
 export type { Tags } from './proto/client/tags.js';
 export { createServer, type ServerOptions } from './server/embed.js';
+export type * from './server/fleet/fleet.js';
 export type { ReadyOptions } from './server/readiness.js';
 export type { Server } from './server/server.js';
 export type { ServerConfig } from './server/settings/config.js';

@@ -1,5 +1,6 @@
 /**
- * Mutants of shards and of programs' state machines: one owner, equal states, each command once.
+ * Mutants of what fleets use: one owner of a shard, equal states, each command once, and true
+ * events of members.
  */
 
 import type { Mutant } from './mutant.js';
@@ -46,5 +47,29 @@ export const fleetMutants: readonly Mutant[] = [
     to: '',
     killer: { file: 'unit/client/machine/machine.test.ts', test: 'of two snapshots that begin' },
     why: 'of two snapshots that are saved at once, the one without its pieces replaces the log',
+  },
+  {
+    name: 'members-beyond-the-neighbours-unwatched',
+    file: 'src/replica/links/probe-topology.ts',
+    from: '.filter((peer) => !reached.has(peer))',
+    to: '.filter(() => reached.size === 0)',
+    killer: { file: 'sim/scenarios/member-events.test.ts', test: 'each side of a partition' },
+    why: 'a program in a minority believes for ever that members are alive',
+  },
+  {
+    name: 'death-report-shown-at-once',
+    file: 'src/cluster/gossip/roster.ts',
+    from: " || (update === 'dead' && was === 'alive')",
+    to: " || (update === 'dead' && was === 'left')",
+    killer: { file: 'sim/scenarios/member-events.test.ts', test: 'each side of a partition' },
+    why: 'a server that returns from a partition makes all programs see healthy members fail',
+  },
+  {
+    name: 'world-where-new-tags-are-no-event',
+    file: 'src/proto/client/member-events.ts',
+    from: 'isSameRun && areEqual(told.tags, now.tags)',
+    to: 'isSameRun',
+    killer: { file: 'sim/scenarios/member-events.test.ts', test: 'in a world with faults' },
+    why: 'a program keeps the old tags of a member for ever',
   },
 ];

@@ -1,11 +1,13 @@
 /**
  * The end of a world. All faults end, and every server that is not removed or lost is started. Then
  * the cluster must recover within a bounded time: a write is acknowledged, every client has its
- * answers, every member has applied the same entries and has the same state.
+ * answers, every member has applied the same entries and has the same state, and its events
+ * of members agree with the truth.
  */
 
 import type { MemberId } from '../../src/raft/types.js';
 import type { Machine } from '../../src/state/machine.js';
+import { wrongMemberEvents } from './checkers/member-events-checker.js';
 import { checkRecords } from './checkers/record-checker.js';
 import type { TrackedMember } from './checkers/tracked-member.js';
 import { demand } from './checkers/violation.js';
@@ -107,6 +109,7 @@ export class QuietPhase {
     if (this.#core !== null) world.marks.hit('a mere majority went on');
     this.#core = null;
     world.network.unblockAll();
+    this.#changeTags();
     const restMillis = scheduler.nowMillis;
     // Reads everything back when there are no more writes, so that the check has no gaps.
     let readBack: 'not yet' | 'begun' | 'done' = 'not yet';
@@ -160,6 +163,13 @@ export class QuietPhase {
     runTo(awakeMillis, () => false);
     for (const host of hosts) host.reseed();
     this.#upgradeAll();
+  }
+
+  #changeTags(): void {
+    const { hosts, scheduler } = this.#world;
+    for (const { process, server } of hosts) {
+      scheduler.at(scheduler.nowMillis, process, () => server?.memberEvents?.changeTag());
+    }
   }
 
   /** The operator completes an upgrade that was begun. */
@@ -302,7 +312,7 @@ export class QuietPhase {
       const version = (tracked.machine as Machine | null)?.version ?? newest;
       if (version !== newest) return `${name} has version ${version} of the machine`;
     }
-    return null;
+    return wrongMemberEvents(hosts.filter(({ isRemoved }) => !isRemoved));
   }
 
   #waitingOf(name: string): string {

@@ -194,6 +194,7 @@ export class Prober {
     // seconds.
     this.#lateMillis = Math.max(late, this.#lateMillis / 2);
     health.loopDelayed(Math.max(this.#lateMillis, loopDelayMillis()));
+    if (health.score > 0 && this.#deps.sender.linkedMembers().length === 0) health.foundAlone();
     this.#schedule(probeMillis * (health.score + 1));
     // The probe waits until messages that have arrived are read, because one of them may be an ack
     // or a refutation.

@@ -43,6 +43,7 @@ import { decodeControl } from '../../../src/transport/messages/control-codec.js'
 import type { Channel } from '../../../src/transport/transport.js';
 import { ApiFront } from '../../support/api/api-front.js';
 import { isOfBootstrap, type ServerRun, sha256 } from '../checkers/bootstrap-checker.js';
+import { MemberEventsChecker } from '../checkers/member-events-checker.js';
 import type { TrackedMember } from '../checkers/tracked-member.js';
 import { demand } from '../checkers/violation.js';
 import { rejectNewerCommands } from '../faults/upgrades.js';
@@ -119,6 +120,8 @@ export class SimServer {
   /** True while the server opens its directory. */
   isStarting = true;
   replica: ReplicaApi | null = null;
+  memberEvents: MemberEventsChecker | null = null;
+  messenger: Replica['messenger'] | null = null;
   #replica: Replica | null = null;
   /** The log that was opened last. */
   store: OpenedWal['store'] | null = null;
@@ -313,6 +316,8 @@ export class SimServer {
     this.#fronts = [front, others];
     this.#replica = replica;
     this.replica = replica.api;
+    this.memberEvents = new MemberEventsChecker(replica, clock);
+    this.messenger = replica.messenger;
     const go = (member: Parameters<Replica['start']>[0]): void => {
       this.isStarting = false;
       replica.start(member).catch((error: unknown) => this.#fail(String(error)));

@@ -50,6 +50,12 @@ export class LocalHealth {
     this.#missed = Math.max(0, Math.min(localHealthMax, this.#missed));
   }
 
+  /** Improves the score, because this server has no link to any member. No answer can be late then,
+   * and none can improve the score: a server that is cut off would take a minute to notice. */
+  foundAlone(): void {
+    this.#missed = Math.max(0, this.#missed - 1);
+  }
+
   /** Worsens the score, because this server had to refute a suspicion against itself. */
   refuted(): void {
     this.#missed = Math.min(localHealthMax, this.#missed + 1);

@@ -1,0 +1,46 @@
+/**
+ * The values of messages: each arrives as it was, or is refused.
+ */
+
+import { deepStrictEqual } from 'node:assert';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { decodeValue, encodeValue } from '../../../src/client/support/structured.js';
+
+const sent = (value: unknown): unknown => decodeValue(Uint8Array.from(encodeValue(value, 'data')));
+
+test('values arrive with their types', () => {
+  const values = [
+    ...[undefined, null, true, '', 'é😀'.repeat(100), 0.1, 2 ** 53, Number.NaN, 5n, 2n ** 80n],
+    ...[Buffer.from('a'), Uint8Array.of(1), Float64Array.of(0.5), Uint8Array.of(1, 2).buffer],
+    ...[new Date(-5), /a/g, new Set([1]), new Map([[{ a: 1 }, new Map()]])],
+    { constructor: 'x', toString: 1, 'a b': undefined, 7: [[]] },
+    Array.from({ length: 200 }, (_, n) => ({ [`key ${n % 70}`]: n })),
+  ];
+  for (const value of values) deepStrictEqual(sent(value), value);
+  deepStrictEqual(sent(values), values);
+});
+
+test('an object of another class becomes its JSON, or a plain object', () => {
+  const point = new (class {
+    x = 1;
+  })();
+  const bare = Object.assign(Object.create(null), { y: 2 });
+  deepStrictEqual(sent([point, bare, new URL('a:b')]), [{ x: 1 }, { y: 2 }, 'a:b']);
+});
+
+test('what would arrive changed is refused, wherever it is', () => {
+  const cycle: unknown[] = [];
+  cycle.push(cycle, cycle);
+  const wrong = [
+    ...[() => {}, Symbol('a'), Promise.resolve(), new WeakMap(), cycle, 'a\ud83d'],
+    ...[JSON.parse('{"__proto__":1}'), { '\ud83d': 1 }],
+  ];
+  for (const value of wrong) {
+    for (const whole of [value, { in: [new Map([[1, new Set([value])]])] }]) {
+      assert.throws(() => sent(whole), /^data cannot be sent: it has /);
+    }
+  }
+});
+
+test.run();
