@@ -13,6 +13,7 @@ Usage: bin/install-tools.sh GROUP ...
     grpc         gRPC for Python and Go
     minio        MinIO, for backups to S3; needs micromamba
     chromium     the browser for the console
+    firefox      a second one
     prometheus   promtool, for the alert rules
     helm         Helm, for the chart; needs micromamba
     actionlint   for the workflows of GitHub; needs micromamba
@@ -206,7 +207,7 @@ install_zookeeper_clients() {
 install_groups() {
   for group; do
     case $group in
-    tests) install_groups etcd zookeeper grpc minio chromium prometheus helm actionlint lab shells system ;;
+    tests) install_groups etcd zookeeper grpc minio chromium firefox prometheus helm actionlint lab shells system ;;
     ci)
       install_groups etcd actionlint lab
       packages python3-kazoo python3-pure-sasl openssl bsdutils curl
@@ -223,6 +224,7 @@ install_groups() {
       ;;
     minio) conda_forge "$tools-minio" minio minio-server ;;
     chromium) packages chromium fonts-inter ;;
+    firefox) packages firefox-esr ;;
     prometheus) once "$cache/prometheus" unpack_package prometheus ;;
     helm) conda_forge "$tools-helm" helm kubernetes-helm ;;
     actionlint) conda_forge "$tools-actionlint" actionlint actionlint shellcheck ;;

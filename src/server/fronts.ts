@@ -3,7 +3,7 @@
  * and the web console. They stay when the server restarts within its process, as after an eviction.
  */
 
-import { mkdtemp, open, rm } from 'node:fs/promises';
+import { mkdtemp, open, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClientMemory } from '../api/admission/client-memory.js';
@@ -17,7 +17,8 @@ import type { Log } from '../base/log.js';
 import type { Meters } from '../base/metrics/meters.js';
 import type { Usage } from '../base/metrics/usage.js';
 import { nodeClock } from '../base/node-clock.js';
-import { type BackupFile, ConsoleFront } from '../console/backend/console-front.js';
+import type { BackupFile, SaveBackup } from '../console/backend/backups.js';
+import { ConsoleFront, type ConsoleFrontDeps } from '../console/backend/console-front.js';
 import type { PageFile } from '../console/backend/responses.js';
 import type { Timeline } from '../console/backend/timeline.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
@@ -38,7 +39,9 @@ export interface FrontsDeps {
   readonly security: Security;
   /** How much of each limit of the server is used. */
   readonly usages: () => readonly Usage[];
-  readonly saveBackup: (file: string) => Promise<void>;
+  /** Writes this server's copy of the data to a backup file. */
+  readonly saveBackup: (file: string, signal: AbortSignal) => Promise<unknown>;
+  readonly waiting: ConsoleFrontDeps['waiting'];
   readonly clusterName: () => string;
   readonly store: () => StoreFile | null;
 }
@@ -68,7 +71,8 @@ export function createFronts(config: ServerConfig, deps: FrontsDeps) {
     },
     hasTls: usesTls(config),
     files: pageFiles,
-    backup: () => temporaryBackup(deps.clusterName(), deps.saveBackup),
+    backup: (...task) => temporaryBackup(deps, ...task),
+    waiting: deps.waiting,
   });
   const fitting = streamsFitting(sockets, batchDefaults.operatorsMax);
   const clientsMax = Math.min(batchDefaults.clientsMax, fitting.clients);
@@ -127,21 +131,32 @@ async function pageFiles(): Promise<ReadonlyMap<string, PageFile>> {
   return files;
 }
 
+/** How often the size of a backup in progress is measured, milliseconds: as often as the console
+ * can show it. */
+const progressMillis = 500;
+
 /** Makes a backup for a download from the web console. The temporary file is opened and then
- * unlinked, so it disappears when its stream closes.
- * @param save writes a backup to this file */
+ * unlinked, so it disappears when its stream closes. */
 async function temporaryBackup(
-  cluster: string,
-  save: (file: string) => Promise<void>,
+  { clusterName, saveBackup }: FrontsDeps,
+  ...[signal, progressed]: Parameters<SaveBackup>
 ): Promise<BackupFile> {
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
-  const name = `${cluster}-${time}.backup`;
+  const name = `${clusterName()}-${time}.backup`;
   const directory = await mkdtemp(join(tmpdir(), 'quorate-backup-'));
+  // Until the file is verified, its name has an ending.
+  const measure = async (): Promise<void> => {
+    const growing = (await readdir(directory)).find((one) => one.startsWith(name));
+    if (growing !== undefined) progressed((await stat(join(directory, growing))).size);
+  };
+  const timer = setInterval(() => measure().catch(() => undefined), progressMillis);
   try {
-    await save(join(directory, name));
+    await saveBackup(join(directory, name), signal);
     const file = await open(join(directory, name));
     return { name, bytes: (await file.stat()).size, content: file.createReadStream() };
   } finally {
-    await rm(directory, { recursive: true, force: true });
+    clearInterval(timer);
+    // A command that was interrupted may still be creating or removing files.
+    await rm(directory, { recursive: true, force: true, maxRetries: 3 });
   }
 }

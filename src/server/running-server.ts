@@ -235,6 +235,8 @@ export class RunningServer implements ServerRun {
         ...this.#deps,
         clock: nodeClock,
         seeds: () => this.#replica.seeds,
+        ownPort: () =>
+          this.addresses[0] === undefined ? this.#deps.port : portOf(this.addresses[0]),
         found: (secret) => {
           void this.#stop({ reason: 'adopted', message: 'stopped', clusterName, secret }, others);
         },
@@ -313,6 +315,11 @@ export class RunningServer implements ServerRun {
 
   get addresses(): readonly string[] {
     return this.#transport.addresses();
+  }
+
+  /** The servers that wait for this cluster's secret, as they describe themselves. */
+  get waiting(): Greeter['waiting'] {
+    return this.#greeter.waiting;
   }
 
   /** Whether this server may create a cluster by itself. It may not if its settings say to join

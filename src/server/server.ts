@@ -119,9 +119,11 @@ export async function startServer(
   const sockets = socketsMax(log);
   const status = (): ClusterStatus => supervisor.run.status();
   const connection = () => connectionTo(config, supervisor.run);
-  const save = async (file: string) => void (await saveByCommand(file, connection()));
+  const save = (file: string, signal: AbortSignal) =>
+    saveByCommand(file, ['--stale', ...connection()], signal);
+  const waiting = () => supervisor.run.waiting;
   const usages = () => [...supervisor.run.usages(), ...(security.auditFile?.usages() ?? [])];
-  const shared = { log, security, meters, timeline, sockets, usages, saveBackup: save };
+  const shared = { log, security, meters, timeline, sockets, usages, waiting, saveBackup: save };
   const store = () => directory.store;
   const fronts = createFronts(config, { ...shared, store, clusterName: () => status().cluster });
   const backups = await continuousBackups(config, { clock: nodeClock, log, status }, connection);

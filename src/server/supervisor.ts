@@ -51,6 +51,8 @@ export interface Handover {
 /** One run of a server: from opening its log and its network until closing them. */
 export interface ServerRun extends UsageSource {
   readonly addresses: readonly string[];
+  /** The servers that wait for this cluster's secret, as they describe themselves. */
+  readonly waiting: readonly { readonly name: string; readonly address: string }[];
   status(): ClusterStatus;
   /** Checks once whether the server is a member, has caught up, and has a leader. */
   isReady(): Promise<boolean>;

@@ -45,6 +45,7 @@ const nothing: Size = { count: 0, bytes: 0 };
 /** All keys or all znodes. Each method reads the newest state, because a snapshot may replace the
  * state between two calls. */
 interface NameSpace {
+  readonly space: 'keys' | 'znodes';
   /** The name below which this share of all bytes lies; undefined: there are no names.
    * @param share from 0 to below 1 */
   nameAt(share: number): ByteText | undefined;
@@ -103,11 +104,13 @@ async function probed(stored: NameSpace, slices: Slices): Promise<ReadonlyMap<By
     if (slices.did(Number.POSITIVE_INFINITY)) await slices.pause();
     const name = stored.nameAt((probe + 0.5) / probes);
     if (name === undefined) break;
-    for (const prefix of prefixesOf(name)) hits.set(prefix, (hits.get(prefix) ?? 0) + 1);
+    for (const prefix of prefixesOf(name, stored.space))
+      hits.set(prefix, (hits.get(prefix) ?? 0) + 1);
   }
   const sizes = new Map<ByteText, Size>();
   // With equal hits, a directory ranks first, because it is at least as large as any name in it.
-  const rank = ([prefix, count]: [ByteText, number]) => count + (isDirectory(prefix) ? 0.5 : 0);
+  const rank = ([prefix, count]: [ByteText, number]) =>
+    count + (isDirectory(prefix, stored.space) ? 0.5 : 0);
   for (const [prefix] of heaviest(hits, rank, candidatesMax)) {
     if (slices.did(Number.POSITIVE_INFINITY)) await slices.pause();
     sizes.set(prefix, stored.measure(prefix));
@@ -120,10 +123,12 @@ function keysOf(replica: ReplicaApi): NameSpace {
   // then.
   const keys = () => (replica.znodes === null ? undefined : replica.state?.keyChanges);
   return {
+    space: 'keys',
     nameAt: (share) => keys()?.keyAt(share),
     measure: (from) => {
       // The character after `/` is `0`, so all keys below `a/` come before `a0`.
-      const end = isDirectory(from) ? `${from.slice(0, -1)}0` : `${from}\0`;
+      const after = String.fromCharCode(from.charCodeAt(from.length - 1) + 1);
+      const end = isDirectory(from, 'keys') ? from.slice(0, -1) + after : `${from}\0`;
       return keys()?.measure({ from, end: from === '' ? null : end }) ?? nothing;
     },
   };
@@ -131,6 +136,7 @@ function keysOf(replica: ReplicaApi): NameSpace {
 
 function znodesOf(replica: ReplicaApi): NameSpace {
   return {
+    space: 'znodes',
     nameAt: (share) => {
       // Until a ZooKeeper client has come, the tree has only its built-in nodes, which are not
       // reported.
@@ -142,7 +148,7 @@ function znodesOf(replica: ReplicaApi): NameSpace {
       const tree = replica.znodes?.tree;
       const node = tree?.find(path);
       if (tree === undefined || node === undefined) return nothing;
-      const totals = isDirectory(prefix) ? tree.totalsBelow(node) : totalsOf(node);
+      const totals = isDirectory(prefix, 'znodes') ? tree.totalsBelow(node) : totalsOf(node);
       return { count: totals.count, bytes: totals.pathBytes + totals.dataBytes };
     },
   };
@@ -158,7 +164,7 @@ async function streamSizes(replica: ReplicaApi, slices: Slices) {
     if (!page.ok) return sizes;
     for (const { name, state } of page.value.streams) {
       after = name;
-      for (const prefix of prefixesOf(utf8Text(name))) {
+      for (const prefix of prefixesOf(utf8Text(name), 'streams')) {
         const sum = sizes.get(prefix) ?? nothing;
         sizes.set(prefix, { count: sum.count + 1, bytes: sum.bytes + state.bytes });
       }

@@ -145,7 +145,7 @@ interface Queue extends LockQueue {
 
 /** The queue of the lock or election with this name.
  * @throws GrpcFailure if the name or the number of holders is invalid */
-function queueOf(kind: Kind, name: string, holders = 1): Queue {
+export function queueOf(kind: Kind, name: string, holders = 1): Queue {
   const isValid = isOneLine(name) && utf8Length(name) <= lockNameBytesMax;
   if (!isValid || /^$|\/\/|\/$/.test(name)) {
     const size = `1 to ${lockNameBytesMax} bytes`;

@@ -1,6 +1,6 @@
 /**
- * The prefixes that slashes make in the names of keys, znodes and streams, and which of them are
- * worth a row in a list. A name without a slash at its end stands only for itself.
+ * The prefixes that separators make in the names of keys, znodes and streams, and which of them are
+ * worth a row in a list. A name without a separator at its end stands only for itself.
  */
 
 import { nameBytesKept } from '../../base/metrics/activity.js';
@@ -8,6 +8,11 @@ import { type ByteText, byteText } from '../../base/text/byte-text.js';
 
 /** The most slashes in a prefix that `quorate top` reports. Kubernetes' keys have up to five. */
 const depthMax = 8;
+
+/** The separators besides the slash, as in `session:42`. Only the first `marksMax` in a name count,
+ * because ids have many. Znodes have none: their sizes are known only for whole subtrees. */
+const marks = ':._-|#';
+const marksMax = 4;
 
 /** A prefix is left out of a list if one longer prefix has at least this share of its requests or
  * bytes. */
@@ -17,21 +22,23 @@ const explainedShare = 0.9;
  * first prefix. */
 const shareMin = 0.01;
 
-/** Whether a prefix is empty or ends in a slash, so that other names may be below it. */
-export function isDirectory(prefix: ByteText): boolean {
-  return prefix === '' || prefix.endsWith('/');
+/** Whether a prefix is empty or ends in a separator, so that other names may be below it. */
+export function isDirectory(prefix: ByteText, space: string): boolean {
+  const last = prefix.at(-1) ?? '/';
+  return last === '/' || (space !== 'znodes' && marks.includes(last));
 }
 
-/** The prefixes of a name: the empty prefix, each prefix that ends in a slash, and the name itself.
- * The name itself is left out if it is so long that the statistics may have cut it. */
-export function prefixesOf(name: ByteText): readonly ByteText[] {
+/** The prefixes of a name: the empty prefix, each prefix that ends in a separator, and the name
+ * itself. The name itself is left out if it is so long that the statistics may have cut it. */
+export function prefixesOf(name: ByteText, space: string): readonly ByteText[] {
   const prefixes = [''];
-  let end = name.indexOf('/') + 1;
-  while (end > 0 && end < nameBytesKept && prefixes.length <= depthMax) {
-    prefixes.push(name.slice(0, end));
-    end = name.indexOf('/', end) + 1;
+  const left = { slash: depthMax, mark: marksMax };
+  for (let at = 0; at < Math.min(name.length, nameBytesKept - 1) && left.slash > 0; at++) {
+    const char = name.charAt(at);
+    if (!isDirectory(char, space)) continue;
+    if (left[char === '/' ? 'slash' : 'mark']-- > 0) prefixes.push(name.slice(0, at + 1));
   }
-  if (name.length < nameBytesKept && !isDirectory(name)) prefixes.push(name);
+  if (name.length < nameBytesKept && !isDirectory(name, space)) prefixes.push(name);
   return prefixes;
 }
 
@@ -49,7 +56,7 @@ export function mostSpecific<Row extends { readonly space: string; readonly pref
 ): readonly Row[] {
   const named = rows.map((row) => ({ row, name: `${row.space} ${byteText(row.prefix)}` }));
   const isExplained = ({ row, name }: (typeof named)[number]): boolean =>
-    isDirectory(byteText(row.prefix)) &&
+    isDirectory(byteText(row.prefix), row.space) &&
     named.some(
       (other) =>
         other.row !== row &&

@@ -102,7 +102,7 @@ function merged(
   const slowest = heaviest(slow, ({ millis }) => millis, limit).map((request) => {
     const name = byteText(request.name);
     if (request.space !== 'znodes' || isVisible(name)) return request;
-    return { ...request, name: textBytes(prefixesOf(name).findLast(isVisible) ?? '') };
+    return { ...request, name: textBytes(prefixesOf(name, 'znodes').findLast(isVisible) ?? '') };
   });
   return {
     connections: answers.reduce((sum, answer) => sum + answer.connections, 0),

@@ -117,7 +117,9 @@ function estimatesOf(activity: Activity) {
     const sender = `${address} ${protocol} ${user}`;
     if (isClosed) addTo(closed, sender, request, times);
     const { target } = request;
-    for (const prefix of target === undefined ? [] : prefixesOf(byteText(target.key))) {
+    for (const prefix of target === undefined
+      ? []
+      : prefixesOf(byteText(target.key), target.space ?? 'keys')) {
       const id = `${target?.space} ${prefix}`;
       const own = senders.get(id) ?? new Map<string, Estimate>();
       senders.set(id, own);

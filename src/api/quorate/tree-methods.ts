@@ -5,6 +5,7 @@
  */
 
 import { type ByteText, byteText } from '../../base/text/byte-text.js';
+import { excerpt, finderOf } from '../../base/text/excerpts.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
 import { type Need, toRead } from '../../state/commands/auth-commands.js';
 import { prefixEnd } from '../../state/commands/built-commands.js';
@@ -69,9 +70,9 @@ function keyWalk(view: View, prefix: ByteText): Walk {
     visit: (from, take) => {
       const { reader } = view.state.keyChanges;
       for (const version of keysFrom(view, from > prefix ? from : prefix)) {
-        const { key, modRevision: revision } = version;
+        const { key, modRevision: revision, lease } = version;
         if (!key.startsWith(prefix)) return;
-        if (!take(key, { key, value: reader.valueOf(version), revision })) return;
+        if (!take(key, { key, value: reader.valueOf(version), revision, lease })) return;
       }
     },
   };
@@ -80,16 +81,17 @@ function keyWalk(view: View, prefix: ByteText): Walk {
 async function search(request: v1.SearchRequest, view: View) {
   const { znodes, text, withValues } = request;
   if (text.length > textBytesMax) throw badRequest(`text has at most ${textBytesMax} bytes`);
-  const [wanted, from] = [byteText(text).toLowerCase(), nameOf(request.from)];
+  const [find, from] = [finderOf(byteText(text)), nameOf(request.from)];
   const hits: Partial<v1.SearchResponse_Hit>[] = [];
   let [scanned, bytes] = [0, 0];
   /** Adds a node to the hits if it matches. @returns whether the response has room for more hits */
   const take = (node: TreeNode): boolean => {
     scanned += 1;
-    const excerpt = excerptOf(node, wanted);
-    if (excerpt === undefined) return true;
+    const match = matchIn(node, find, text.length);
+    if (match === undefined) return true;
     const [key, value] = [view.copy(node.key), view.copy(withValues ? node.value : '')];
-    hits.push({ key, value, excerpt: excerpt && view.copy(excerpt), revision: node.revision });
+    const written = { revision: node.revision, lease: String(node.lease) };
+    hits.push({ key, value, excerpt: match === null ? null : view.copy(match), ...written });
     bytes += key.length + value.length;
     return hits.length < (withValues ? valuesMax : rowsMax) && bytes < hitsBytesMax;
   };
@@ -127,10 +129,11 @@ export async function scan(
   return next;
 }
 
-/** The part of the value around the first match of `wanted`. Null: the key itself matches.
- * Undefined: neither key nor value matches. */
-function excerptOf({ key, value }: TreeNode, wanted: ByteText): Uint8Array | null | undefined {
-  if (key.toLowerCase().includes(wanted)) return null;
-  const at = byteText(value).toLowerCase().indexOf(wanted);
-  return at === -1 ? undefined : value.subarray(Math.max(0, at - 20), at + wanted.length + 40);
+/** The part of the value around the first match, which has `length` bytes. Null: the key itself
+ * matches. Undefined: neither key nor value matches. */
+function matchIn({ key, value }: TreeNode, find: (text: ByteText) => number, length: number) {
+  if (find(key) !== -1) return null;
+  const text = byteText(value);
+  const at = find(text);
+  return at === -1 ? undefined : excerpt(text, at - 20, at + length + 40);
 }

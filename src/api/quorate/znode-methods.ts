@@ -5,6 +5,7 @@
  * finds only the names that such a caller could list.
  */
 
+import type { LeaseId } from '../../base/lease-id.js';
 import { type ByteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
 import { decodeUtf8 } from '../../base/text/utf8.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
@@ -31,6 +32,8 @@ export interface TreeNode {
   readonly value: Uint8Array;
   /** The revision of the key's last write, or the zxid of the znode's last write. */
   readonly revision: number;
+  /** The lease of the key, or the session of an ephemeral znode; 0: none. */
+  readonly lease: LeaseId;
 }
 
 /** A traversal of the keys or znodes with a prefix. */
@@ -85,14 +88,16 @@ function editOf(edit: Decoded<v1.EditZnodesRequest_Edit>): ZnodeEdit {
 }
 
 /** Lists one page of the children of a znode.
- * @param prefix the znode's path, with a slash at the end */
+ * @param prefix the znode's path, with a slash at the end
+ * @param from the position of a page, or the path of a child */
 export function znodeDirectory(view: View, prefix: ByteText, from: ByteText) {
   const parent = find(view, prefix.slice(0, -1) || '/');
   const entries: v1.DirectoryResponse_Entry[] = [];
   let next: Uint8Array | null = null;
   if (parent === undefined) return { entries };
   const first = childrenSpan(stemOf(parent.path)).from;
-  view.znodes.tree.ascend(from > first ? from : first, (node) => {
+  const start: ByteText = from.startsWith(prefix) ? first + from.slice(prefix.length) : from;
+  view.znodes.tree.ascend(start > first ? start : first, (node) => {
     if (!node.key.startsWith(first)) return false;
     const key = utf8Text(node.path);
     const [count, valueBytes] = mayRead(view, node) ? [node.children, node.dataBytes] : [0, 0];
@@ -170,7 +175,7 @@ function find(view: View, name: ByteText): Znode | undefined {
 
 function treeNode(view: View, node: Znode): TreeNode {
   const value = view.znodes.tree.dataOf(node) ?? new Uint8Array(0);
-  return { key: utf8Text(node.path), value, revision: node.mzxid };
+  return { key: utf8Text(node.path), value, revision: node.mzxid, lease: node.owner };
 }
 
 function mayRead({ isAuthenticated }: View, { acl }: Znode): boolean {

@@ -9,10 +9,10 @@
 import { createReadStream, statSync } from 'node:fs';
 import { hasCode } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import { mebibyte } from '../../base/text/units.js';
 import type { Client } from '../../client/client.js';
 import type { KeyAction } from '../../client/types/key-shapes.js';
-import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.js';
+import { batchesOf } from '../../proto/client/key-batches.js';
+import { type FileKey, KeyFileError, readKeyFile } from '../../proto/client/key-file.js';
 import type { KeyLine } from '../../proto/client/key-lines.js';
 import { heldFence, kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
@@ -20,13 +20,8 @@ import type { CommandContext } from '../common/context.js';
 import { oneOf, type Values } from '../common/parameters.js';
 import { withProgress } from '../common/progress.js';
 import { counted } from '../text/folded.js';
-import { type Input, redirectedInput } from '../text/input.js';
+import { redirectedInput } from '../text/input.js';
 import { base64 } from '../text/printable.js';
-
-/** Limits of a transaction, so that other clients wait only for milliseconds. A larger line is
- * written alone. */
-const batchKeysMax = 500;
-const batchBytesMax = mebibyte;
 
 /**
  * Time limit of a transaction without --timeout, milliseconds: a failover must not end an import.
@@ -57,55 +52,18 @@ export const importKeys = command({
     const writer = new KeyWriter(await context.connect(), options, context);
     await withProgress('imported', async (update) => {
       const input = open();
-      for await (const batch of batchesOf(input, writer)) {
-        await writer.write(batch);
-        update(input.bytesRead, totalBytes, counted(writer.counts.imported, 'key'));
+      try {
+        for await (const batch of batchesOf(readKeyFile(input, base64))) {
+          await writer.write(batch);
+          update(input.bytesRead, totalBytes, counted(writer.counts.imported, 'key'));
+        }
+      } catch (error) {
+        throw error instanceof KeyFileError ? writer.stoppedAt(`line ${error.line}`, error) : error;
       }
     });
     context.report(writer.counts, writer.summary());
   },
 });
-
-/** The lines of an export that are imported in one transaction. */
-interface Batch {
-  readonly firstLine: number;
-  lastLine: number;
-  bytes: number;
-  /**
-   * The parsed lines by their key in base64, to detect duplicates: a transaction cannot write a key
-   * twice.
-   */
-  readonly pairs: Map<string, KeyLine>;
-}
-
-/**
- * Groups the input's lines into batches, and reads only as fast as the batches are written. At an
- * invalid line, yields the lines before it and then throws.
- */
-async function* batchesOf(input: Input, writer: KeyWriter): AsyncGenerator<Batch> {
-  const from = (line: number): Batch => {
-    return { firstLine: line, lastLine: line, bytes: 0, pairs: new Map() };
-  };
-  let batch: Batch | undefined;
-  try {
-    for await (const pair of readKeyFile(input, base64)) {
-      const [name, bytes] = [base64.encode(pair.key), pair.key.length + pair.value.length];
-      batch ??= from(pair.line);
-      const isFull = batch.pairs.size >= batchKeysMax || batch.bytes + bytes > batchBytesMax;
-      if (isFull || batch.pairs.has(name)) {
-        yield batch;
-        batch = from(pair.line);
-      }
-      batch.pairs.set(name, pair);
-      batch.lastLine = pair.line;
-      batch.bytes += bytes;
-    }
-  } catch (error) {
-    if (batch !== undefined) yield batch;
-    throw writer.stoppedAt(`line ${(error as KeyFileError).line}`, error as Error);
-  }
-  if (batch !== undefined) yield batch;
-}
 
 /** Writes batches, and counts what happens to their keys. */
 class KeyWriter {
@@ -124,10 +82,11 @@ class KeyWriter {
   }
 
   /** Writes all of a batch, or nothing. @throws an error that names its lines */
-  async write({ pairs, firstLine, lastLine }: Batch): Promise<void> {
+  async write(pairs: readonly FileKey[]): Promise<void> {
     try {
-      if (pairs.size > 0) await this.#write([...pairs.values()]);
+      await this.#write(pairs);
     } catch (error) {
+      const [firstLine, lastLine] = [pairs[0]?.line ?? 0, pairs.at(-1)?.line ?? 0];
       const where = firstLine < lastLine ? `lines ${firstLine} to ${lastLine}` : `line ${lastLine}`;
       throw this.stoppedAt(where, error as Error);
     }

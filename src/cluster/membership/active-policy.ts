@@ -74,7 +74,8 @@ export class ActivePolicy {
 
   /** Parses the operator's text, and checks the policy that would result. */
   validate(text: string, members: readonly Named[]): ValidatedPolicy {
-    const settings = text.split(/\s+/).filter(Boolean).map(settingOf);
+    // A space after a comma belongs to a list, as in `leader-servers=a, b`.
+    const settings = text.replace(/,\s+/g, ',').split(/\s+/).filter(Boolean).map(settingOf);
     const form = validatePolicySettings(settings);
     if (form !== null) return { ok: false, error: form };
     const kept = settings.filter(({ value }) => value !== resetValue);

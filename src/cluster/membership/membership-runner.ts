@@ -28,7 +28,7 @@ import { type MemberRecord, standbysMax } from '../../transport/messages/member-
 import { type Answer, LeaderTransfer } from './leader-transfer.js';
 import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.js';
 import { planDrain, planUndrain, whyNotStop } from './planner/draining.js';
-import { explainPlan } from './planner/explain.js';
+import { explainPlan, explainRemovals } from './planner/explain.js';
 import { hasRoomToJoin } from './planner/joining.js';
 import { handOver, lastingObstacleOf, successorOf } from './planner/leadership.js';
 import { type LeaveRequest, planLeave, type RequestStep } from './planner/leaving.js';
@@ -245,10 +245,15 @@ export class MembershipRunner {
   }
 
   /** What the membership planner would do now, and why. */
-  explain(): Omit<PlanReport, 'lags'> {
+  explain(): Omit<PlanReport, 'lags' | 'removals'> {
     const status = this.#deps.core.status();
     const { term, configurationIndex } = status;
     return explainPlan(this.#input(status), { term, configurationIndex, busy: this.#busy(status) });
+  }
+
+  /** What the removal of each voter would do now. */
+  removals(): PlanReport['removals'] {
+    return explainRemovals(this.#input(this.#deps.core.status()));
   }
 
   /** What a member or a joining server waits for. @param named a name or a member id. */

@@ -18,8 +18,11 @@ type Operation<Method extends LeaderMethod> = (
 ) => void;
 
 const operations: { readonly [Method in LeaderMethod]: Operation<Method> } = {
-  plan: (leader, _, answer) =>
-    answer({ ok: true, value: { ...leader.membership.explain(), lags: lagsOf(leader) } }),
+  plan: (leader, _, answer) => {
+    const { membership } = leader;
+    const more = { lags: lagsOf(leader), removals: membership.removals() };
+    answer({ ok: true, value: { ...membership.explain(), ...more } });
+  },
   why: ({ membership }, { name }, answer) => answer({ ok: true, value: membership.why(name) }),
   transferLeader: (leader, { name }, answer) => transfer(leader, name, withMessage(answer)),
   leave: changeMember,

@@ -7,26 +7,41 @@
  * the console is set to `write`.
  */
 
-import type { ServerResponse } from 'node:http';
-import type { Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
-import { type Authorizer, Principal } from '../../api/auth/authorizer.js';
+import { type Authorizer, Principal, wrongPassword } from '../../api/auth/authorizer.js';
 import { validateOrigin } from '../../api/auth/foreign-page.js';
 import { serviceOf } from '../../api/auth/guarded-calls.js';
+import type { LoginResult } from '../../api/auth/logins.js';
 import type { Front } from '../../api/common/front.js';
-import type { Service, UnaryMethod } from '../../api/grpc/methods.js';
+import type { Call, Service, UnaryMethod } from '../../api/grpc/methods.js';
 import { type Exchange, isForConsole } from '../../api/http/http-exchange.js';
 import { answerJson, type JsonGatewayDeps, sendError } from '../../api/http/json-gateway.js';
 import { browsing, errorOf } from '../../api/quorate/browsing.js';
-import { badRequest, failure, grpcError, malformed } from '../../api/quorate/calls.js';
+import {
+  badRequest,
+  failure,
+  grpcError,
+  malformed,
+  orFail,
+  shortText,
+} from '../../api/quorate/calls.js';
 import { memberCall } from '../../api/quorate/member-calls.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
+import { loginBytesMax } from '../../base/limits.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
-import { ConsoleDefinition } from '../../proto/generated/quorate/console/v1/console.js';
-import { QuorateDefinition } from '../../proto/generated/quorate/v1/quorate.js';
+import {
+  ConsoleDefinition,
+  type Ticket,
+  type WaitingServer,
+} from '../../proto/generated/quorate/console/v1/console.js';
+import {
+  type AuthenticateRequest,
+  QuorateDefinition,
+} from '../../proto/generated/quorate/v1/quorate.js';
 import type { ReplicaApi } from '../../replica/api.js';
+import { actions, logged } from './action-log.js';
+import { Backups, type SaveBackup } from './backups.js';
 import { consoleMethods, dataBytesOf, type MemberCalls } from './console-methods.js';
 import { EventStreams } from './event-streams.js';
 import { leaseQueries } from './lease-queries.js';
@@ -35,7 +50,7 @@ import { type PageFile, securityHeaders, sendFile } from './responses.js';
 import { Tickets } from './tickets.js';
 import type { Timeline } from './timeline.js';
 
-/** How long a sign-in link and a backup's download link are valid, milliseconds. `sessionMillis` is
+/** How long a sign-in link is valid, milliseconds. `sessionMillis` is
  * how long a session lasts. */
 const linkMillis = 5 * 60_000;
 const sessionMillis = 12 * 3_600_000;
@@ -46,23 +61,17 @@ const sessionMillis = 12 * 3_600_000;
  * service, or else of quorate.v1.
  */
 export const calls = {
-  anyone: ['SignIn', 'SignOut', 'Authenticate'],
+  anyone: ['SignIn', 'SignOut', 'LogIn'],
   read: ['Subscribe', 'Get', 'GetZnode', 'Search'],
-  write: [
-    ...['Txn', 'EditZnodes', 'DeleteStream', 'ChangeAuth'],
-    ...['PauseGroup', 'ResumeGroup', 'ReleaseLock'],
-    ...['TransferLeader', 'RemoveMember', 'Drain', 'Undrain', 'SetPolicy', 'SaveBackup'],
-    'DisconnectClient',
-  ],
+  write: Object.keys(actions),
 };
 
-/** A finished backup, ready for download. Its temporary file is already unlinked, so the data is
- * gone when `content` closes. */
-export interface BackupFile {
-  readonly name: string;
-  readonly bytes: number;
-  readonly content: Readable;
-}
+/** What a signed-in browser may do. Null: all that the cluster's secret allows. Otherwise it is the
+ * token of a login, which never leaves the server: a token itself cannot be revoked. */
+type Session = { readonly token: string | null };
+
+/** The connection of a request to the console, with the ticket of its session. */
+type ConsoleClient = Exchange['client'] & { readonly ticket: string };
 
 export interface ConsoleFrontDeps {
   readonly clock: Clock;
@@ -77,7 +86,9 @@ export interface ConsoleFrontDeps {
   readonly authorizer: () => Authorizer | null;
   /** The files of the page, by path. */
   readonly files: () => Promise<ReadonlyMap<string, PageFile>>;
-  readonly backup: () => Promise<BackupFile>;
+  readonly backup: SaveBackup;
+  /** The servers that have told this one that they wait for the cluster's secret. */
+  readonly waiting: () => readonly WaitingServer[];
 }
 
 export class ConsoleFront implements Front {
@@ -85,15 +96,12 @@ export class ConsoleFront implements Front {
   readonly #load: LoadHistory;
   readonly #streams: EventStreams;
   readonly #links: Tickets<true>;
-  readonly #sessions: Tickets<true>;
-  readonly #downloads: Tickets<BackupFile>;
+  readonly #sessions: Tickets<Session>;
+  readonly #backups: Backups;
   /** The console's own methods. Built at the first call, and dropped when the replica stops. */
   #service: Service | null = null;
   #ask: MemberCalls | null = null;
   #timer: Timer | null = null;
-  /** Discards the backup that is being made, or waits to be downloaded; null: there is no such
-   * backup. */
-  #dropBackup: (() => void) | null = null;
 
   constructor(deps: ConsoleFrontDeps) {
     const { clock, log } = deps;
@@ -103,22 +111,23 @@ export class ConsoleFront implements Front {
     this.#streams = new EventStreams({ clock, log, stamp });
     this.#links = new Tickets(clock, linkMillis);
     this.#sessions = new Tickets(clock, sessionMillis);
-    this.#downloads = new Tickets(clock, linkMillis);
+    this.#backups = new Backups(clock, deps.backup);
   }
 
   serve(replica: ReplicaApi): void {
     this.leave();
-    const { timeline } = this.#deps;
+    const { timeline, waiting } = this.#deps;
     const { getLoad, getTimeline } = ConsoleDefinition.methods;
     // These member calls are served even if this server's console is off, because the consoles of
     // other servers show the load and the events of all members.
     this.#ask = {
       load: memberCall(replica, getLoad, ({ minutes, step }) => ({
         samples: this.#load.recent(minutes, step),
+        server: replica.serverHello().server,
       })),
       timeline: memberCall(replica, getTimeline, ({ limit }) => {
         const { self, members } = replica.status();
-        return { events: timeline.report(limit, self.name, members.length) };
+        return { events: timeline.report(limit, self.name, members.length), waiting: waiting() };
       }),
     };
     timeline.status = () => replica.status();
@@ -129,7 +138,7 @@ export class ConsoleFront implements Front {
     this.#streams.stop();
     this.#service = null;
     this.#timer?.cancel();
-    this.#dropBackup?.();
+    this.#backups.discard();
   }
 
   /**
@@ -163,16 +172,27 @@ export class ConsoleFront implements Front {
   }
 
   /** Samples the load, the status and the round-trip times periodically. This must go on while the
-   * console is off: other servers' consoles and the metrics show the samples. */
-  #sampleLater(replica: ReplicaApi, millis: number): void {
+   * console is off: other servers' consoles and the metrics show the samples.
+   * @param wasCutOff whether the running server had no leader at the last sample, so that it may
+   * still be catching up at this one */
+  #sampleLater(replica: ReplicaApi, millis: number, wasCutOff = false): void {
     const { clock, timeline, meters } = this.#deps;
     this.#timer = clock.after(millis, () => {
       const { revision, appliedIndex } = replica;
       const times = { time: clock.wallMillis(), monotonicMillis: clock.monotonicMillis() };
-      this.#load.add({ ...times, revision, appliedIndex, dataBytes: dataBytesOf(replica) });
+      const isStarting = this.#deps.authorizer()?.local.isCatchingUp !== false;
+      const isCutOff = !isStarting && replica.leaderless() !== null;
+      const isCurrent = !isStarting && !isCutOff && !wasCutOff;
+      this.#load.add({
+        ...times,
+        revision,
+        appliedIndex,
+        dataBytes: dataBytesOf(replica),
+        isCurrent,
+      });
       timeline.observe(replica.status());
       meters.sampleRoundTrips(replica.details().peers);
-      this.#sampleLater(replica, sampleMillis);
+      this.#sampleLater(replica, sampleMillis, isCutOff);
     });
   }
 
@@ -191,8 +211,9 @@ export class ConsoleFront implements Front {
       reject('PERMISSION_DENIED', 'other pages may not use this server');
     }
     const [, , name = '', ticket = ''] = path.split('/');
-    if (name === 'download') return this.#download(exchange.response, ticket);
-    if (!Object.values(calls).flat().includes(name)) reject('NOT_FOUND', noSuchPath);
+    if (name === 'download') return this.#backups.send(exchange.response, ticket);
+    if (!Object.values(calls).flat().includes(name))
+      reject('NOT_FOUND', 'the console has no such path');
     // A form on another site cannot send this content type, so the check prevents cross-site
     // request forgery.
     if (exchange.request.method !== 'POST' || headers['content-type'] !== 'application/json') {
@@ -208,13 +229,16 @@ export class ConsoleFront implements Front {
     const [sessions, ticket] = [this.#sessions, String(request.headers['x-console-session'])];
     const client = {
       ...exchange.client,
+      ticket,
       isConsole: true as const,
-      /** A console session gives the same rights as the cluster's secret, until the session
+      /** The session of a link gives the same rights as the cluster's secret, until the session
        * ends. */
       get isRoot(): boolean {
-        return sessions.find(ticket) === true;
+        return sessions.find(ticket)?.token === null;
       },
     };
+    const login = sessions.find(ticket)?.token;
+    if (login) request.headers.authorization = login;
     if (!calls.anyone.includes(name)) {
       const token = request.headers.authorization;
       const principal = new Principal(authorizer, 'console', { client, token });
@@ -225,14 +249,14 @@ export class ConsoleFront implements Front {
     if (calls.write.includes(name)) {
       const todo = 'start the server with --console write';
       if (mode !== 'write') reject('PERMISSION_DENIED', `the console is read-only: ${todo}`);
-      log.info({ action: name, from: client.host }, 'an operator uses the console');
       response.once('finish', () => this.#streams.refresh());
     }
     this.#service ??= this.#serviceOf(authorizer, gateway);
     const { fullName } = name in this.#service ? ConsoleDefinition : QuorateDefinition;
     const jsonPaths = { [`/console/${name}`]: `${fullName}/${name}` };
     const apis = () => [{ services: {}, jsonPaths, isStrict: true }];
-    const methodAt = () => this.#methodOf(name, gateway);
+    const method = this.#methodOf(name, gateway);
+    const methodAt = () => (calls.write.includes(name) ? logged(method, name, log) : method);
     await answerJson({ ...exchange, client }, { ...gateway, hostWhitelist: [], apis, methodAt });
   }
 
@@ -270,10 +294,11 @@ export class ConsoleFront implements Front {
       signIn: {
         rule: 'anyone',
         handle: ({ ticket }, call) => {
-          if (this.#links.redeem(ticket) !== true) reject('UNAUTHENTICATED', 'link');
-          call.reply({ ticket: this.#sessions.issue(true) });
+          if (this.#links.redeem(ticket) !== true) reject('UNAUTHENTICATED', badLink);
+          this.#begin(call, { token: null });
         },
       },
+      logIn: { rule: 'anyone', handle: (login, call) => this.#logIn(authorizer, login, call) },
       signOut: {
         rule: 'anyone',
         handle: ({ ticket }, call) => {
@@ -281,13 +306,20 @@ export class ConsoleFront implements Front {
           call.reply({});
         },
       },
-      saveBackup: browsing(deps, 'root', async () => ({ ticket: await this.#backup() })),
+      // Unless the request is stale, `browsing` first brings this server's copy up to date.
+      saveBackup: browsing(deps, 'root', async (_, _view, call) => ({
+        ticket: await this.#backups.make(call),
+      })),
+      getBackupProgress: browsing(deps, 'user', () => ({ bytes: this.#backups.bytes })),
       subscribe: {
         rule: 'user',
         handle: ({ queries }, call) => {
+          const { ticket } = call.client as ConsoleClient;
+          const session = this.#sessions.find(ticket);
           // Each check makes a new principal, which counts as a use of the login token. A token
           // that is not used expires.
           const isAdmitted = () =>
+            this.#sessions.find(ticket) === session &&
             this.#denial(authorizer, new Principal(authorizer, 'console', call)) === null;
           const methodOf = (name: string) => this.#methodOf(name, gateway);
           this.#streams.add({ call, isAdmitted, methodOf }, queries);
@@ -296,46 +328,33 @@ export class ConsoleFront implements Front {
     })[ConsoleDefinition.fullName] as Service;
   }
 
-  /**
-   * Makes a backup for download. Only one backup exists at a time.
-   * @returns the ticket for the download's path
-   */
-  async #backup(): Promise<string> {
-    if (this.#dropBackup !== null) {
-      reject('OVERLOADED', 'another backup is in progress: try again later');
-    }
-    this.#dropBackup = () => undefined;
-    try {
-      const file = await this.#deps.backup();
-      const drop = (): void => void file.content.destroy();
-      const late = this.#deps.clock.after(this.#service === null ? 0 : linkMillis, drop);
-      this.#dropBackup = drop;
-      file.content.once('resume', () => late.cancel());
-      file.content.once('close', () => {
-        late.cancel();
-        this.#dropBackup = null;
-      });
-      return this.#downloads.issue(file);
-    } catch (error) {
-      this.#dropBackup = null;
-      reject('CHANGE_REFUSED', `the backup failed: ${(error as Error).message}`);
-    }
+  #logIn(authorizer: Authorizer, login: AuthenticateRequest, call: Call<Ticket>): void {
+    for (const [field, text] of Object.entries(login)) shortText(field, text, loginBytesMax);
+    const answer = orFail(call, (result: LoginResult) => {
+      if (!('token' in result)) return call.fail(grpcError(wrongPassword));
+      // Only root gets a session. Other users could otherwise push all sessions out.
+      const user = { client: { ...call.client, isRoot: false }, token: result.token };
+      const denial = new Principal(authorizer, 'console', user).decide('LogIn', 'root');
+      if (denial === null) this.#begin(call, result);
+      else call.fail(grpcError(denial.code === 'PERMISSION_DENIED' ? notRoot : denial));
+    });
+    authorizer.logins.logIn(login, call.client, answer);
   }
 
-  /** Sends a backup file. A browser adds none of the page's headers to a download, so the one-time
-   * ticket in the path is the authorisation. */
-  async #download(response: ServerResponse, ticket: string): Promise<void> {
-    const file = this.#downloads.redeem(ticket) ?? reject('NOT_FOUND', noSuchPath);
-    response.writeHead(200, {
-      'content-type': 'application/octet-stream',
-      'content-length': file.bytes,
-      'content-disposition': `attachment; filename="${file.name}"`,
-    });
-    await pipeline(file.content, response);
+  /** Begins a session, and ends the browser's former one, which no sign-out could reach any more. */
+  #begin(call: Call<Ticket>, session: Session): void {
+    this.#sessions.redeem((call.client as ConsoleClient).ticket);
+    call.reply({ ticket: this.#sessions.issue(session) });
   }
 }
 
-const noSuchPath = 'the console has no such path';
+const badLink =
+  'this link was used already, is older than five minutes, or is from before a restart of the server';
+
+const notRoot: ErrorInfo = {
+  code: 'PERMISSION_DENIED',
+  message: 'this user does not have the role root',
+};
 
 function reject(code: ErrorCode, message: string): never {
   throw failure({ code, message });

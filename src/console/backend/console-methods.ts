@@ -16,7 +16,7 @@ import type {
 } from '../../proto/generated/quorate/console/v1/console.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import { authReport } from '../../state/commands/auth-commands.js';
-import { clusterLoad, type LoadHistory } from './load-history.js';
+import { clusterLoad, type LoadHistory, stepFor } from './load-history.js';
 import { clusterEvents } from './timeline.js';
 
 /** Handlers for a subset of the methods of the console's gRPC service. */
@@ -34,6 +34,9 @@ export interface MemberCalls {
   timeline(request: TimelineRequest): Promise<MemberAnswers<TimelineResponse>>;
 }
 
+/** The most waiting servers that are shown. Anyone on the network can pretend to be one. */
+const waitingShownMax = 16;
+
 /** The size of the stored data, bytes; null: the size has no limit, and so is not measured. */
 export function dataBytesOf(replica: ReplicaApi): number | null {
   return replica.usages().find(({ name }) => name === 'state')?.used ?? null;
@@ -47,24 +50,30 @@ export function dataBytesOf(replica: ReplicaApi): number | null {
 export function consoleMethods(deps: QueryDeps, ask: MemberCalls) {
   const { load, mayWrite } = deps;
   return {
-    getOverview: browsing(deps, 'user', (_, { replica, isAuthenticated }, call) => ({
+    getOverview: browsing(deps, 'user', (_, { replica }, call) => ({
       ...replica.details(),
       status: statusFor(replica, call.client, true),
       znodes: replica.znodes?.zxid ? replica.znodes.tree.totals.count : 0,
       dataBytes: dataBytesOf(replica),
       mayWrite,
-      isSignedIn: isAuthenticated,
     })),
     getTimeline: browsing(deps, 'user', async ({ limit }) => {
       const { answers, missing } = await ask.timeline({ limit });
+      const waiting = new Map(
+        answers.flatMap((one) => one.waiting).map((one) => [one.address, one]),
+      );
       return {
         events: clusterEvents(answers.flatMap(({ events }) => events)).slice(-limit),
         missing,
+        waiting: [...waiting.values()].slice(0, waitingShownMax),
       };
     }),
     getLoad: browsing(deps, 'user', async ({ minutes }) => {
-      const { answers, missing } = await ask.load({ minutes, step: load.stepFor(minutes) });
-      return { samples: clusterLoad(answers.map(({ samples }) => samples)), missing };
+      const { answers, missing } = await ask.load({ minutes, step: stepFor(minutes) });
+      const all = answers.map((one) => one.samples);
+      const samples = clusterLoad(all, missing.length > 0);
+      const younger = answers.filter((one) => one.samples.length < samples.length);
+      return { samples, missing, younger: younger.flatMap(({ server }) => server || []) };
     }),
     getUsers: browsing(deps, 'root', (_, { state }) => authReport(state.auth.state)),
 

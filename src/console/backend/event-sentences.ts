@@ -146,6 +146,8 @@ export const rewordings: Readonly<Record<string, string>> = {
   'read the list of revoked certificates': 'The list of revoked certificates was read.',
   'closed a connection, because its certificate was revoked':
     'A connection was closed, because its certificate was revoked. It came from {remote}.',
+  'an operator uses the console': 'An operator asked to {request}. Their address is {from}.',
+  'a request from the console has failed': 'The request to {request} has failed.',
   // The process
   listening: 'This server has started. It listens at {addresses}.',
   'serving metrics, health and status over HTTP':
@@ -180,25 +182,7 @@ export const details: Readonly<Record<string, string>> = {
   'a login has failed': 'Its address and user were {attempt}.',
   'a ZooKeeper client has seen the data of another cluster: restart the client':
     'Its address is {client}.',
-  'an operator uses the console': 'They ask to {action}. Their address is {from}.',
-};
-
-/** A phrase for each console method that changes something, for the timeline's "They ask to …". */
-export const actions: Readonly<Record<string, string>> = {
-  Txn: 'change keys',
-  EditZnodes: 'change znodes',
-  DeleteStream: 'delete a stream',
-  PauseGroup: 'pause a consumer group',
-  ResumeGroup: 'resume a consumer group',
-  ReleaseLock: 'release a lock',
-  ChangeAuth: 'change users or roles',
-  TransferLeader: 'transfer the leadership',
-  RemoveMember: 'remove a member',
-  Drain: 'drain a member',
-  Undrain: 'undrain a member',
-  SetPolicy: 'change the policy',
-  SaveBackup: 'save a backup',
-  DisconnectClient: 'disconnect a client',
+  'an operator has disconnected a client': 'It was {client}. Its user was {user}.',
 };
 
 /** The heading of an event, without a full stop, and its other sentences. A sentence is left out if
@@ -227,7 +211,6 @@ export function fieldsIn(template: string): readonly string[] {
  * name gives its unit, as in `forMillis`. */
 function formatField(name: string, value: unknown): string {
   if (value === null || value === undefined) return '';
-  if (name === 'action') return actions[String(value)] ?? '';
   if (typeof value === 'number' && /millis$/i.test(name)) {
     return formatDuration(value < 10_000 ? value : Math.round(value / 1000) * 1000);
   }

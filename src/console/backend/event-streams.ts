@@ -35,8 +35,8 @@ const pauseMillisMin = 500;
 const pauseMillisMax = 2500;
 const pauseFactor = 200;
 
-/** The search for locks is slow, so the query pauses for this many times as long as it took, up to
- * `locksPauseMillisMax`. */
+/** The searches for locks and shards are slow, so each pauses for this many times as long as it
+ * took, up to `locksPauseMillisMax`. */
 const locksPauseFactor = 100;
 const locksPauseMillisMax = 10_000;
 
@@ -53,6 +53,7 @@ const timed: ReadonlySet<string> = new Set([
   'getOverview',
   'getTimeline',
   'plan',
+  'getBackupProgress',
   'getLease',
   'getLeases',
   'top',
@@ -178,8 +179,9 @@ export class EventStreams {
     live.pausedUntil = Number.POSITIVE_INFINITY;
     const finish = (result: Result, itsStamp: string | null): void => {
       const now = clock.monotonicMillis();
-      const pause =
-        name === 'getLocks' ? (now - begunAt) * locksPauseFactor : (pauseMillis[name] ?? 0);
+      const pause = /Locks|Shards/.test(name)
+        ? (now - begunAt) * locksPauseFactor
+        : (pauseMillis[name] ?? 0);
       live.pausedUntil = now + Math.min(pause, locksPauseMillisMax);
       if (!call.isClosed && this.#send(live, result)) live.stamp = itsStamp;
       call.isClosed = true;

@@ -1,18 +1,26 @@
 /**
- * Answers the console's queries about leases, locks and elections. A lock or an election is a
- * queue of keys with leases, so it is found by the names of the keys of all leases.
+ * Answers the console's queries about leases, locks, elections and shards.
+ *
+ * Invariant: a queue has the same keys in the same order as for the clients that wait in it. That
+ * includes a key without a lease, which holds the lock until it is deleted.
  */
 
-import { etcdSuffixOf } from '../../api/common/lock-turn.js';
-import { browsing, type View } from '../../api/quorate/browsing.js';
+import { etcdQueueOf, etcdSuffixOf, type LockQueue } from '../../api/common/lock-turn.js';
+import { browsing, nameOf, rowsMax, type View } from '../../api/quorate/browsing.js';
+import { queueOf } from '../../api/quorate/lock-methods.js';
 import { Slices } from '../../api/quorate/slices.js';
+import { unlessThrown } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
+import { byteText, fromUtf8Text, textBytes } from '../../base/text/byte-text.js';
+import { excerpt, finderOf } from '../../base/text/excerpts.js';
+import { parseShardKey, shardsPrefix } from '../../proto/client/shard-keys.js';
 import type {
   Leases_Lease,
   Locks_Queue,
+  NamesRequest,
+  Shards_Owner,
 } from '../../proto/generated/quorate/console/v1/console.js';
 import type { ConsoleMethods, QueryDeps } from './console-methods.js';
-import type { LoadHistory } from './load-history.js';
 
 /** The most leases in one page of the list. `keysListedMax` is the most keys that are named for
  * each lease. */
@@ -23,17 +31,20 @@ const keysListedMax = 3;
  * count as several. */
 const searchedMax = 100_000;
 
-/** The most locks and elections in an answer. `waitersMax` is the most waiters that are shown for
- * each. */
-const queuesMax = 200;
-const waitersMax = 20;
+/** The waiters that are shown for each queue. A page with few queues shows up to `waitersMax` in
+ * all, so that a search reaches every holder of a semaphore. */
+const waitersMin = 20;
+const waitersMax = 2000;
 
-/**
- * Matches the key of a holder or a waiter of Quorate's own locks and elections, as
- * api/quorate/lock-methods.ts writes it. The groups are the kind, the name, and the number of
- * holders.
- */
-const ownWaiter = /^(lock|election)\/(.*)\/\/(?:of-(\d+)\/)?\d{16}$/s;
+/** The most bytes that are shown of the value by which a client describes itself. */
+const valueBytesMax = 200;
+
+/** A page of shards ends with the set in which it reaches this many keys. */
+const shardKeysMax = 10_000;
+
+/** Matches a key in the queue of one of Quorate's own locks and elections. The groups are the kind,
+ * the name, and the number of holders. */
+const ownWaiter = /^(lock|election)\/(.+?)\/\/(?:of-(\d+)\/)?/s;
 
 /** The handlers of the console's queries about leases and locks, by method name. */
 export function leaseQueries(deps: QueryDeps) {
@@ -44,18 +55,8 @@ export function leaseQueries(deps: QueryDeps) {
       return { leases, more: ids.length > leasesListedMax, count: view.state.leases.size };
     }),
 
-    getLocks: browsing(deps, 'root', async (_, view) => {
-      const slices = new Slices(view.clock);
-      const { queues, isComplete } = await findQueues(view, slices);
-      const rows: Locks_Queue[] = [];
-      for (const id of [...queues.keys()].sort().slice(0, queuesMax)) {
-        const queue = queues.get(id) as Queue;
-        const row = queueRow(view, deps.load, queue);
-        if (row.length > 0) rows.push(row);
-        if (slices.did(256 * queue.keys.length)) await slices.pause();
-      }
-      return { queues: rows, isComplete: isComplete && queues.size <= queuesMax };
-    }),
+    getLocks: browsing(deps, 'root', (request, view) => locksOf(deps, request, view)),
+    getShards: browsing(deps, 'root', shardsOf),
   } satisfies ConsoleMethods;
 }
 
@@ -73,24 +74,72 @@ function leaseRow(view: View, lease: LeaseId): Leases_Lease {
   return { lease: String(lease), state: { ttlMillis, remainingMillis, keys, more } };
 }
 
-interface Queue extends Pick<Locks_Queue, 'kind' | 'holders'> {
-  readonly name: string;
-  readonly keys: string[];
+/** A key with the start of its value. */
+interface Found {
+  readonly key: string;
+  readonly value: string;
+  readonly lease: LeaseId;
+  readonly createRevision: number;
 }
 
-async function findQueues(view: View, slices: Slices) {
-  const queues = new Map<string, Queue>();
+/** Yields the keys of a range, and lets the server work between. */
+async function* keysIn(view: View, slices: Slices, from: string, end: string | null) {
+  for (let next: string | null = from; next !== null; ) {
+    const { reader } = view.state.keyChanges;
+    const start: string = next;
+    const part: Found[] = [];
+    next = null;
+    for (const version of reader.list({ from: start, end })) {
+      if (version === null) continue;
+      const { key, lease, createRevision } = version;
+      const head = byteText(reader.valueOf(version).subarray(0, valueBytesMax + 1));
+      part.push({ key, lease, createRevision, value: excerpt(head, 0, valueBytesMax) });
+      if (!slices.did(key.length)) continue;
+      next = `${key}\0`;
+      break;
+    }
+    yield* part;
+    if (next !== null) await slices.pause();
+  }
+}
+
+interface Queue extends LockQueue {
+  readonly kind: string;
+  readonly name: string;
+}
+
+/** The queues that were found, by an id that sorts as their names do. */
+type Queues = Map<string, Queue>;
+
+/** Finds Quorate's own queues by the prefixes of their keys. @returns whether it has found all */
+async function findOwnQueues(view: View, slices: Slices, queues: Queues): Promise<boolean> {
   let left = searchedMax;
-  let after: LeaseId = 0;
-  for (;;) {
+  for (const kind of ['lock', 'election'] as const) {
+    for await (const { key } of keysIn(view, slices, `${kind}/`, `${kind}0`)) {
+      left -= 1 + (key.length >>> 8);
+      if (left <= 0) return false;
+      const [, , name, holders = '1'] = ownWaiter.exec(key) ?? [];
+      const id = `${name}\0${kind} ${holders}`;
+      if (name === undefined || queues.has(id)) continue;
+      const queue = unlessThrown(() => queueOf(kind, fromUtf8Text(name), Number(holders)));
+      if (queue) queues.set(id, { ...queue, kind, name });
+    }
+  }
+  return true;
+}
+
+/** Finds the queues of etcd's clients, which may have any name, by the keys of all leases.
+ * @returns whether it has found all */
+async function findEtcdQueues(view: View, slices: Slices, queues: Queues): Promise<boolean> {
+  let left = searchedMax;
+  for (let after: LeaseId = 0; ; ) {
     const ids: readonly LeaseId[] = view.state.leases.list(after, 128);
-    if (ids.length === 0 || left <= 0) return { queues, isComplete: left > 0 };
+    if (ids.length === 0 || left <= 0) return left > 0;
     for (const lease of ids) {
       after = lease;
       left -= 1;
-      const suffix = etcdSuffixOf(lease);
       for (const key of view.state.leases.state(lease)?.keys ?? []) {
-        addWaiter(queues, key, suffix);
+        addEtcdQueue(queues, key, lease);
         left -= 1 + (key.length >>> 8);
         if (left <= 0) break;
         if (slices.did()) await slices.pause();
@@ -100,32 +149,71 @@ async function findQueues(view: View, slices: Slices) {
   }
 }
 
-/**
- * Adds a key to the queue of its lock or election, if the key has the form of a waiter's key.
- * @param suffix the ending that etcd's clients give a waiter's key, derived from its lease
- */
-function addWaiter(queues: Map<string, Queue>, key: string, suffix: string): void {
-  const own = ownWaiter.exec(key);
-  if (own === null && !key.endsWith(suffix)) return;
-  const kind = own?.[1] ?? 'etcd';
-  const name = own?.[2] ?? key.slice(0, -suffix.length);
-  const id = `${name}\0${kind}`;
-  const queue = queues.get(id) ?? { kind, name, holders: Number(own?.[3] ?? 1), keys: [] };
-  queues.set(id, queue);
-  queue.keys.push(key);
+/** Adds the queue of a key, if the key ends as etcd's clients end that of a waiter with this lease. */
+function addEtcdQueue(queues: Queues, key: string, lease: LeaseId): void {
+  const suffix = etcdSuffixOf(lease);
+  if (!key.endsWith(suffix) || parseShardKey(key) !== null) return;
+  const name = key.slice(0, -suffix.length);
+  queues.set(`${name}\0etcd`, { ...etcdQueueOf(textBytes(name)), kind: 'etcd', name });
 }
 
-function queueRow(view: View, load: LoadHistory, { keys, ...queue }: Queue): Locks_Queue {
-  const { reader } = view.state.keyChanges;
-  const all = keys
-    .flatMap((key) => reader.get(key) ?? [])
-    .sort((a, b) => a.createRevision - b.createRevision);
-  const waiters = all.slice(0, waitersMax).map((version) => ({
-    key: view.copy(version.key),
-    value: view.copy(reader.valueOf(version).subarray(0, 200)),
-    lease: String(version.lease),
-    token: version.createRevision,
-    since: load.timeOf(version.createRevision, view.clock.wallMillis()),
-  }));
-  return { ...queue, name: view.copy(queue.name), length: all.length, waiters };
+async function locksOf({ load }: QueryDeps, request: NamesRequest, view: View) {
+  const slices = new Slices(view.clock);
+  const [find, from] = [finderOf(nameOf(request.text)), nameOf(request.from)];
+  const queues: Queues = new Map();
+  const hasOwn = await findOwnQueues(view, slices, queues);
+  const isComplete = (await findEtcdQueues(view, slices, queues)) && hasOwn;
+  const ids = [...queues].flatMap(([id, { name }]) => (id >= from && find(name) >= 0 ? id : []));
+  const [rows, next] = [[] as Locks_Queue[], ids.sort()[rowsMax]];
+  let left = searchedMax;
+  for (const id of ids.slice(0, rowsMax)) {
+    if (left <= 0) return { queues: rows, isComplete, next: view.copy(id) };
+    const { kind, name, holders, keys, isSequential } = queues.get(id) as Queue;
+    const all: Found[] = [];
+    const range = [byteText(keys.key), keys.end && byteText(keys.end)] as const;
+    for await (const one of keysIn(view, slices, ...range)) {
+      if (all.push(one) >= searchedMax) break;
+    }
+    left -= all.length;
+    if (!isSequential) all.sort((a, b) => a.createRevision - b.createRevision);
+    const waiters = all.slice(0, Math.max(waitersMin, waitersMax / ids.length)).map((one) => ({
+      key: view.copy(one.key),
+      value: view.copy(one.value),
+      lease: String(one.lease),
+      token: one.createRevision,
+      since: load.timeOf(one.createRevision, view.clock.wallMillis()),
+    }));
+    if (all.length > 0)
+      rows.push({ kind, name: view.copy(name), holders, length: all.length, waiters });
+  }
+  return { queues: rows, isComplete, next: next === undefined ? null : view.copy(next) };
+}
+
+async function shardsOf(request: NamesRequest, view: View) {
+  const [find, from] = [finderOf(nameOf(request.text)), nameOf(request.from)];
+  type Owner = Omit<Shards_Owner, 'shards'> & { readonly shards: number[] };
+  const sets = new Map<string, { count: number; readonly owners: Map<LeaseId, Owner> }>();
+  const range = [from || shardsPrefix, `${shardsPrefix.slice(0, -1)}0`] as const;
+  let [left, next] = [shardKeysMax, null as Uint8Array | null];
+  for await (const { key, value, lease } of keysIn(view, new Slices(view.clock), ...range)) {
+    const part = parseShardKey(key);
+    const isOver = --left < 0 || sets.size >= rowsMax;
+    if (isOver && !sets.has(part?.name ?? '')) {
+      next = view.copy(key);
+      break;
+    }
+    if (part === null || find(part.name) < 0) continue;
+    const set = sets.get(part.name) ?? { count: 0, owners: new Map<LeaseId, Owner>() };
+    sets.set(part.name, set);
+    // The keys of participants sort before those of shards, so the first key of a lease names it.
+    const named = () => ({ key: view.copy(key), value: view.copy(value), lease: String(lease) });
+    const owner = set.owners.get(lease) ?? { ...named(), isLeaving: false, shards: [] };
+    set.owners.set(lease, part.kind === 'leaving' ? { ...owner, isLeaving: true } : owner);
+    if (part.kind === 'shard') owner.shards.push(part.shard);
+    else set.count = part.count;
+  }
+  const rows = [...sets].map(([name, { count, owners }]) => {
+    return { name: view.copy(name), count, owners: [...owners.values()] };
+  });
+  return { sets: rows, next };
 }

@@ -27,6 +27,8 @@ export interface Reading {
   readonly revision: number;
   readonly appliedIndex: number;
   readonly dataBytes: number | null;
+  /** Whether the server is up to date, so that the revisions that it gets next are new. */
+  readonly isCurrent: boolean;
 }
 
 /** The counters of a server, summed since its start. */
@@ -37,9 +39,21 @@ interface Totals extends Reading {
   readonly syncs: readonly number[];
 }
 
+interface Sample extends LoadSample {
+  readonly revision: number;
+  /** Whether the revisions since the sample before were written in that time, and not only learned,
+   * as after a start or a partition. */
+  readonly isTimed: boolean;
+}
+
+/** How many neighbouring samples of `minutes` are merged into one point of a plot. */
+export function stepFor(minutes: number): number {
+  return Math.ceil(Math.min(samplesMax, (minutes * 60_000) / sampleMillis) / shownMax);
+}
+
 export class LoadHistory {
   readonly #meters: Meters;
-  readonly #samples: (LoadSample & { readonly revision: number })[] = [];
+  readonly #samples: Sample[] = [];
   #last: Totals | null = null;
 
   constructor(meters: Meters) {
@@ -57,13 +71,14 @@ export class LoadHistory {
     this.#last = now;
     if (last === null) return;
     const seconds = (now.monotonicMillis - last.monotonicMillis) / 1000;
+    // A server that was frozen has missed samples, and has yet to learn what was written meanwhile.
+    const slots = Math.min(samplesMax, Math.round((1000 * seconds) / sampleMillis)) || 1;
+    if (slots > 1) this.#last = { ...now, isCurrent: false };
     const rate = (name: 'requests' | 'errors' | 'appliedIndex'): number =>
       Math.max(0, now[name] - last[name]) / seconds;
     const latencies = now.latencies.map((count, at) => count - (last.latencies[at] as number));
     const syncs = now.syncs.map((count, at) => count - (last.syncs[at] as number));
-    this.#samples.push({
-      // A plot needs rising times, even after the wall clock was set back.
-      time: Math.max(now.time, (this.#samples.at(-1)?.time ?? 0) + 1),
+    const sample = {
       requests: rate('requests'),
       errors: rate('errors'),
       // The entries that are applied first after a start are old, and would show as a false peak.
@@ -73,20 +88,21 @@ export class LoadHistory {
       sync50: quantile(syncs, 0.5),
       sync99: quantile(syncs, 0.99),
       dataBytes: now.dataBytes,
-      revision: now.revision,
-    });
-    if (this.#samples.length > samplesMax) this.#samples.shift();
-  }
-
-  /** How many neighbouring samples of the last `minutes` must be merged into one point, so that a
-   * plot can show them. */
-  stepFor(minutes: number): number {
-    return Math.ceil(this.#since(minutes).length / shownMax);
+      isPartial: false,
+      isTimed: last.isCurrent && slots === 1,
+    };
+    // Every slot gets a sample, because `clusterLoad` matches the samples of servers by position.
+    for (let ago = slots - 1; ago >= 0; ago--) {
+      // A plot needs rising times, even after the wall clock was set back.
+      const time = Math.max(now.time - ago * sampleMillis, (this.#samples.at(-1)?.time ?? 0) + 1);
+      this.#samples.push({ ...sample, time, revision: (ago > 0 ? last : now).revision });
+    }
+    this.#samples.splice(0, this.#samples.length - samplesMax);
   }
 
   /** The samples of the last `minutes`. Every `step` neighbours are merged into one sample, which
    * has the highest of their 99th percentiles, and the mean of their other rates and times. */
-  recent(minutes: number, step = this.stepFor(minutes)): readonly LoadSample[] {
+  recent(minutes: number, step = stepFor(minutes)): readonly LoadSample[] {
     const all = step === 0 ? [] : this.#since(minutes).slice(-step * shownMax);
     const shown: LoadSample[] = [];
     for (let end = all.length; end > 0; end -= step) {
@@ -102,8 +118,9 @@ export class LoadHistory {
   timeOf(revision: number, now: number): RevisionTime {
     const samples = this.#samples;
     const low = firstIndex(samples.length, (at) => (samples[at]?.revision as number) >= revision);
+    const isTimed = low > 0 && (samples[low]?.isTimed ?? this.#last?.isCurrent);
     // The current time is cut to whole seconds, so that the answer does not change with each poll.
-    return { time: this.#samples[low]?.time ?? now - (now % 1000), isBefore: low === 0 };
+    return { time: samples[low]?.time ?? now - (now % 1000), isBefore: !isTimed };
   }
 
   #since(minutes: number): readonly LoadSample[] {
@@ -128,21 +145,36 @@ export class LoadHistory {
 }
 
 /**
- * Combines the load of all servers: adds the requests of the others to the samples of the first
- * server, and takes the highest latency. Samples are matched by their distance from the newest
- * sample, because clocks may differ.
+ * Combines the load of all servers, as far back as any of them remembers: adds their requests, and
+ * takes the highest latency. Syncs, size and clock are those of the first server. Samples are
+ * matched by their distance from the newest sample, because clocks may differ.
+ * @param isAnyMissing whether a member has not answered
  */
-export function clusterLoad(servers: readonly (readonly LoadSample[])[]): readonly LoadSample[] {
+export function clusterLoad(
+  servers: readonly (readonly LoadSample[])[],
+  isAnyMissing: boolean,
+): readonly LoadSample[] {
   const [own = []] = servers;
-  return own.map((sample, at) => {
-    const all = servers.flatMap((samples) => samples.at(at - own.length) ?? []);
+  const longest = servers.reduce((best, one) => (one.length > best.length ? one : best), own);
+  const shift = own.length === 0 ? 0 : (own.at(-1)?.time ?? 0) - (longest.at(-1)?.time ?? 0);
+  return longest.map(({ time, entries }, at) => {
+    const all = servers.flatMap((samples) => samples.at(at - longest.length) ?? []);
+    const sample = own.at(at - longest.length) ?? { entries };
+    const isPartial = isAnyMissing || all.length < servers.length;
     const sum = (name: 'requests' | 'errors') => all.reduce((total, one) => total + one[name], 0);
     const highest = (name: 'latency50' | 'latency99'): number | null => {
       const values = all.flatMap((one) => one[name] ?? []);
       return values.length === 0 ? null : Math.max(...values);
     };
     const latencies = { latency50: highest('latency50'), latency99: highest('latency99') };
-    return { ...sample, ...latencies, requests: sum('requests'), errors: sum('errors') };
+    return {
+      ...sample,
+      ...latencies,
+      requests: sum('requests'),
+      errors: sum('errors'),
+      time: time + shift,
+      isPartial,
+    };
   });
 }
 
@@ -161,7 +193,10 @@ function quantile(counts: readonly number[], share: number): number | null {
 
 function joined(samples: readonly LoadSample[]): LoadSample {
   const { time, dataBytes } = samples.at(-1) as LoadSample;
-  const of = (name: keyof LoadSample, join: (values: number[]) => number): number | null => {
+  const of = (
+    name: Exclude<keyof LoadSample, 'isPartial'>,
+    join: (values: number[]) => number,
+  ): number | null => {
     const values = samples.flatMap((sample) => sample[name] ?? []);
     return values.length === 0 ? null : Math.round(join(values) * 1000) / 1000;
   };
@@ -177,5 +212,6 @@ function joined(samples: readonly LoadSample[]): LoadSample {
     sync50: of('sync50', mean),
     sync99: of('sync99', max),
     dataBytes,
+    isPartial: false,
   };
 }

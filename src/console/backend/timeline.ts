@@ -62,6 +62,10 @@ export class Timeline {
    * removed when the server learns of its first leader. */
   readonly #startTexts = new Set<string>();
   #leader = { name: '', term: 0 };
+  /** The last term in which this server stood because the leader told it to. */
+  #handedTerm = 0;
+  /** Whether this server has asked for pre-votes, which it does before every other candidacy. */
+  #isPreCandidate = false;
   /** The status of each member at the last call of `observe`, by member id. */
   #members = new Map<number, MemberStatus>();
 
@@ -128,7 +132,10 @@ export class Timeline {
   #logged(level: Level | 'debug', fields: LogFields, event: string): void {
     const shown = levels.get(event) ?? level;
     if (event === 'role changed') this.#roleChanged(fields);
-    else if (shown !== 'debug' && !routine.has(event)) {
+    else if (event === 'campaign') {
+      if (!fields['preVote'] && !this.#isPreCandidate) this.#handedTerm = Number(fields['term']);
+      this.#isPreCandidate = fields['preVote'] === true;
+    } else if (shown !== 'debug' && !routine.has(event)) {
       const [text, detail] = describeEvent(event, fields);
       const isOutage = 'lastLeader' in fields || /^no leader|^there is a leader again/.test(event);
       if (isOutage && this.#leader.term === 0) this.#startTexts.add(text.slice(0, charsMax));
@@ -138,6 +145,7 @@ export class Timeline {
 
   #roleChanged({ leader: name, term, hasLeader }: LogFields): void {
     const former = this.#leader;
+    if (hasLeader === true) this.#isPreCandidate = false;
     if (hasLeader !== true || term === former.term) return;
     this.#leader = { name: String(name), term: Number(term) };
     // A server that starts knows no leader, even if the cluster has one. If the cluster really had
@@ -147,8 +155,7 @@ export class Timeline {
     // The status is read after this turn of the event loop, because the replica logs in the middle
     // of a step.
     this.#clock.afterTurn(() => {
-      const member = this.status?.().members.find((one) => one.name === former.name);
-      const why = former.term === 0 ? '' : ` ${whyReplaced(former.name, member, name)}`;
+      const why = former.term === 0 ? '' : ` ${this.#whyReplaced(former.name, name, term)}`;
       this.#add(
         'info',
         `${name} is the leader`,
@@ -156,6 +163,20 @@ export class Timeline {
         Number(term),
       );
     });
+  }
+
+  /** Only the winner of an election knows whether the former leader has handed over. */
+  #whyReplaced(former: string, leader: unknown, term: unknown): string {
+    const { members = [], self } = this.status?.() ?? {};
+    const member = members.find((one) => one.name === former);
+    const it = `The former leader ${former}`;
+    if (former === leader) return 'It led before, and had lost contact with the majority.';
+    if (self?.name !== leader) return `${former} led before.`;
+    if (member?.health === 'left') return `${it} was stopped.`;
+    if (this.#handedTerm === term) return `${it} handed over.`;
+    if (member === undefined) return `${it} is no member any more.`;
+    if (member.silentMillis !== 0) return `The connection to the former leader ${former} was lost.`;
+    return `${it} fell silent: it froze or was overloaded, or the network failed.`;
   }
 
   #add(level: Level, whole: string, wholeDetail = '', term = 0): void {
@@ -174,7 +195,8 @@ export class Timeline {
 }
 
 /** Merges the timelines of the members, the oldest event first. An event that several members have
- * reported appears once, with the time and the details of the first report. */
+ * reported appears once, with the time and the details of the first report. An election has the
+ * details of its winner. */
 export function clusterEvents(reports: readonly TimelineEvent[]): readonly TimelineEvent[] {
   const events: TimelineEvent[] = [];
   /** The position of the newest event of each kind. */
@@ -194,16 +216,14 @@ export function clusterEvents(reports: readonly TimelineEvent[]): readonly Timel
       !servers.some((server) => first.servers.includes(server));
     if (isSame) {
       const all = [...first.servers, ...servers].sort();
-      events[at] = { ...first, count: Math.max(first.count, count), servers: all };
+      const isWinner = term > 0 && text.startsWith(`${servers[0]} is`);
+      events[at] = {
+        ...first,
+        ...(isWinner && { detail }),
+        count: Math.max(first.count, count),
+        servers: all,
+      };
     } else newest.set(kind, events.push(report) - 1);
   }
   return events;
-}
-
-function whyReplaced(name: string, member: MemberStatus | undefined, leader: unknown): string {
-  if (name === leader) return 'It led before, and had lost contact with the majority.';
-  if (member === undefined) return `The former leader ${name} is no member any more.`;
-  if (member.health === 'left') return `The former leader ${name} was stopped.`;
-  if (member.silentMillis !== 0) return `The connection to the former leader ${name} was lost.`;
-  return `The former leader ${name} handed over, or its heartbeats did not arrive in time.`;
 }

@@ -3,17 +3,21 @@
  * An import also reads the output of `etcdctl get -w json`.
  *
  * Invariant: only the keys that the dialog has counted are changed. A deletion stops at a key that
- * was written since then.
+ * was written since then. A key with a lease is never imported or copied: without its lease, a lock
+ * would be held for ever.
  */
 
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { leaseIdOf64 } from '../../base/lease-id.js';
 import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
+import { batchesOf } from '../../proto/client/key-batches.js';
 import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.js';
 import { type Base64, formatKeyLine } from '../../proto/client/key-lines.js';
+import { Confirm, type Run } from './confirm.js';
 import type { Selection } from './key-tree.js';
-import { Answer, Button, Confirm, dialog, download, Field, useMayWrite } from './parts.js';
-import type { Live } from './server.js';
-import { type Change, type Pair, read, type Space, search, write } from './stored.js';
+import { Answer, Button, dialog, download, Field, useMayWrite } from './parts.js';
+import type { Failure, Live } from './server.js';
+import { type Pair, readAll, type Space, search, write, writeNew } from './stored.js';
 import { counted, nounOf, number, shown, size, textOf } from './text.js';
 
 /** The most keys that one bulk action loads, as `bytesMax` is the most bytes: what a browser can
@@ -25,11 +29,12 @@ const tooLargeFile =
   `the console imports up to ${number(keysMax)} keys and ${size(2 * bytesMax)} at once: ` +
   'use quorate import';
 
-/** `changesMax` and `batchBytesMax` limit one transaction of a bulk write. `askedKeysMax` is how
- * many single keys are read in parallel. */
-const changesMax = 128;
-const batchBytesMax = 1024 * 1024;
-const askedKeysMax = 16;
+/** The bytes of a file that are read at once. */
+const chunkBytes = 1024 * 1024;
+
+/** The most keys that a dialog lists. A result names `namedMax` of those that were skipped. */
+const listedMax = 8;
+const namedMax = 3;
 
 type Job = 'Export' | 'Copy' | 'Delete' | 'Import';
 
@@ -44,7 +49,7 @@ export function BulkActions(props: { space: Space; selection: Selection; clear: 
   const jobs: readonly Job[] = mayWrite ? ['Export', 'Copy', 'Delete'] : ['Export'];
   const picked = ({ currentTarget: input }: { currentTarget: HTMLInputElement }): void => {
     const file = input.files?.[0];
-    if (file) open('Import', () => pairsInFile(file));
+    if (file) open('Import', (signal) => pairsInFile(file, signal));
     input.value = '';
   };
   return (
@@ -84,25 +89,31 @@ function Task({ space, job, load, done }: { space: Space; job: Job; load: Load; 
   }, []);
   // The znodes below /zookeeper describe their own cluster, so they are exported but never changed.
   const isReserved = (key: string) => space === 'znodes' && `${key}/`.startsWith('/zookeeper/');
-  const pairs = (loaded.value ?? []).filter(({ key }) => job === 'Export' || !isReserved(key));
+  const all = (loaded.value ?? []).filter(({ key }) => job === 'Export' || !isReserved(key));
+  const isWriting = job === 'Copy' || job === 'Import';
+  const pairs = isWriting ? all.filter(({ lease }) => lease === '0') : all;
+  const noun = nounOf(space);
+  const leased = all.length - pairs.length;
   const source = job === 'Copy' ? commonDirectory(pairs) : '';
   const prefix = target === null ? source : utf8Text(target);
   const renamed = (key: string): string => prefix + key.slice(source.length);
-  const changeOf = ({ key, value, revision }: Pair): Change =>
-    job === 'Delete'
-      ? { key, value: null, expected: revision }
-      : { key: renamed(key), value, expected: replaces ? null : 0 };
-  const run = async (): Promise<string> => {
+  const run: Run = async (signal, progressed) => {
     if (job === 'Export') save(space, pairs);
-    // A znode is created before its children, and deleted after them.
-    else await writeAll(space, (job === 'Delete' ? pairs.toReversed() : pairs).map(changeOf));
+    const wanted = pairs.map((pair) => ({ ...pair, key: renamed(pair.key) }));
+    const line = await perform({ space, job, pairs: wanted, leased, replaces }, signal, progressed);
     done();
-    return `${counted(pairs.length, nounOf(space))} ${results[job]}`;
+    return line;
   };
-  const isReady = pairs.length > 0 && (job !== 'Copy' || prefix !== source);
-  const title = `${job} ${loaded.value ? counted(pairs.length, nounOf(space)) : space}`;
+  const isReady = job === 'Import' ? 'value' in loaded : pairs.length > 0;
+  const title = `${job} ${loaded.value ? counted(pairs.length, noun) : space}`;
   return (
-    <Confirm title={title} verb={job} isDangerous={job === 'Delete'} isReady={isReady} run={run}>
+    <Confirm
+      title={title}
+      verb={job}
+      isDangerous={job === 'Delete'}
+      isReady={isReady && (job !== 'Copy' || prefix !== source)}
+      run={run}
+    >
       <p>{effectOf(job, space)}</p>
       {job === 'Copy' && loaded.value && (
         <Field
@@ -111,15 +122,17 @@ function Task({ space, job, load, done }: { space: Space; job: Job; load: Load; 
           change={setTarget}
         />
       )}
+      {leased > 0 && <p class="note">This skips {leasedText(space, leased)}.</p>}
       <Answer to={loaded}>
         {() => (
           <pre>
-            {pairs.slice(0, 8).map(({ key }) => `${shown(renamed(key))}\n`)}
-            {pairs.length > 8 && `… and ${number(pairs.length - 8)} more`}
+            {pairs.length === 0 && `There are no ${space} to ${job.toLowerCase()}.`}
+            {pairs.slice(0, listedMax).map(({ key }) => `${shown(renamed(key))}\n`)}
+            {pairs.length > listedMax && `… and ${number(pairs.length - listedMax)} more`}
           </pre>
         )}
       </Answer>
-      {(job === 'Copy' || job === 'Import') && (
+      {isWriting && (
         <label class="row">
           <input type="checkbox" checked={replaces} onChange={() => setReplaces(!replaces)} />
           Replace {space} that exist
@@ -129,18 +142,69 @@ function Task({ space, job, load, done }: { space: Space; job: Job; load: Load; 
   );
 }
 
+/** What a dialog has counted, and the operator has agreed to. */
+interface Work {
+  readonly space: Space;
+  readonly job: Job;
+  readonly pairs: readonly Pair[];
+  /** How many keys are left out because they have a lease. */
+  readonly leased: number;
+  readonly replaces: boolean;
+}
+
+/** Writes or deletes keys, step by step. Its result and its error say what it has done. */
+async function perform(work: Work, ...[signal, progressed]: Parameters<Run>): Promise<string> {
+  const { space, job, leased, replaces } = work;
+  const [noun, existing] = [nounOf(space), [] as string[]];
+  let count = 0;
+  const summary = (): string => {
+    const names = existing.slice(0, namedMax).map((key) => shown(key));
+    const some = `${names.join(', ')}${existing.length > namedMax ? ', …' : ''}`;
+    const parts = [
+      `${counted(count - existing.length, noun)} ${results[job]}`,
+      existing.length > 0 && `skipped ${counted(existing.length, `existing ${noun}`)} (${some})`,
+      leased > 0 && `skipped ${leasedText(space, leased)}`,
+    ];
+    return parts.filter(Boolean).join(', ');
+  };
+  // A znode is created before its children, and deleted after them.
+  const pairs = space === 'znodes' ? work.pairs.toSorted(byKey) : work.pairs;
+  try {
+    // Cancel lets the step that was sent end, so that the numbers in the result are exact.
+    for await (const batch of batchesOf(job === 'Delete' ? pairs.toReversed() : pairs)) {
+      if (signal.aborted) throw new Error('it was cancelled');
+      if (job === 'Delete') await write(space, batch.map(deletionOf));
+      else if (job !== 'Export') existing.push(...(await writeNew(space, batch, replaces)));
+      count += batch.length;
+      progressed(`${number(count)} of ${counted(pairs.length, noun)} are done…`);
+    }
+  } catch (error) {
+    throw new Error(`${(error as Failure).message}. Before that: ${summary()}`);
+  }
+  return summary();
+}
+
+function leasedText(space: Space, count: number): string {
+  return space === 'keys'
+    ? `${counted(count, 'key')} with a lease`
+    : counted(count, 'ephemeral znode');
+}
+
 const results = { Export: 'exported', Copy: 'copied', Delete: 'deleted', Import: 'imported' };
 
+const byKey = (a: Pair, b: Pair): number => Number(a.key > b.key) - Number(a.key < b.key);
+
+const deletionOf = ({ key, revision }: Pair) => ({ key, value: null, expected: revision });
+
 function effectOf(job: Job, space: Space): string {
-  const inSteps = `It takes ${changesMax} ${space} at a time, so programs may see it half done.`;
-  const without = `without their ${space === 'keys' ? 'leases' : 'ACLs and sessions'}`;
-  const kind = space === 'keys' ? '' : 'New znodes are persistent, also those of locks. ';
-  const except = space === 'keys' ? ', except those for which it names a lease' : '';
+  const inSteps = 'It takes several steps if there are many, so programs may see it half done.';
+  const kind = space === 'keys' ? '' : 'New znodes are persistent, with the ACL of their parent. ';
+  const rest = `Existing ${space} are skipped, unless you replace them. ${kind}${inSteps}`;
   return {
-    Export: `This saves the names and values of these ${space} as lines of JSON, ${without}.`,
-    Copy: `This writes the values under new names, ${without}. ${kind}${inSteps}`,
+    Export: `This saves the names and values of these ${space} as lines of JSON.`,
+    Copy: `This writes the values under new names. ${rest}`,
     Delete: `This deletes these ${space}, and stops if one has changed since now. ${inSteps}`,
-    Import: `This writes the ${space} of the file${except}. ${kind}${inSteps}`,
+    Import: `This writes the ${space} of the file. ${rest}`,
   }[job];
 }
 
@@ -163,8 +227,8 @@ async function pairsOf(
   const single = chosen.filter(({ isPrefix }) => !isPrefix).map(({ name }) => name);
   const pairs = new Map<string, Pair>();
   let bytes = 0;
-  const add = (all: readonly (Pair | null)[]): void => {
-    for (const pair of all.filter((one) => one !== null)) {
+  const add = (all: readonly Pair[]): void => {
+    for (const pair of all) {
       pairs.set(pair.key, pair);
       bytes += pair.value.length;
     }
@@ -176,10 +240,8 @@ async function pairsOf(
     const request = { prefix: textBytes(name), withValues: true };
     for await (const { hits } of search(space, request, signal)) add(hits);
   }
-  while (single.length > 0) {
-    add(await Promise.all(single.splice(0, askedKeysMax).map((key) => read(space, key, signal))));
-  }
-  return [...pairs.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+  for await (const part of readAll(space, single, signal)) add(part);
+  return [...pairs.values()].sort(byKey);
 }
 
 const base64: Base64 = {
@@ -188,24 +250,25 @@ const base64: Base64 = {
 };
 
 function save(space: Space, pairs: readonly Pair[]): void {
-  const lines = pairs.map(({ key, value }) =>
-    formatKeyLine({ key: textBytes(key), value: textBytes(value), lease: 0 }, base64),
+  const lines = pairs.map(({ key, value, lease }) =>
+    formatKeyLine(
+      { key: textBytes(key), value: textBytes(value), lease: leaseIdOf64(lease) },
+      base64,
+    ),
   );
   const url = URL.createObjectURL(new Blob(lines));
   download(url, `${space}.jsonl`);
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }
 
-/** The keys of a file. A key that had a lease is left out, because without its lease a lock would
- * be held for ever. */
-async function pairsInFile(file: File): Promise<readonly Pair[]> {
+async function pairsInFile(file: File, signal: AbortSignal): Promise<readonly Pair[]> {
   // Base64 and the names of the fields make the file of the largest export twice as large.
   if (file.size > 2 * bytesMax) throw new Error(tooLargeFile);
   const pairs: Pair[] = [];
   try {
     for await (const { key, value, lease } of readKeyFile(chunksOf(file), base64)) {
-      if (lease === 0) pairs.push({ key: byteText(key), value: byteText(value), revision: 0 });
-      if (pairs.length > keysMax) break;
+      pairs.push({ key: byteText(key), value: byteText(value), revision: 0, lease: String(lease) });
+      if (pairs.length > keysMax || signal.aborted) break;
     }
   } catch (error) {
     const { line, message } = error as KeyFileError;
@@ -217,24 +280,7 @@ async function pairsInFile(file: File): Promise<readonly Pair[]> {
 
 /** Reads a file in parts. Safari cannot iterate over `file.stream()`. */
 async function* chunksOf(file: File): AsyncGenerator<Uint8Array> {
-  for (let at = 0; at < file.size; at += batchBytesMax) {
-    yield new Uint8Array(await file.slice(at, at + batchBytesMax).arrayBuffer());
-  }
-}
-
-/** Writes the changes in several transactions. After a failure it rejects with an error that says
- * how many changes are done. */
-async function writeAll(space: Space, all: readonly Change[]): Promise<void> {
-  for (let at = 0; at < all.length; ) {
-    let bytes = 0;
-    const changes = all.slice(at, at + changesMax).filter(({ key, value }, position) => {
-      bytes += key.length + (value?.length ?? 0);
-      return position === 0 || bytes <= batchBytesMax;
-    });
-    const progress = `${number(at)} of ${counted(all.length, nounOf(space))} are done`;
-    await write(space, ...changes).catch(({ message }) => {
-      throw new Error(`${message}. ${progress}`);
-    });
-    at += changes.length;
+  for (let at = 0; at < file.size; at += chunkBytes) {
+    yield new Uint8Array(await file.slice(at, at + chunkBytes).arrayBuffer());
   }
 }

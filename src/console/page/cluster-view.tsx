@@ -47,6 +47,8 @@ const problems: Readonly<Record<string, string>> = {
  * read replicas would fill the page. */
 const listedMax = 5;
 
+const eventsMax = 6;
+
 function listed(lines: readonly string[], more: string): readonly string[] {
   const left = lines.length - listedMax;
   return left > 1 ? [...lines.slice(0, listedMax), `${left} ${more}`] : lines;
@@ -68,6 +70,7 @@ export function verdictOf(status: ClusterStatus): { tone: Tone; word: string; li
       : `The cluster survives the loss of ${survived}.`;
   const isWell = members.every((one) => isWorking(one) && (one.disk ?? 'well') === 'well');
   if (!isWell || self.alarm !== null) return { tone: 'warn', word: 'Degraded', line };
+  if (faultTolerance === 0) return { tone: 'warn', word: 'At risk', line };
   return { tone: 'good', word: 'Healthy', line };
 }
 
@@ -118,12 +121,13 @@ export function ClusterPage(): VNode {
       {(view) => (
         <>
           <Summary view={view} plan={plan} />
+          <Waiting status={view.status} />
           <div class="columns">
             <Card title="Servers">
               <ClusterPicture view={view} />
             </Card>
             <Card title="Recent events" aside={<a href={href('timeline')}>Timeline</a>}>
-              <Events limit={6} />
+              <Events limit={eventsMax} />
             </Card>
           </div>
           <Card title="Members">
@@ -185,6 +189,33 @@ function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
         />
       </div>
     </>
+  );
+}
+
+/** The servers that wait for the cluster's secret. They have proved nothing, so the card says so. */
+function Waiting({ status }: { readonly status: ClusterStatus }): VNode | null {
+  const waiting = useLive('getTimeline', { limit: eventsMax }).value?.waiting ?? [];
+  // A server is remembered for some seconds after it has got in.
+  const outside = waiting.filter(({ name, address }) => {
+    return !status.members.some((one) => one.name === name && one.addresses.includes(address));
+  });
+  if (outside.length === 0) return null;
+  return (
+    <Card title="Waiting to be let in">
+      <p class="muted">
+        These servers lack the cluster’s secret. Their names and addresses are not verified: anyone
+        on the network can appear here. If a server is yours, its log says how to give it the
+        secret.
+      </p>
+      <Table label="Waiting servers" heads={['Calls itself', 'Address']}>
+        {outside.map(({ name, address }) => (
+          <tr key={`${name} ${address}`}>
+            <th scope="row">{name}</th>
+            <td class="mono">{address}</td>
+          </tr>
+        ))}
+      </Table>
+    </Card>
   );
 }
 

@@ -6,22 +6,24 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { textBytes } from '../../base/text/byte-text.js';
+import { Confirm, type Run } from './confirm.js';
+import { useDraft } from './drafts.js';
 import {
   Accordion,
   Answer,
   Badge,
   Button,
-  Confirm,
   Empty,
   Facts,
   Opens,
   Problem,
   useMayWrite,
 } from './parts.js';
+import { href } from './route.js';
 import { call, type Live, type ResponseOf, useLive } from './server.js';
 import { type Pair, type Space, write } from './stored.js';
-import { duration, nounOf, roughly, shown, size } from './text.js';
-import { ValueEditor } from './value-editor.js';
+import { duration, nounOf, roughly, shownName, size } from './text.js';
+import { type Edit, editOf, isChanged, ValueEditor } from './value-editor.js';
 import { Difference, Value } from './value-view.js';
 
 /** The history of a key: its name, and its versions, the newest first. */
@@ -65,12 +67,12 @@ function Key(past: Past): VNode {
   }: typeof absent) => {
     // Edits are conditional on the revision whose value the operator sees, which may be a moment
     // old.
-    const now = { key: past.name, value, revision };
+    const now = { key: past.name, value, revision, lease };
     const facts = { Revision: revision, 'Created in revision': createRevision, Writes: version };
     const hasPast = past.versions.length > 0;
     return (
       <>
-        <Stored space="keys" now={now} facts={revision > 0 ? facts : null} lease={lease}>
+        <Stored space="keys" now={now} facts={revision > 0 ? facts : null}>
           {hasPast ? 'This key was deleted.' : 'It does not exist.'}
         </Stored>
         {hasPast && <History past={past} now={now} />}
@@ -98,9 +100,9 @@ export function ZnodePanel({ name }: { readonly name: string }): VNode {
       Children: znode.children,
       ACL: znode.acl.join(', '),
     };
-    const now = { key: name, value: data, revision: zxid };
+    const now = { key: name, value: data, revision: zxid, lease };
     return (
-      <Stored space="znodes" now={now} facts={exists ? facts : null} lease={lease}>
+      <Stored space="znodes" now={now} facts={exists ? facts : null}>
         It does not exist.
       </Stored>
     );
@@ -117,18 +119,27 @@ function Stored(props: {
   space: Space;
   now: Pair;
   facts: Readonly<Record<string, ComponentChildren>> | null;
-  lease: string;
   children: string;
 }): VNode {
-  const { space, now, facts, lease } = props;
-  const [isEditing, setEditing] = useState(false);
-  const name = shown(now.key);
-  const remove = () => write(space, { key: now.key, value: null, expected: now.revision });
+  const { space, now, facts } = props;
+  const { key, lease } = now;
+  const name = shownName(key);
+  const place = href('keys', { space: space === 'keys' ? '' : space, key });
+  const [draft, keep] = useDraft<Edit>(place, name);
+  // An edit without changes is no draft, and ends with the panel.
+  const [untouched, setUntouched] = useState<Edit | null>(null);
+  const edit = draft ?? untouched;
+  const change = (next: Edit | null): void => {
+    keep(next && isChanged(next) ? next : null);
+    setUntouched(next);
+  };
+  const remove: Run = (signal) =>
+    write(space, [{ key, value: null, expected: now.revision }], signal);
   const deletion = (
     <Confirm title={`Delete ${name}?`} verb="Delete" isDangerous run={remove}>
       <p>
         Programs that watch this {nounOf(space)} see the deletion.{' '}
-        {space === 'keys'
+        {space === 'keys' && lease === '0'
           ? 'You can restore it from its history, until that is compacted.'
           : 'It cannot be undone.'}
       </p>
@@ -139,16 +150,16 @@ function Stored(props: {
     <>
       <div class="card-head">
         <h2 class="mono">{name}</h2>
-        {useMayWrite() && facts && !isEditing && (
+        {useMayWrite() && facts && !edit && (
           <div class="row">
-            <Button onClick={() => setEditing(true)}>Edit</Button>
+            <Button onClick={() => change(editOf(now))}>Edit</Button>
             <Opens dialog={deletion}>Delete</Opens>
           </div>
         )}
       </div>
       {facts && <Facts of={{ ...facts, Size: size(now.value.length), Lease: left }} />}
-      {isEditing && <ValueEditor space={space} now={now} close={() => setEditing(false)} />}
-      {!isEditing && (facts ? <Value bytes={now.value} /> : <Empty>{props.children}</Empty>)}
+      {edit && <ValueEditor {...{ space, now, edit, change }} />}
+      {!edit && (facts ? <Value bytes={now.value} /> : <Empty>{props.children}</Empty>)}
     </>
   );
 }
@@ -184,8 +195,10 @@ function History({ past, now }: { past: Past; now: Pair }): VNode {
 function Version({ past, now, at }: { past: Past; now: Pair; at: number }): VNode {
   const [after, before] = [useVersion(past, at), useVersion(past, at + 1)];
   const mayRestore = useMayWrite() && at > 0;
-  const details = ({ value, modRevision: revision }: typeof absent): VNode => {
-    const restore = () => write('keys', { key: now.key, value, expected: now.revision });
+  const details = ({ value, modRevision: revision, lease }: typeof absent): VNode => {
+    const restore: Run = (signal) =>
+      write('keys', [{ key: now.key, value, expected: now.revision }], signal);
+    const hasEnded = lease !== '0' && now.revision === 0;
     const confirm = (
       <Confirm title={`Restore revision ${revision}?`} verb="Restore" run={restore}>
         <p>The old value is written as a new revision. This changes:</p>
@@ -195,7 +208,14 @@ function Version({ past, now, at }: { past: Past; now: Pair; at: number }): VNod
     return (
       <>
         <Answer to={before}>{(old) => <Difference before={old.value} after={value} />}</Answer>
-        {mayRestore && revision > 0 && <Opens dialog={confirm}>Restore this version</Opens>}
+        {mayRestore && hasEnded && (
+          <p class="note">
+            This version had a lease, so it cannot be restored: the key would stay for ever.
+          </p>
+        )}
+        {mayRestore && revision > 0 && !hasEnded && (
+          <Opens dialog={confirm}>Restore this version</Opens>
+        )}
       </>
     );
   };

@@ -1,21 +1,29 @@
 /**
  * The tree of keys, which loads a directory when it is opened, and the results of a search.
+ *
+ * Invariant: a key is selected only while its tick is in the list.
  */
 
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { textBytes } from '../../base/text/byte-text.js';
+import { finderOf } from '../../base/text/excerpts.js';
 import { Answer, Button, Empty, Problem } from './parts.js';
 import { hrefWith } from './route.js';
 import { type Failure, type ResponseOf, useLive } from './server.js';
 import { type Space, search } from './stored.js';
-import { counted, nounOf, number, shown, size } from './text.js';
+import { counted, nounOf, number, shown, shownName, size } from './text.js';
 
 type Entry = ResponseOf<'listDirectory'>['entries'][number];
 type Hit = ResponseOf<'search'>['hits'][number];
 
 /** A search ends at this number of results. */
 const hitsMax = 1000;
+
+/** A search is repeated when the data has changed, but only after a pause: this many times as long
+ * as the search took, and at least `pauseMillisMin`. */
+const pauseFactor = 10;
+const pauseMillisMin = 1000;
 
 /** The keys and prefixes that the user has ticked. The map's key is `${isPrefix} ${name}`. */
 export type Selection = ReadonlyMap<string, { readonly name: string; readonly isPrefix: boolean }>;
@@ -25,8 +33,10 @@ interface ListProps {
   /** The key that is open in the panel beside the list; empty: none. */
   readonly current: string;
   readonly search: string;
+  /** A number that changes when the search must start again, because its results were changed. */
+  readonly round: number;
   readonly selection: Selection;
-  readonly select: (selection: Selection) => void;
+  readonly select: (change: (selection: Selection) => Selection) => void;
 }
 
 /** The tree of keys, or the results of the search if there is a search text. */
@@ -38,7 +48,7 @@ export function KeyList(props: ListProps): VNode {
           <Rows list={props} prefix={props.space === 'keys' ? '' : '/'} from="" />
         </ul>
       ) : (
-        <Results key={props.search} {...props} />
+        <Results key={`${props.search} ${props.round}`} {...props} />
       )}
     </nav>
   );
@@ -62,12 +72,23 @@ function moveByArrows(event: KeyboardEvent): void {
   event.preventDefault();
 }
 
-/** One page of a directory's entries, followed by the next page if the user asks for more. */
-function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: string }): VNode {
+/** One page of a directory's entries, followed by the next page if the user asks for more. If the
+ * chosen key lies further on, the list goes on from there. */
+function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: string }) {
   const request = { prefix: textBytes(prefix), from: textBytes(from) };
   const directory = useLive('listDirectory', { ...request, znodes: list.space === 'znodes' });
   const [wantsMore, setMore] = useState(false);
   const { entries: rows = [], next = null } = directory.value ?? {};
+  const [, name = '', slash = ''] = /^([^/]*)(\/?)/.exec(list.current.slice(prefix.length)) ?? [];
+  const wanted = prefix + name + (list.space === 'keys' ? slash : '');
+  const last = rows.at(-1)?.key ?? rows.at(-1)?.prefix ?? '';
+  const isFurther = next !== null && list.current.startsWith(prefix) && wanted > last;
+  // The later part stays in place while the user chooses keys in it.
+  const later = useRef<string | null>(null);
+  if (isFurther && (later.current === null || wanted < later.current)) later.current = wanted;
+  const skipsTo =
+    next !== null && !wantsMore && (later.current ?? '') > last ? later.current : null;
+  if (rows.length === 0 && from !== '' && directory.value) return null;
   if (rows.length === 0) {
     return (
       <li>
@@ -94,6 +115,7 @@ function Rows({ list, prefix, from }: { list: ListProps; prefix: string; from: s
           </Button>
         </li>
       )}
+      {skipsTo !== null && <Rows key={skipsTo} list={list} prefix={prefix} from={skipsTo} />}
     </>
   );
 }
@@ -106,12 +128,16 @@ function Row(props: { list: ListProps; row: Entry; parent: string; isOnly: boole
   useEffect(() => {
     if (leadsThere) setOpen(true);
   }, [list.current]);
-  const name = shown((key ?? prefix ?? '').slice(parent.length)) || '(no name)';
+  const line = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (key === list.current) line.current?.scrollIntoView({ block: 'nearest' });
+  }, [key === list.current]);
+  const name = shownName((key ?? prefix ?? '').slice(parent.length)) || '(no name)';
   const withAllBelow = list.space === 'znodes' ? `${key}/` : prefix;
   const toggle = { 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) };
   return (
     <li>
-      <div class={`line ${key === list.current ? 'current' : ''}`}>
+      <div ref={line} class={`line ${key === list.current ? 'current' : ''}`}>
         <Check list={list} name={withAllBelow ?? key ?? ''} isPrefix={withAllBelow !== null} />
         {key === null && (
           <Button class="name directory" {...toggle}>
@@ -142,11 +168,14 @@ function Check({ list, name, isPrefix }: { list: ListProps; name: string; isPref
   const isBelow = [...list.selection].some(([other, one]) => {
     return one.isPrefix && other !== id && name.startsWith(one.name);
   });
-  const toggle = (): void => {
-    const next = new Map(list.selection);
-    if (!next.delete(id)) next.set(id, { name, isPrefix });
-    list.select(next);
-  };
+  const set = (isTicked: boolean): void =>
+    list.select((selection) => {
+      if (selection.has(id) === isTicked) return selection;
+      const next = new Map(selection);
+      if (!next.delete(id)) next.set(id, { name, isPrefix });
+      return next;
+    });
+  useLayoutEffect(() => () => set(false), [id]);
   return (
     <input
       type="checkbox"
@@ -154,28 +183,46 @@ function Check({ list, name, isPrefix }: { list: ListProps; name: string; isPref
       aria-label={`Select ${shown(name)}`}
       checked={isBelow || list.selection.has(id)}
       disabled={isBelow}
-      onChange={toggle}
+      onChange={(event) => set(event.currentTarget.checked)}
     />
   );
 }
 
-/** Searches keys or znodes for a text, page by page, and returns the hits found so far. */
+/** Searches keys or znodes for a text, page by page, and returns the hits found so far. When the
+ * data changes, it searches again, and shows the former hits until it has all the new ones. */
 function useSearch(space: Space, text: string) {
   const [found, setFound] = useState({ hits: [] as Hit[], scanned: 0, state: 'Searching…' });
   const [error, setError] = useState<Failure | null>(null);
+  const cluster = useLive('getOverview').value;
+  const stamp = useRef('');
+  stamp.current = `${cluster?.status.commitIndex} ${cluster?.[space]}`;
   useEffect(() => {
     const stop = new AbortController();
-    const run = async (): Promise<void> => {
-      let { hits, scanned } = found;
+    let searched: string | null = null;
+    const run = async (isFirst: boolean): Promise<void> => {
+      let [hits, scanned] = [[] as Hit[], 0];
       for await (const part of search(space, { text: textBytes(text) }, stop.signal)) {
         [hits, scanned] = [hits.concat(part.hits), scanned + part.scanned];
-        const state = hits.length < hitsMax ? 'Searching…' : 'Type more to narrow the search.';
-        setFound({ hits, scanned, state: part.next === null ? '' : state });
-        if (hits.length >= hitsMax) return;
+        const isLast = part.next === null || hits.length >= hitsMax;
+        const state = isLast ? 'Type more to narrow the search.' : 'Searching…';
+        if (isFirst || isLast) setFound({ hits, scanned, state: part.next === null ? '' : state });
+        if (isLast) return setError(null);
       }
     };
+    const runIfChanged = async (): Promise<void> => {
+      const [begunAt, before] = [performance.now(), searched];
+      searched = stamp.current;
+      if (searched !== before) {
+        await run(before === null).catch((failure) => {
+          searched = '';
+          setError(failure);
+        });
+      }
+      const millis = Math.max(pauseMillisMin, (performance.now() - begunAt) * pauseFactor);
+      if (!stop.signal.aborted) timer = setTimeout(runIfChanged, millis);
+    };
     // The search starts after a short delay, so that typing another letter cancels it first.
-    const timer = setTimeout(() => void run().catch(setError), 150);
+    let timer = setTimeout(runIfChanged, 150);
     return () => {
       clearTimeout(timer);
       stop.abort();
@@ -194,7 +241,9 @@ function Results(list: ListProps): VNode {
         <output class="muted">
           {counted(hits.length, 'result')} in {counted(scanned, nounOf(list.space))}. {state}
         </output>
-        {hits.length > 0 && <Button onClick={() => list.select(new Map(all))}>Select all</Button>}
+        {hits.length > 0 && (
+          <Button onClick={() => list.select(() => new Map(all))}>Select all</Button>
+        )}
       </div>
       <ul>
         {hits.map(({ key, excerpt }) => (
@@ -217,7 +266,7 @@ function Results(list: ListProps): VNode {
 
 function Marked({ bytes, wanted }: { readonly bytes: string; readonly wanted: string }): VNode {
   const flat = (part: string): string => shown(part.replace(/[\n\t]/g, ' '));
-  const at = bytes.toLowerCase().indexOf(wanted.toLowerCase());
+  const at = finderOf(wanted)(bytes);
   if (at === -1) return <>{shown(bytes)}</>;
   return (
     <>

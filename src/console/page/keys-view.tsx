@@ -22,12 +22,18 @@ export function KeysView(): VNode {
   const space: Space = named === 'znodes' ? named : 'keys';
   const cluster = useLive('getOverview').value;
   const [selection, select] = useState<Selection>(new Map());
-  const choose = (chosen: Space): void => {
+  const [round, setRound] = useState(0);
+  const clear = (): void => {
     select(new Map());
+    setRound((last) => last + 1);
+  };
+  const choose = (chosen: Space): void => {
     go({ space: chosen === 'keys' ? '' : chosen, key: '' });
   };
   const hasZnodes = space === 'znodes' || (cluster?.znodes ?? 0) > 0;
-  const list = <KeyList key={space} current={key} search={q} {...{ space, selection, select }} />;
+  const list = (
+    <KeyList key={space} current={key} search={q} {...{ space, round, selection, select }} />
+  );
   const [noun, Panel] = [nounOf(space), space === 'keys' ? KeyPanel : ZnodePanel];
   return (
     <>
@@ -37,7 +43,7 @@ export function KeysView(): VNode {
       <div class="toolbar">
         <SearchField label="Search names and values" maxLength={80} />
         {hasZnodes && <Choice label="Tree" options={titles} value={space} choose={choose} />}
-        <BulkActions space={space} selection={selection} clear={() => select(new Map())} />
+        <BulkActions space={space} selection={selection} clear={clear} />
         {cluster?.mayWrite && (
           <Opens class="primary" dialog={<NewKey space={space} near={key} />}>
             New {noun}

@@ -15,17 +15,25 @@ import { isDark } from './theme.js';
 interface PlotKind {
   readonly title: string;
   readonly format: (value: number) => string;
+  /** Whether it needs the measurements of all servers. */
+  readonly isSummed?: true;
   /** The labels of its lines, by their fields. */
-  readonly lines: Partial<Record<keyof LoadSample, string>>;
+  readonly lines: Partial<Record<Exclude<keyof LoadSample, 'isPartial'>, string>>;
 }
 
 const plots: readonly PlotKind[] = [
   {
     title: 'Throughput per second',
     format: number,
+    isSummed: true,
     lines: { requests: 'Requests', entries: 'Entries', errors: 'Errors' },
   },
-  { title: 'Latency', format: duration, lines: { latency50: 'p50', latency99: 'p99' } },
+  {
+    title: 'Latency',
+    format: duration,
+    isSummed: true,
+    lines: { latency50: 'p50', latency99: 'p99' },
+  },
   { title: 'Sync of the log', format: duration, lines: { sync50: 'p50', sync99: 'p99' } },
   { title: 'Stored data', format: size, lines: { dataBytes: 'Size' } },
 ];
@@ -51,13 +59,20 @@ export function LoadView(): VNode {
         <Choice label="Time range" options={ranges} value={minutes} choose={choose} />
       </div>
       <MissingServers of={load.value?.missing ?? []} />
+      {load.value?.samples.some(({ isPartial }) => isPartial) && (
+        <p class="note warn">
+          In the shaded time, the cluster may have had more load than is shown.
+          {load.value.younger.length > 0 &&
+            ` A server's measurements begin at its last start: ${load.value.younger.join(', ')}.`}
+        </p>
+      )}
       <Answer to={load}>
         {({ samples }) => (
           <div class="columns">
             {plots.map((kind) => (
               <Card key={kind.title} title={kind.title}>
                 {samples.length < 2 ? (
-                  <Empty>The first measurements take ten seconds.</Empty>
+                  <Empty>There are too few measurements for this range yet.</Empty>
                 ) : (
                   <Plot kind={kind} samples={samples} />
                 )}
@@ -70,17 +85,28 @@ export function LoadView(): VNode {
   );
 }
 
+/** A value of a sample. Zero requests at some servers say nothing about the cluster, so that is a
+ * gap. */
+function measured(sample: LoadSample, field: 'requests'): number | null {
+  return sample.isPartial && sample[field] === 0 ? null : sample[field];
+}
+
 function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[] }): VNode {
   const container = useRef<HTMLDivElement>(null);
   const plot = useRef<Plotter | null>(null);
   const theme = useShown(isDark);
   const data: Plotter.AlignedData = [
     samples.map(({ time }) => time / 1000),
-    ...Object.keys(kind.lines).map((field) => samples.map((one) => one[field as keyof LoadSample])),
+    ...Object.keys(kind.lines).map((field) =>
+      samples.map((one) => measured(one, field as 'requests')),
+    ),
   ];
+  const latest = useRef(samples);
+  latest.current = samples;
   useLayoutEffect(() => {
     const element = container.current as HTMLDivElement;
-    const made = new Plotter(optionsOf(kind, element), data, element);
+    const hooks = { drawAxes: [(one: Plotter) => kind.isSummed && shade(one, latest.current)] };
+    const made = new Plotter({ ...optionsOf(kind, element), hooks }, data, element);
     const observer = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
     observer.observe(element);
     plot.current = made;
@@ -94,6 +120,19 @@ function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[
 }
 
 const height = 200;
+
+/** Shades the times for which a server has no measurements. */
+function shade(plot: Plotter, samples: readonly LoadSample[]): void {
+  const { ctx, bbox } = plot;
+  const xOf = (at: number): number =>
+    Math.round(plot.valToPos((samples[Math.max(0, at)]?.time ?? 0) / 1000, 'x', true));
+  ctx.save();
+  ctx.fillStyle = '#d4880626';
+  for (const [at, { isPartial }] of samples.entries()) {
+    if (isPartial) ctx.fillRect(xOf(at - 1), bbox.top, xOf(at) - xOf(at - 1), bbox.height);
+  }
+  ctx.restore();
+}
 
 function optionsOf({ lines, format }: PlotKind, element: HTMLElement): Plotter.Options {
   // A canvas cannot use CSS variables. So the variable is assigned to an element's colour, and the

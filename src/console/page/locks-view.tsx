@@ -1,14 +1,15 @@
 /**
- * The view of locks, elections and leases: who holds them, who waits, and since when.
+ * The view of locks, elections, shards and leases: who holds them, who waits, and since when.
  */
 
 import type { VNode } from 'preact';
 import { formatLeaseId, leaseIdsMeantBy } from '../../base/lease-id.js';
 import { textBytes } from '../../base/text/byte-text.js';
-import { Answer, Badge, Card, Confirm, Headline, Opens, Table, useMayWrite } from './parts.js';
+import { Confirm, type Run } from './confirm.js';
+import { Answer, Badge, Card, Headline, Opens, SearchField, Table, useMayWrite } from './parts.js';
 import { href, hrefWith, useRoute } from './route.js';
 import { call, type ResponseOf, useLive } from './server.js';
-import { counted, duration, number, roughly, shown } from './text.js';
+import { counted, duration, number, roughly, runs, shown } from './text.js';
 
 type Locks = ResponseOf<'getLocks'>;
 type Waiter = Locks['queues'][number]['waiters'][number];
@@ -18,7 +19,10 @@ const idOf = (lease: string): string => formatLeaseId(BigInt(lease));
 
 /** The console's view of locks, elections and leases. */
 export function LocksView(): VNode {
-  const [after = 0] = leaseIdsMeantBy(useRoute().params.from ?? '');
+  const { q = '', from = '', shards: set = '', lease = '' } = useRoute().params;
+  const [after = 0] = leaseIdsMeantBy(lease);
+  const locks = useLive('getLocks', { text: textBytes(q), from: textBytes(from) });
+  const shards = useLive('getShards', { text: textBytes(q), from: textBytes(set) }).value;
   const leases = useLive('getLeases', { lease: String(after) });
   const count = <span class="muted">{counted(leases.value?.count ?? 0, 'lease')}</span>;
   return (
@@ -26,9 +30,20 @@ export function LocksView(): VNode {
       <Headline title="Locks, elections and leases">
         Who holds them, who waits, and since when.
       </Headline>
+      <div class="toolbar">
+        <SearchField label="Name of a lock, an election or shards" />
+      </div>
       <Card title="Locks and elections">
-        <Answer to={useLive('getLocks')}>{(locks) => <Queues {...locks} />}</Answer>
+        <Answer to={locks}>{(page) => <Queues {...page} />}</Answer>
       </Card>
+      {shards && (shards.sets.length > 0 || shards.next !== null || set !== '') && (
+        <Card title="Shards">
+          {shards.sets.map((one) => (
+            <ShardSet key={one.name} {...one} />
+          ))}
+          <Pages param="shards" next={shards.next} noun="shards" />
+        </Card>
+      )}
       <Card title="Leases" aside={count}>
         <Answer to={leases}>{(part) => <LeaseList {...part} />}</Answer>
       </Card>
@@ -36,16 +51,57 @@ export function LocksView(): VNode {
   );
 }
 
-function Queues({ queues, isComplete }: Locks): VNode {
+/** The links to the first and the next page of a list, whose position is in a URL parameter. */
+function Pages(props: { param: 'from' | 'shards' | 'lease'; next: string | null; noun: string }) {
+  const { param, next, noun } = props;
+  const isLater = Boolean(useRoute().params[param]);
+  if (!isLater && next === null) return null;
+  return (
+    <div class="buttons">
+      {isLater && <a href={hrefWith({ [param]: '' })}>First {noun}</a>}
+      {next !== null && <a href={hrefWith({ [param]: next })}>Next {noun}</a>}
+    </div>
+  );
+}
+
+function ShardSet({ name, count, owners }: ResponseOf<'getShards'>['sets'][number]): VNode {
+  const free = count - owners.reduce((sum, { shards }) => sum + shards.length, 0);
+  return (
+    <div class="entry">
+      <h3>
+        <span class="mono">{shown(name)}</span> <Badge>{counted(count, 'shard')}</Badge>{' '}
+        {free > 0 && <Badge tone="warn">{number(free)} without an owner</Badge>}
+      </h3>
+      <Table label={`Owners of ${shown(name)}`} heads={['Owner', 'Count>', 'Shards', 'Lease']}>
+        {owners.map((owner) => (
+          <tr key={owner.lease}>
+            <th scope="row" class="mono">
+              <a href={href('keys', { key: owner.key })}>{whoOf(owner)}</a>{' '}
+              {owner.isLeaving && <Badge>leaving</Badge>}
+            </th>
+            <td class="number">{number(owner.shards.length)}</td>
+            <td class="wrap">{runs(owner.shards.toSorted((a, b) => a - b)) || '–'}</td>
+            <td class="mono">{idOf(owner.lease)}</td>
+          </tr>
+        ))}
+      </Table>
+    </div>
+  );
+}
+
+function Queues({ queues, isComplete, next }: Locks): VNode {
+  const { q, from } = useRoute().params;
+  const empty = q || from ? 'There are no such locks.' : 'No lock is held, and nobody campaigns.';
   const heads = ['Name', 'State', 'Who', 'In the queue since', 'Token>', 'Lease'];
   if (useMayWrite()) heads.push('Action');
   return (
     <>
-      <Table label="Queues" heads={heads} empty="No lock is held, and nobody campaigns.">
+      <Table label="Queues" heads={heads} empty={empty}>
         {queues.map((queue) => (
-          <Queue key={`${queue.kind} ${queue.name}`} {...queue} />
+          <Queue key={`${queue.kind} ${queue.holders} ${queue.name}`} {...queue} />
         ))}
       </Table>
+      <Pages param="from" next={next} noun="locks" />
       {!isComplete && (
         <p class="muted">There are too many to show all. Search the keys for a name.</p>
       )}
@@ -82,7 +138,13 @@ function Queue({ kind, name, holders, length, waiters }: Locks['queues'][number]
           </td>
           <td>{roughly(waiter.since)}</td>
           <td class="number">{waiter.token}</td>
-          <td class="mono">{idOf(waiter.lease)}</td>
+          <td class="mono">
+            {waiter.lease === '0' ? (
+              <Badge tone="warn">none: it never expires</Badge>
+            ) : (
+              idOf(waiter.lease)
+            )}
+          </td>
           {mayWrite && <td>{at < holders && <Release name={name} holder={waiter} />}</td>}
         </tr>
       ))}
@@ -92,15 +154,15 @@ function Queue({ kind, name, holders, length, waiters }: Locks['queues'][number]
 
 /** Describes the holder or waiter of a lock by its value, or by its lease, because etcd's clients
  * give a lock no value. */
-function whoOf({ value, lease }: Waiter): string {
-  return value === '' ? `the owner of lease ${idOf(lease)}` : shown(value);
+function whoOf({ key, value, lease }: Pick<Waiter, 'key' | 'value' | 'lease'>): string {
+  return shown(value) || (lease === '0' ? shown(key) : `the owner of lease ${idOf(lease)}`);
 }
 
 /** The button and the dialog that release a lock. Only the holder that was shown when the dialog
  * opened is released, never a later holder. */
 function Release({ name, holder }: { readonly name: string; readonly holder: Waiter }): VNode {
-  const run = async (): Promise<string> => {
-    await call('releaseLock', { key: textBytes(holder.key), token: holder.token });
+  const run: Run = async (signal) => {
+    await call('releaseLock', { key: textBytes(holder.key), token: holder.token }, signal);
     return 'it is released';
   };
   const dialog = (
@@ -124,7 +186,7 @@ function LeaseList({ leases, more }: Leases): VNode {
           <Lease key={lease} id={idOf(lease)} {...state} />
         ))}
       </Table>
-      {more && <a href={hrefWith({ from: idOf(leases.at(-1)?.lease ?? '0') })}>Next leases</a>}
+      <Pages param="lease" next={more ? idOf(leases.at(-1)?.lease ?? '0') : null} noun="leases" />
     </>
   );
 }
@@ -133,7 +195,7 @@ function Lease(props: ResponseOf<'getLease'> & { readonly id: string }): VNode {
   const { id, ttlMillis, remainingMillis, keys, more } = props;
   return (
     <tr>
-      <th scope="row" class="mono">
+      <th scope="row" class="mono id">
         {id}
       </th>
       <td>

@@ -6,21 +6,26 @@
  */
 
 import { render, type VNode } from 'preact';
-import { useEffect, useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
+import { useEffect, useErrorBoundary, useLayoutEffect } from 'preact/hooks';
 import { ActionsView } from './actions-view.js';
 import { ClusterPage, verdictOf } from './cluster-view.js';
+import { dropNotices, Notices, notify } from './confirm.js';
+import { dropDrafts, hasDrafts, mayDiscard, OtherDrafts } from './drafts.js';
 import { KeysView } from './keys-view.js';
 import { LoadView } from './load-view.js';
 import { LocksView } from './locks-view.js';
-import { Badge, Button, dialog, notice, Problem } from './parts.js';
+import { Badge, Button, dialog, Problem } from './parts.js';
 import { href, useRoute } from './route.js';
 import {
   type Failure,
   follow,
+  needed,
   type Overview,
   outage,
-  signInAsUser,
-  signInByLink,
+  Shown,
+  session,
+  sessionChanged,
+  signIn,
   signOut,
   useLive,
   useShown,
@@ -58,40 +63,41 @@ const views = [
 function Console(): VNode {
   const { view } = useRoute();
   const cluster = useLive('getOverview').value;
-  const failure = useShown(outage);
+  const [failure, need] = [useShown(outage), useShown(needed)];
   const [title, View] = views.find(([one]) => one.toLowerCase() === view) ?? views[0];
   const server = cluster?.status.self.name;
   useEffect(() => {
     document.title = [title, server, 'Quorate'].filter(Boolean).join(' · ');
   }, [title, server]);
-  if (failure?.code === 'UNAUTHENTICATED') return <SignIn needed={failure.message} />;
+  if (need !== null) return <SignIn needed={need} />;
   return (
     <>
       <Sidebar current={title} cluster={cluster} isLive={failure === null} />
       <main>
         {failure !== null && <Outage failure={failure} cluster={cluster} />}
+        <OtherDrafts />
         <Guard key={title}>
           <View />
         </Guard>
         <Dialog key={`dialog of ${title}`} />
       </main>
-      <Notice />
+      <Notices />
     </>
   );
 }
 
-/**
- * The page for a user who must sign in.
- * @param props.needed what the server asks for: a `link` from `quorate console`, a `login`, the
- * role `root`, or `tls`
- */
+/** Why the last sign-in or sign-out has failed; null: it has not. */
+const signInProblem = new Shown<Pick<Failure, 'message'> | null>(null);
+
+/** The page for a user who must sign in. @param props.needed see `needed` in server.ts */
 function SignIn({ needed }: { readonly needed: string }): VNode {
-  const [error, setError] = useState<Failure | null>(null);
+  const error = useShown(signInProblem);
   const submit = (event: Event): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
-    setError(null);
-    signInAsUser(String(form.get('name')), String(form.get('password'))).catch(setError);
+    const login = { name: String(form.get('name')), password: String(form.get('password')) };
+    signInProblem.set(null);
+    signIn('logIn', login).catch((failure) => signInProblem.set(failure));
   };
   const notRoot = needed === 'root' ? { message: 'this user does not have the role root' } : null;
   const problem = error ?? notRoot;
@@ -99,7 +105,10 @@ function SignIn({ needed }: { readonly needed: string }): VNode {
     <main class="sign-in card">
       <img src="/console/icon.svg" alt="" width="40" height="40" />
       <h1>Sign in to Quorate</h1>
-      {needed === 'tls' ? (
+      {problem && <Problem error={problem} />}
+      {needed === 'nothing' ? (
+        <p>You are signed out.</p>
+      ) : needed === 'tls' ? (
         <p>
           The network could read your password. Start the server with <code>--tls</code> and use
           https, or open this page on the server's machine.
@@ -121,7 +130,6 @@ function SignIn({ needed }: { readonly needed: string }): VNode {
             Password
             <input name="password" type="password" autocomplete="current-password" required />
           </label>
-          {problem && <Problem error={problem} />}
           <button type="submit" class="primary">
             Sign in
           </button>
@@ -180,7 +188,7 @@ function Sidebar(props: { current: string; cluster: Overview | undefined; isLive
         )}
         <div class="row">
           <ThemeButton />
-          {cluster?.isSignedIn && <Button onClick={() => void signOut()}>Sign out</Button>}
+          {session() !== null && <Button onClick={() => void leave()}>Sign out</Button>}
         </div>
       </div>
     </header>
@@ -195,7 +203,7 @@ function Outage({ failure, cluster }: { failure: Failure; cluster: Overview | un
     return name !== self?.name && health === 'alive' && addresses.length > 0;
   });
   return (
-    <p class="note bad outage" role="alert">
+    <p class="note bad with-links" role="alert">
       {sentence(failure.message)} This page shows the last known state, and keeps trying.
       {others.length > 0 && ' Other servers:'}
       {others.slice(0, 6).map(({ name, addresses }) => (
@@ -207,14 +215,18 @@ function Outage({ failure, cluster }: { failure: Failure; cluster: Overview | un
   );
 }
 
-function Notice(): VNode {
-  const last = useShown(notice);
-  const [hidden, hide] = useState<typeof last>(null);
-  useEffect(() => {
-    const timer = setTimeout(() => hide(last), 8000);
-    return () => clearTimeout(timer);
-  }, [last]);
-  return <output class="notice">{last !== hidden && last && <span>{last.text}</span>}</output>;
+/** Removes all that the user has typed or started. */
+function forget(): void {
+  dropDrafts();
+  dropNotices();
+}
+
+async function leave(): Promise<void> {
+  if (hasDrafts() && !mayDiscard()) return;
+  forget();
+  const message = 'the server has not confirmed the sign-out yet. This page keeps trying';
+  await signOut(() => signInProblem.set({ message }));
+  signInProblem.set(null);
 }
 
 /** Handles keyboard shortcuts: a digit opens a view, and a slash focuses the view's search
@@ -238,12 +250,21 @@ async function redeemLink(): Promise<void> {
   const [, token] = /^#token=([\w-]+)$/.exec(location.hash) ?? [];
   if (token === undefined) return;
   history.replaceState(null, '', '/');
-  // A failure is ignored here, because the page then says that it needs a new link.
-  await signInByLink(token).catch(() => undefined);
+  signInProblem.set(null);
+  await signIn('signIn', { ticket: token }).catch((failure: Failure) => {
+    signInProblem.set(failure);
+    // A browser that is still signed in never shows the page with that problem.
+    if (session() !== null) notify(failure, { text: sentence(failure.message), state: 'done' });
+  });
 }
 
 addEventListener('keydown', pressed);
 addEventListener('hashchange', () => void redeemLink());
+addEventListener('storage', ({ key }) => {
+  if (key !== 'session') return;
+  if (session() === null) forget();
+  sessionChanged();
+});
 await redeemLink();
 render(<Console />, document.body.appendChild(document.createElement('div')));
 // The event stream is opened at once, so that the server can answer while the browser draws the

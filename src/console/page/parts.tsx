@@ -3,7 +3,7 @@
  */
 
 import type { ComponentChildren, ComponentProps, VNode } from 'preact';
-import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { utf8Text } from '../../base/text/byte-text.js';
 import type { MissingServer } from '../../proto/generated/json/quorate/v1/quorate.js';
 import { go, hrefWith, type Params, useRoute } from './route.js';
@@ -16,10 +16,6 @@ export type Tone = 'good' | 'warn' | 'bad' | 'plain' | 'accent';
 interface Parent {
   readonly children?: ComponentChildren;
 }
-
-/** The message about the result of the last action, which is shown for a few seconds; null:
- * none. */
-export const notice = new Shown<{ readonly text: string } | null>(null);
 
 /** The open dialog; null: none. The dialog keeps the data that the operator saw when it was
  * opened. */
@@ -112,7 +108,8 @@ export function Answer<T>(props: { to: Live<T>; children: (value: T) => Componen
   return value === undefined ? <p class="empty late">Loading…</p> : props.children(value);
 }
 
-/** A table that scrolls sideways on a narrow screen. Headings that end in `>` are for numbers. */
+/** A table that scrolls sideways on a narrow screen, except for a last column of actions. Headings
+ * that end in `>` are for numbers. */
 export function Table(props: {
   readonly label: string;
   readonly heads: readonly string[];
@@ -124,7 +121,7 @@ export function Table(props: {
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
     <section class="scroll" tabIndex={0} aria-label={props.label}>
-      <table>
+      <table class={props.heads.at(-1)?.startsWith('Action') ? 'with-actions' : ''}>
         <thead>
           <tr>
             {props.heads.map((head) => (
@@ -187,7 +184,9 @@ export function SearchField({ label, maxLength }: { label: string; maxLength?: n
       placeholder={label}
       maxLength={maxLength}
       value={textOf(useRoute().params.q ?? '') ?? ''}
-      onInput={(event) => go({ q: utf8Text(event.currentTarget.value), from: '' }, false)}
+      onInput={(event) =>
+        go({ q: utf8Text(event.currentTarget.value), from: '', shards: '' }, false)
+      }
     />
   );
 }
@@ -232,62 +231,6 @@ export function Accordion<Row>(props: {
     );
   };
   return <ol class="history">{props.rows.map(item)}</ol>;
-}
-
-/** The action that a confirmation dialog asks the operator to agree to. */
-interface ConfirmProps extends Parent {
-  readonly title: string;
-  /** The label of the button that runs the action. */
-  readonly verb: string;
-  readonly isDangerous?: boolean;
-  /** Whether the action can run yet. If false, its button is disabled. @default true */
-  readonly isReady?: boolean;
-  /** Runs the action. Resolves with a line about the result, or rejects with a `Failure`. */
-  readonly run: () => Promise<string>;
-}
-
-/** A dialog that explains an action, and runs the action when the operator agrees. The dialog stays
- * open after an error. */
-export function Confirm(props: ConfirmProps): VNode {
-  const element = useRef<HTMLDialogElement>(null);
-  const id = useId();
-  const [state, setState] = useState<Failure | 'busy' | null>(null);
-  useLayoutEffect(() => element.current?.showModal(), []);
-  const close = (): void => element.current?.close();
-  const isBusy = state === 'busy';
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    if (isBusy || props.isReady === false) return;
-    setState('busy');
-    props.run().then((text) => {
-      notice.set({ text: sentence(text) });
-      close();
-    }, setState);
-  };
-  const cancel = (event: Event): void => {
-    if (isBusy) event.preventDefault();
-  };
-  return (
-    <dialog ref={element} aria-labelledby={id} onClose={() => dialog.set(null)} onCancel={cancel}>
-      <form onSubmit={submit}>
-        <h2 id={id}>{props.title}</h2>
-        {props.children}
-        {state !== null && !isBusy && <Problem error={state} />}
-        <div class="buttons">
-          <Button disabled={isBusy} onClick={close}>
-            Cancel
-          </Button>
-          <button
-            type="submit"
-            class={props.isDangerous ? 'danger' : 'primary'}
-            disabled={isBusy || props.isReady === false}
-          >
-            {isBusy ? 'Working…' : props.verb}
-          </button>
-        </div>
-      </form>
-    </dialog>
-  );
 }
 
 /**

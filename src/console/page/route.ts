@@ -14,7 +14,19 @@ export interface Route {
 /** The URL parameters of a view. An empty parameter is the same as none. */
 export type Params = Readonly<Partial<Record<ParamName, string>>>;
 
-type ParamName = 'key' | 'space' | 'q' | 'stream' | 'seq' | 'time' | 'from' | 'show' | 'minutes';
+type ParamName =
+  | 'key'
+  | 'space'
+  | 'q'
+  | 'stream'
+  | 'seq'
+  | 'after'
+  | 'time'
+  | 'from'
+  | 'shards'
+  | 'lease'
+  | 'show'
+  | 'minutes';
 
 function read(): Route {
   const [, view = '', query = ''] = /^#\/(\w*)\??(.*)/.exec(location.hash) ?? [];

@@ -2,6 +2,8 @@
  * Calls the methods of the server that has served this page. Components say which responses they
  * show (`useLive`), and one stream brings all these responses. The stream is opened again when the
  * set of queries changes.
+ *
+ * Invariant: every call ends, also if the server hangs.
  */
 
 import { useLayoutEffect, useReducer } from 'preact/hooks';
@@ -54,6 +56,25 @@ export interface Failure {
 const silentMillisMax = 6000;
 const retryMillis = 1000;
 
+/** The time limit of a call, milliseconds: enough for an election and a slow disk. */
+const callMillisMax = 15_000;
+
+/** The calls with other limits. The leader gives a change of members 20 s to begin. A backup takes
+ * as long as it takes, and ends when the event stream falls silent. */
+const longMillisMax: Partial<Record<Name, number>> = {
+  removeMember: 45_000,
+  drain: 45_000,
+  undrain: 45_000,
+  saveBackup: 24 * 3_600_000,
+};
+
+/** A call gets one more millisecond for this many characters, which a line of 0.8 Mbit/s sends. */
+const charsPerMilli = 100;
+
+/** The calls that change no data, and the codes that leave open what the other calls have done. */
+const harmless = /^(?:get|search|sign|logIn|saveBackup)/;
+const unsure = /^(?:TIMEOUT|DISCONNECTED|LEADER_CHANGED|CANCELLED)$/;
+
 /** The server's limit of queries in a stream. */
 const followedMax = 100;
 
@@ -103,6 +124,10 @@ export function useShown<T>(shown: Shown<T>, onUse?: () => void): T {
  * the first time. */
 export const outage = new Shown<Failure | null>(null);
 
+/** What the server asks for before it admits this page: a `link`, a `login`, the role `root`, or
+ * `tls`. `nothing`: the user has signed out, and the server has not said. Null: it is admitted. */
+export const needed = new Shown<string | null>(null);
+
 /** The latest response to each live query, by the JSON of the query. */
 const answers = new Map<string, Shown<Live<unknown>>>();
 let stream = new AbortController();
@@ -119,14 +144,32 @@ export function useLive<N extends NonNullable<Query['query']>['$case']>(
   return useShown(answer, followSoon) as Live<ResponseOf<N>>;
 }
 
-/** Calls a method once. Rejects with a `Failure`. */
+/** Calls a method once. Rejects with a `Failure`, which says so if a change may have been made. */
 export async function call<N extends Name>(
   name: N,
   request?: RequestOf<N>,
-  signal: AbortSignal | null = null,
+  signal?: AbortSignal,
 ): Promise<ResponseOf<N>> {
-  const response = await post(name, jsonOf(name, request), signal);
-  return received(methods[name].responseType.fromJSON(await response.json())) as ResponseOf<N>;
+  const body = JSON.stringify(jsonOf(name, request));
+  const late = new AbortController();
+  const millis = longMillisMax[name] ?? callMillisMax + body.length / charsPerMilli;
+  const limit = setTimeout(() => late.abort(), millis);
+  const giveUpIfGone = (): void => void (outage.value === gone && late.abort());
+  if (name in longMillisMax) outage.listeners.add(giveUpIfGone);
+  if (name in longMillisMax && outage.value === gone) setTimeout(giveUpIfGone, callMillisMax);
+  try {
+    const response = await post(name, body, AbortSignal.any([late.signal, signal ?? late.signal]));
+    return received(methods[name].responseType.fromJSON(await response.json())) as ResponseOf<N>;
+  } catch (error) {
+    const broken = signal?.aborted ? cancelled : late.signal.aborted ? tooLate : gone;
+    const { code, message } = error instanceof Error ? broken : (error as Failure);
+    const isUnsure = !harmless.test(name) && unsure.test(code);
+    const doubt = isUnsure ? '. The change may have been made, or may still be made' : '';
+    throw Object.assign(new Error(message + doubt), { code });
+  } finally {
+    clearTimeout(limit);
+    outage.listeners.delete(giveUpIfGone);
+  }
 }
 
 /** Encodes a request as JSON. Reads are marked as stale, so that they work without a leader. */
@@ -142,45 +185,55 @@ function received(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, received(one)]));
 }
 
-/** Exchanges the token of a sign-in link for a session. The session is kept in local storage,
- * because a cookie would be sent to all ports of the host. */
-export async function signInByLink(ticket: string): Promise<void> {
-  localStorage.setItem('session', (await call('signIn', { ticket })).ticket);
+/** The ticket of the browser's session, which all its windows share; null: there is none. It is
+ * kept in local storage, because a cookie would be sent to all ports of the host. */
+export function session(): string | null {
+  return localStorage.getItem('session');
+}
+
+/** Begins a session with the token of a link, or with a password. */
+export async function signIn<N extends 'signIn' | 'logIn'>(how: N, proof: RequestOf<N>) {
+  const { ticket } = (await call(how, proof)) as ResponseOf<'signIn'>;
+  localStorage.setItem('session', ticket);
   followSoon();
 }
 
-/** Logs in as a user. */
-export async function signInAsUser(name: string, password: string): Promise<void> {
-  sessionStorage.removeItem('token');
-  sessionStorage.setItem('token', (await call('authenticate', { name, password })).token);
-  followSoon();
-}
-
-/** Ends the session, and forgets all that the page has shown. */
-export async function signOut(): Promise<void> {
-  await call('signOut', { ticket: localStorage.getItem('session') ?? '' }).catch(() => undefined);
+/** Forgets the session and all that the page has shown, without waiting for the server. Resolves
+ * once the server has ended the session too.
+ * @param failed called for each attempt that the server has not answered */
+export async function signOut(failed: () => void): Promise<void> {
+  const ticket = session() ?? '';
   localStorage.removeItem('session');
-  sessionStorage.removeItem('token');
-  location.reload();
+  sessionChanged();
+  while (!(await call('signOut', { ticket }).catch(failed))) {
+    await new Promise((later) => setTimeout(later, retryMillis));
+  }
 }
 
-async function post(name: Name, body: unknown, signal: AbortSignal | null) {
-  const [session, token] = [localStorage.getItem('session'), sessionStorage.getItem('token')];
-  const headers = {
-    'content-type': 'application/json',
-    ...(session !== null && { 'x-console-session': session }),
-    ...(token !== null && { authorization: token }),
-  };
-  const request = { method: 'POST', headers, body: JSON.stringify(body), signal };
-  const response = await fetch(`/console/${methods[name].name}`, request).catch(() =>
-    Promise.reject(gone),
-  );
+/** Follows a sign-in or a sign-out, also one in another window. */
+export function sessionChanged(): void {
+  if (session() === null) lockOut('nothing');
+  void follow();
+}
+
+function lockOut(need: string): void {
+  needed.set(need);
+  for (const answer of answers.values()) answer.set({});
+}
+
+async function post(name: Name, body: string, signal: AbortSignal) {
+  const headers = { 'content-type': 'application/json', 'x-console-session': session() ?? '' };
+  // With `keepalive`, the browser sends a sign-out even if the window is closed at once.
+  const request = { method: 'POST', headers, body, signal, keepalive: name === 'signOut' };
+  const response = await fetch(`/console/${methods[name].name}`, request);
   if (response.ok) return response;
   const { error: code, message } = await response.json();
   return Promise.reject({ code, message });
 }
 
 const gone: Failure = { code: 'DISCONNECTED', message: 'the server does not answer' };
+const tooLate: Failure = { code: 'TIMEOUT', message: 'the server did not answer in time' };
+const cancelled: Failure = { code: 'CANCELLED', message: 'it was cancelled' };
 
 function followSoon(millis = 0): void {
   clearTimeout(timer);
@@ -211,15 +264,18 @@ export async function follow(): Promise<void> {
   try {
     keepWaiting();
     const queries = all.map(([id]) => JSON.parse(id));
-    const response = await post('subscribe', { queries }, own.signal);
+    const response = await post('subscribe', JSON.stringify({ queries }), own.signal);
     outage.set(null);
+    needed.set(null);
     for await (const { at, result } of updatesOf(response, keepWaiting)) {
       const value = received(result?.value);
       if (result)
         all[at]?.[1].set(result.$case === 'error' ? { error: value as Failure } : { value });
     }
   } catch (error) {
-    if (stream === own) outage.set(error instanceof Error ? gone : (error as Failure));
+    const failure = error instanceof Error ? gone : (error as Failure);
+    if (stream === own) outage.set(failure);
+    if (stream === own && failure.code === 'UNAUTHENTICATED') lockOut(failure.message);
   }
   clearTimeout(silence);
   if (stream === own && outage.value?.code !== 'UNAUTHENTICATED') followSoon(retryMillis);

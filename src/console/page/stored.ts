@@ -1,11 +1,13 @@
 /**
  * Reads and writes keys and znodes in the same way.
  *
- * Invariant: a write changes a key only if the key is still as the operator saw it.
+ * Invariant: a write changes a key only if the key is still as the operator saw it. No write
+ * takes a key's lease away.
  */
 
 import { textBytes } from '../../base/text/byte-text.js';
-import { call, type RequestOf } from './server.js';
+import { toHex } from '../../base/text/hex.js';
+import { call, type Failure, type RequestOf } from './server.js';
 
 /** The two namespaces of a cluster: the key-value store, and ZooKeeper's znodes. */
 export type Space = 'keys' | 'znodes';
@@ -16,6 +18,8 @@ export interface Pair {
   readonly key: string;
   readonly value: string;
   readonly revision: number;
+  /** The id of the key's lease, or of an ephemeral znode's session, in decimal; `0`: none. */
+  readonly lease: string;
 }
 
 /** Sets or deletes a key or a znode. */
@@ -24,18 +28,20 @@ export interface Change {
   /** The new value; null: delete the key. */
   readonly value: string | null;
   /** The revision or zxid that the key must have for the change to succeed. 0: the key must not
-   * exist. Null: any. */
-  readonly expected: number | null;
+   * exist. */
+  readonly expected: number;
 }
 
 /** Reads one key or znode; null: it does not exist. */
 export async function read(space: Space, key: string, signal: AbortSignal): Promise<Pair | null> {
   if (space === 'znodes') {
-    const { exists, data, zxid } = await call('getZnode', { path: textBytes(key) }, signal);
-    return exists ? { key, value: data, revision: zxid } : null;
+    const { exists, data, zxid, lease } = await call('getZnode', { path: textBytes(key) }, signal);
+    return exists ? { key, value: data, revision: zxid, lease } : null;
   }
   const [found] = (await call('get', { key: textBytes(key) }, signal)).keys;
-  return found ? { key, value: found.value, revision: found.modRevision } : null;
+  return found
+    ? { key, value: found.value, revision: found.modRevision, lease: found.lease }
+    : null;
 }
 
 /** Searches keys or znodes, and yields the results page by page. */
@@ -49,32 +55,102 @@ export async function* search(space: Space, request: RequestOf<'search'>, signal
   }
 }
 
-/** Makes all changes atomically, or none. Resolves with a line for the operator. */
-export async function write(space: Space, ...changes: readonly Change[]): Promise<string> {
-  if (space === 'znodes') {
-    const edits = changes.map(({ key, value, expected: expectZxid }) => {
-      return {
-        path: textBytes(key),
-        data: textBytes(value ?? ''),
-        delete: value === null,
-        expectZxid,
-      };
-    });
-    return `saved with zxid 0x${(await call('editZnodes', { edits })).zxid.toString(16)}`;
+/** Reads many keys or znodes, a few at a time. */
+export async function* readAll(space: Space, keys: readonly string[], signal: AbortSignal) {
+  for (let at = 0; at < keys.length; at += readsMax) {
+    const part = keys.slice(at, at + readsMax).map((key) => read(space, key, signal));
+    yield (await Promise.all(part)).filter((pair) => pair !== null);
   }
-  const compares = changes.flatMap(({ key, expected }) => {
-    if (expected === null) return [];
-    return { key: textBytes(key), target: { $case: 'modRevision', value: expected } as const };
-  });
-  const { succeeded, revision } = await call('txn', { compares, success: changes.map(opOf) });
-  if (succeeded) return `saved in revision ${revision}`;
-  throw new Error('a key exists already, or someone has changed it meanwhile');
 }
 
-function opOf({ key: name, value, expected }: Change) {
+const readsMax = 16;
+
+/** Makes all changes atomically, or none. Resolves with a line for the operator. */
+export async function write(space: Space, changes: readonly Change[], signal?: AbortSignal) {
+  if (space === 'znodes') return await editZnodes(changes, signal);
+  const compares = changes.map(({ key, expected }) => isAt(key, expected));
+  const success = changes.map(({ key, value, expected }) => opOf(key, value, expected > 0));
+  const [one] = changes.length === 1 ? changes : [];
+  const failure = one
+    ? [{ op: { $case: 'get', value: { key: textBytes(one.key) } } } as const]
+    : [];
+  const { succeeded, revision, results } = await transact({ compares, success, failure }, signal);
+  if (succeeded) return `saved in revision ${revision}`;
+  // The other write may be the operator's own, whose answer was lost.
+  const [found] = results.flatMap(({ result }) =>
+    result?.$case === 'get' ? result.value.keys : [],
+  );
+  if (one?.value === (found?.value ?? null))
+    return 'nothing was changed: the key is like this already';
+  if (one?.expected === 0) throw new Error('this key exists already');
+  throw new Error(`${one ? 'this' : 'a'} key has expired, or someone has changed it meanwhile`);
+}
+
+/**
+ * Writes keys or znodes in one step, as `quorate import` does.
+ * @param replaces whether existing keys get the new values. They keep their leases
+ * @returns the keys that were skipped because they exist
+ */
+export async function writeNew(space: Space, pairs: readonly Pair[], replaces: boolean) {
+  if (space === 'znodes') {
+    const existing = new Set<string>();
+    const asked = replaces ? [] : pairs.map(({ key }) => key);
+    for await (const part of readAll(space, asked, new AbortController().signal)) {
+      for (const { key } of part) existing.add(key);
+    }
+    const wanted = pairs.filter(({ key }) => !existing.has(key));
+    const expected = replaces ? null : 0;
+    if (wanted.length > 0) await editZnodes(wanted.map((pair) => ({ ...pair, expected })));
+    return [...existing];
+  }
+  const success = pairs.map(({ key, value }) => {
+    const failure = replaces ? [opOf(key, value, true)] : [];
+    const txn = { compares: [isAt(key, 0)], success: [opOf(key, value, false)], failure };
+    return { op: { $case: 'txn', value: txn } } as const;
+  });
+  const { results } = await transact({ success });
+  return pairs.flatMap(({ key }, at) => {
+    const result = results[at]?.result;
+    return !replaces && result?.$case === 'txn' && !result.value.succeeded ? key : [];
+  });
+}
+
+type Edit = Omit<Change, 'expected'> & { readonly expected: number | null };
+
+async function editZnodes(changes: readonly Edit[], signal?: AbortSignal): Promise<string> {
+  const edits = changes.map(({ key, value, expected: expectZxid }) => {
+    return {
+      path: textBytes(key),
+      data: textBytes(value ?? ''),
+      delete: value === null,
+      expectZxid,
+    };
+  });
+  return `saved with zxid 0x${(await call('editZnodes', { edits }, signal)).zxid.toString(16)}`;
+}
+
+/** How long the cluster remembers a transaction of the console, milliseconds. That is longer than
+ * two calls take. */
+const idempotencyMillis = 120_000;
+
+/** Runs a transaction, and asks once more if its answer is lost. The idempotency key makes the
+ * cluster answer the second call with the result of the first. */
+async function transact(txn: RequestOf<'txn'>, signal?: AbortSignal) {
+  const idempotencyKey = `console-${toHex(crypto.getRandomValues(new Uint8Array(12)))}`;
+  const send = () => call('txn', { ...txn, idempotencyKey, idempotencyMillis }, signal);
+  return await send().catch((first: Failure) => {
+    if (first.code !== 'DISCONNECTED' && first.code !== 'LEADER_CHANGED') throw first;
+    // Only the first error says that the outcome is unknown.
+    return send().catch(() => Promise.reject(first));
+  });
+}
+
+function isAt(key: string, revision: number) {
+  return { key: textBytes(key), target: { $case: 'modRevision', value: revision } as const };
+}
+
+function opOf(name: string, value: string | null, keepLease: boolean) {
   const key = textBytes(name);
   if (value === null) return { op: { $case: 'delete', value: { key } } } as const;
-  // An edited key keeps its lease.
-  const put = { key, value: textBytes(value), keepLease: Boolean(expected) };
-  return { op: { $case: 'put', value: put } } as const;
+  return { op: { $case: 'put', value: { key, value: textBytes(value), keepLease } } } as const;
 }

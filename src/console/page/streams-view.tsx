@@ -4,11 +4,12 @@
 
 import type { VNode } from 'preact';
 import { utf8Text } from '../../base/text/byte-text.js';
+import { excerpt } from '../../base/text/excerpts.js';
+import { Confirm, type Run } from './confirm.js';
 import {
   Accordion,
   Answer,
   Badge,
-  Confirm,
   Empty,
   Facts,
   Headline,
@@ -28,8 +29,12 @@ const pageStreams = 100;
 const pageRecords = 50;
 const pageBytes = 512 * 1024;
 
+/** The URL parameters with which a stream is followed. Otherwise the page has the records up to
+ * `seq`, after `after`, or from `time` on. */
+const atEnd = { seq: '', after: '', time: '' };
+
 /** The URL parameters with which no stream is chosen. */
-const none = { stream: '', seq: '', time: '' };
+const none = { ...atEnd, stream: '' };
 
 type Records = ResponseOf<'read'>;
 
@@ -84,18 +89,24 @@ function jump(event: Event): void {
   event.preventDefault();
   const form = event.currentTarget as HTMLFormElement;
   const given = new FormData(form);
-  go({ seq: String(given.get('seq')), time: String(Date.parse(String(given.get('time'))) || '') });
+  go({
+    ...atEnd,
+    seq: String(given.get('seq')),
+    time: String(Date.parse(String(given.get('time'))) || ''),
+  });
   form.reset();
 }
 
 function Stream({ stream }: { readonly stream: string }): VNode {
   const { params } = useRoute();
-  const [seq, time] = [wholeOf(params.seq), wholeOf(params.time)];
-  const isTail = seq === 0 && time === 0;
+  const [seq, after, time] = [wholeOf(params.seq), wholeOf(params.after), wholeOf(params.time)];
+  const isTail = seq + after + time === 0;
   const { value: state, error } = useLive('getStream', { stream });
-  // If the record with the wanted sequence number was trimmed, reading starts at the first record.
-  const fromSeq = seq < (state?.firstSeq ?? 0) ? 0 : seq;
-  const from = seq === 0 && time > 0 ? { sinceMillis: time } : { fromSeq, backwards: isTail };
+  // A number outside the stream stands for its nearest end.
+  const [wanted, { firstSeq = 0, nextSeq = 0 } = {}] = [seq || after + 1, state];
+  const fromSeq = isTail || wanted < firstSeq || wanted >= nextSeq ? 0 : wanted;
+  const backwards = isTail || wanted >= nextSeq || (seq > 0 && seq >= firstSeq);
+  const from = seq + after === 0 && time > 0 ? { sinceMillis: time } : { fromSeq, backwards };
   const records = useLive('read', { stream, ...from, limit: pageRecords, bytesMax: pageBytes });
   return (
     <>
@@ -104,7 +115,7 @@ function Stream({ stream }: { readonly stream: string }): VNode {
         {isTail ? (
           <Badge tone="good">following the end</Badge>
         ) : (
-          <a href={hrefWith({ seq: '', time: '' })}>Follow the end</a>
+          <a href={hrefWith(atEnd)}>Follow the end</a>
         )}
       </div>
       {state && <About stream={stream} {...state} />}
@@ -123,8 +134,8 @@ function About(props: ResponseOf<'getStream'> & { readonly stream: string }): VN
   const range = nextSeq > firstSeq ? `${number(firstSeq)} to ${number(nextSeq - 1)}` : 'none';
   // The stream's id is sent too, so that only the stream that was shown when the dialog opened is
   // deleted, never a later stream of the same name.
-  const run = async (): Promise<string> => {
-    await call('deleteStream', { stream, streamId: id });
+  const run: Run = async (signal) => {
+    await call('deleteStream', { stream, streamId: id }, signal);
     go(none);
     return 'the stream is deleted';
   };
@@ -177,8 +188,8 @@ function Groups({ stream }: { readonly stream: string }): VNode {
 function PauseOrResume(props: { stream: string; group: string; isPaused: boolean }): VNode {
   const { stream, group, isPaused } = props;
   const verb = isPaused ? 'Resume' : 'Pause';
-  const run = async (): Promise<string> => {
-    await call(isPaused ? 'resumeGroup' : 'pauseGroup', { stream, group });
+  const run: Run = async (signal) => {
+    await call(isPaused ? 'resumeGroup' : 'pauseGroup', { stream, group }, signal);
     return `the group is ${isPaused ? 'resumed' : 'paused'}`;
   };
   const dialog = (
@@ -197,23 +208,26 @@ function RecordList({ records, firstSeq, nextSeq }: Records): VNode {
   if (records.length === 0) return <Empty>There are no records here.</Empty>;
   const numbers = records.map(({ seq }) => seq);
   const [first, last] = [Math.min(...numbers), Math.max(...numbers)];
-  const at = (seq: number): string => hrefWith({ seq: String(seq), time: '' });
   const summary = ({ seq, timeMillis, key, data }: Records['records'][number]): VNode => (
     <>
       <span class="mono muted seq">{String(seq).padStart(String(last).length)}</span>
       {key !== '' && <Badge>{shown(utf8Text(key))}</Badge>}
-      <span class="mono data">{shown(data.slice(0, 200))}</span>
+      <span class="mono data">{shown(excerpt(data, 0, 200))}</span>
       <small>{moment(timeMillis)}</small>
     </>
   );
   return (
     <>
-      <Accordion rows={records} idOf={({ seq }) => seq} summary={summary}>
+      <Accordion
+        rows={records.toSorted((a, b) => b.seq - a.seq)}
+        idOf={({ seq }) => seq}
+        summary={summary}
+      >
         {({ data }) => <Value bytes={data} />}
       </Accordion>
       <div class="buttons">
-        {first > firstSeq && <a href={at(Math.max(firstSeq, first - pageRecords))}>Earlier</a>}
-        {last < nextSeq - 1 && <a href={at(last + 1)}>Later</a>}
+        {first > firstSeq && <a href={hrefWith({ ...atEnd, seq: String(first - 1) })}>Earlier</a>}
+        {last < nextSeq - 1 && <a href={hrefWith({ ...atEnd, after: String(last) })}>Later</a>}
       </div>
     </>
   );

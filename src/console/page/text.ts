@@ -27,6 +27,12 @@ export function shown(bytes: string, keepsLines = false): string {
   return text?.replace(/[\p{Cc}\p{Cf}]/gu, escaped) ?? bytes.replace(/[^ -~]/g, escaped);
 }
 
+/** Formats the name of a key, a user or the like. Spaces at its ends would be invisible, so they
+ * are escaped too. */
+export function shownName(bytes: string): string {
+  return shown(bytes).replace(/^ | $/g, '\\x20');
+}
+
 /** Formats bytes as two hexadecimal digits each, with spaces between them. */
 export function hexOf(bytes: string): string {
   return Array.from(bytes, (char) => char.charCodeAt(0).toString(16).padStart(2, '0')).join(' ');
@@ -70,9 +76,10 @@ export function moment(time: number): string {
   return `${date.toLocaleDateString('en-GB', { dateStyle: 'medium' })}, ${clock}`;
 }
 
-/** Formats the estimated time of a revision, such as `about 12:00:05`. */
+/** Formats the estimated time of a revision, such as `about 12:00:05`. A revision that the server
+ * has not seen being written may be of any age. */
 export function roughly({ time, isBefore }: RevisionTime): string {
-  return `${isBefore ? 'before' : 'about'} ${moment(time)}`;
+  return isBefore ? 'time unknown' : `about ${moment(time)}`;
 }
 
 /** Turns a message of the server into a sentence, with a capital letter and a full stop. A name at
@@ -81,6 +88,15 @@ export function sentence(line: string): string {
   const isName = /^\S*[\d_.=-]/.test(line);
   const text = isName ? line : line.charAt(0).toUpperCase() + line.slice(1);
   return /[.?!]$/.test(text) ? text : `${text}.`;
+}
+
+/** Formats ascending whole numbers with their runs joined, such as `0–3, 7`. */
+export function runs(numbers: readonly number[]): string {
+  const texts = numbers.map((one, at) => {
+    const [follows, isFollowed] = [numbers[at - 1] === one - 1, numbers[at + 1] === one + 1];
+    return follows ? (isFollowed ? '' : `–${one}`) : `, ${one}`;
+  });
+  return texts.join('').slice(2);
 }
 
 /** What one entry of a namespace is called: `key` or `znode`. */

@@ -3,12 +3,13 @@
  */
 
 import type { VNode } from 'preact';
+import { excerpt } from '../../base/text/excerpts.js';
+import { Confirm, type Run } from './confirm.js';
 import {
   Answer,
   Button,
   Card,
   Choice,
-  Confirm,
   dialog,
   Headline,
   MissingServers,
@@ -100,7 +101,8 @@ function Clients({ clients, connections, requestsPerSecond }: Top): VNode {
 }
 
 function Disconnect({ address, server }: Client): VNode {
-  const run = async () => (await call('disconnectClient', { address, server })).message;
+  const run: Run = async (signal) =>
+    (await call('disconnectClient', { address, server }, signal)).message;
   return (
     <Confirm title={`Disconnect ${address}?`} verb="Disconnect" isDangerous run={run}>
       <p>
@@ -156,7 +158,7 @@ function Slowest({ slowest }: Top): VNode {
           <tr key={at}>
             <th scope="row" class="wrap prefix">
               {operation}
-              <small class="mono">{shown(name)}</small>
+              <small class="mono">{shown(excerpt(name, 0, 200))}</small>
             </th>
             <td class="number">{duration(millis)}</td>
             <td class="number">{Math.round(agoMillis / 1000)} s</td>

@@ -13,19 +13,10 @@ import {
   rangeOfNames,
   validateNames,
 } from '../../state/commands/permission-names.js';
-import {
-  Answer,
-  Card,
-  Choice,
-  Confirm,
-  Empty,
-  Field,
-  Headline,
-  Opens,
-  ReadOnlyNote,
-} from './parts.js';
+import { Confirm, type Run } from './confirm.js';
+import { Answer, Card, Choice, Empty, Field, Headline, Opens, ReadOnlyNote } from './parts.js';
 import { call, type RequestOf, type ResponseOf, useLive } from './server.js';
-import { counted, shown } from './text.js';
+import { counted, shown, shownName } from './text.js';
 
 type Users = ResponseOf<'getUsers'>;
 type User = Users['users'][number];
@@ -54,7 +45,7 @@ const changes = {
 
 type Change = Extract<RequestOf<'changeAuth'>['change'], { $case: keyof typeof changes }>;
 
-const named = (name: string): string => shown(utf8Text(name));
+const named = (name: string): string => shownName(utf8Text(name));
 
 /** The console's view of users, roles and permissions. */
 export function UsersView(): VNode {
@@ -105,9 +96,9 @@ function Ask(
 ) {
   const { $case, value, error } = props;
   const [verb, result] = changes[$case];
-  const run = async (): Promise<string> => {
+  const run: Run = async (signal) => {
     if (error) throw new Error(error);
-    await call('changeAuth', { change: { $case, value } as Change });
+    await call('changeAuth', { change: { $case, value } as Change }, signal);
     return result;
   };
   return <Confirm {...props} verb={verb} isDangerous={/Delete|Revoke/.test(verb)} run={run} />;
@@ -248,6 +239,10 @@ function withBytes({ key, end, ...rest }: Permission) {
   return { ...rest, key: textBytes(key), end: end === null ? null : textBytes(end) };
 }
 
+function isSameRange(...ranges: { key: Uint8Array; end: Uint8Array | null; space?: string }[]) {
+  return new Set(ranges.map(({ key, end, space = '' }) => `${space} ${key} ${end}`)).size === 1;
+}
+
 /** Describes a permission in words, such as `Read keys that begin with “shop/”`. */
 function permissionText(permission: Permission): string {
   const { access, key, end } = permission;
@@ -285,7 +280,7 @@ function AddUser(): VNode {
   const [user, setUser] = useState('');
   const [password, setPassword] = useState(newPassword);
   const [login, setLogin] = useState<'password' | 'certificate'>('password');
-  const value = { user, password: login === 'password' ? password : null };
+  const value = { user: user.trim(), password: login === 'password' ? password : null };
   const options = { password: 'Password', certificate: 'Only a certificate' };
   return (
     <Ask title="Add a user" $case="addUser" value={value} error={validatePassword(value.password)}>
@@ -313,10 +308,16 @@ function SetPassword({ user }: { readonly user: string }): VNode {
 }
 
 function GrantRole({ user, others }: { user: string; others: readonly string[] }): VNode {
-  const [role, setRole] = useState(others[0] as string);
+  const [role, setRole] = useState('');
+  const error = role === '' ? 'choose a role' : null;
   return (
-    <Ask title={`Grant a role to ${named(user)}`} $case="grantRole" value={{ user, role }}>
-      <Select label="Role" options={others} value={role} choose={setRole} />
+    <Ask
+      title={`Grant a role to ${named(user)}`}
+      $case="grantRole"
+      value={{ user, role }}
+      error={error}
+    >
+      <Select label="Role" options={['', ...others]} value={role} choose={setRole} />
       <p>
         {role === 'root'
           ? 'The user may then do everything, also change all users.'
@@ -329,7 +330,7 @@ function GrantRole({ user, others }: { user: string; others: readonly string[] }
 function AddRole(): VNode {
   const [role, setRole] = useState('');
   return (
-    <Ask title="Add a role" $case="addRole" value={role}>
+    <Ask title="Add a role" $case="addRole" value={role.trim()}>
       <Field label="Name" value={role} change={setRole} />
       <p>The role allows nothing until you grant it a permission.</p>
     </Ask>
@@ -343,7 +344,12 @@ function GrantPermission({ role }: { readonly role: string }): VNode {
   const [text, setText] = useState('');
   const isAll = match === 'all';
   const names = { on, name: textBytes(utf8Text(isAll ? '' : text)), isPrefix: match !== 'name' };
-  const value = { role, permission: { access, ...rangeOfNames(names) } };
+  // A grant replaces the permission for the same names, so it must include what that one allows.
+  const held = useLive('getUsers')
+    .value?.roles.find(({ name }) => name === role)
+    ?.permissions.find((one) => isSameRange(withBytes(one), rangeOfNames(names)))?.access;
+  const both = held === undefined || held === access ? access : 'readWrite';
+  const value = { role, permission: { access: both, ...rangeOfNames(names) } };
   const title = `Grant a permission to ${named(role)}`;
   const error = isAll ? null : validateNames(names);
   const matches = { prefix: 'With a prefix', name: 'With one name', all: 'All' };
@@ -355,7 +361,8 @@ function GrantPermission({ role }: { readonly role: string }): VNode {
       {!isAll && <Field label={names.isPrefix ? 'Prefix' : 'Name'} value={text} change={setText} />}
       {(isAll || text !== '') && (
         <p>
-          The users of this role may then {accesses[access]?.toLowerCase()} {namesText(names)}.
+          The users of this role may then {accesses[both]?.toLowerCase()} {namesText(names)}.
+          {both !== access && ' They keep what they have. To take that away, revoke it first.'}
         </p>
       )}
     </Ask>
@@ -377,7 +384,7 @@ function Select<T extends string>(props: {
       >
         {props.options.map((option) => (
           <option key={option} value={option}>
-            {named(option)}
+            {named(option) || 'Choose…'}
           </option>
         ))}
       </select>

@@ -1,73 +1,161 @@
 /**
  * Edits the value of a key or a znode, and creates them.
  *
- * Invariant: a value is saved only over the value that the operator has seen in the dialog's diff.
+ * Invariant: an edit is saved only over the version from which it began.
  */
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { utf8Text } from '../../base/text/byte-text.js';
-import { Button, Confirm, Field, Opens } from './parts.js';
+import { Confirm, type Run } from './confirm.js';
+import { mayDiscard } from './drafts.js';
+import { Button, Choice, Field, Opens, Problem } from './parts.js';
 import { go } from './route.js';
 import { type Pair, type Space, write } from './stored.js';
 import { hexOf, isPlainText, nounOf, shown, textOf } from './text.js';
-import { Difference } from './value-view.js';
+import { Difference, Value } from './value-view.js';
 
-/** Decodes hexadecimal digits into a string with one character per byte; null: the digits are not
- * valid. */
-function fromHex(text: string): string | null {
+const formats = { text: 'Text', hex: 'Hex' };
+
+/** A value as it is typed. */
+interface Typed {
+  readonly format: keyof typeof formats;
+  readonly text: string;
+}
+
+/** An edit that is not saved yet. */
+export interface Edit extends Typed {
+  /** The version from which the edit began. */
+  readonly base: Pair;
+  /** The value of an earlier edit that another write has overtaken, to copy from. */
+  readonly overtaken?: string;
+}
+
+/** Begins an edit: as text, or in hex if a text field would change the bytes. */
+export function editOf(base: Pair): Edit {
+  return { base, ...typedOf(base.value, isPlainText(base.value) ? 'text' : 'hex') };
+}
+
+/** Whether an edit has anything that would be missed. */
+export function isChanged(edit: Edit): boolean {
+  return bytesOf(edit) !== edit.base.value || edit.overtaken !== undefined;
+}
+
+function typedOf(bytes: string, format: Typed['format']): Typed {
+  return { format, text: format === 'hex' ? hexOf(bytes) : (textOf(bytes) ?? '') };
+}
+
+/** The bytes of a typed value, one per character; null: it is not valid hex. */
+function bytesOf({ format, text }: Typed): string | null {
+  if (format === 'text') return utf8Text(text);
   const digits = text.replace(/\s/g, '');
   if (digits.length % 2 !== 0 || /[^\da-f]/i.test(digits)) return null;
   return digits.replace(/../g, (pair) => String.fromCharCode(Number.parseInt(pair, 16)));
 }
 
-/** Edits a value: as text, or in hex if a text field would change its bytes. */
-export function ValueEditor({ space, now, close }: { space: Space; now: Pair; close(): void }) {
-  const [first] = useState(now);
-  const isText = isPlainText(first.value);
-  const [text, setText] = useState(() =>
-    isText ? (textOf(first.value) ?? '') : hexOf(first.value),
+/** The field for a value, with the choice of text or hex. Both show the same bytes. */
+function ValueField(props: { typed: Typed; rows: number; change(typed: Typed): void }): VNode {
+  const { typed, rows, change } = props;
+  const [refused, refuse] = useState<string | null>(null);
+  const bytes = bytesOf(typed);
+  const choose = (format: Typed['format']): void => {
+    if (bytes === null) return;
+    if (format === 'hex' || isPlainText(bytes)) change(typedOf(bytes, format));
+    else refuse(bytes);
+  };
+  const [wrong] = /[^\da-f\s]/iu.exec(typed.text) ?? [];
+  const why = wrong === undefined ? 'each byte needs two digits' : `“${wrong}” is not a digit`;
+  return (
+    <>
+      <Choice label="Typed as" options={formats} value={typed.format} choose={choose} />
+      <textarea
+        class="mono"
+        rows={rows}
+        spellcheck={false}
+        autocapitalize="off"
+        aria-label={typed.format === 'text' ? 'Value' : 'Value in hex'}
+        aria-invalid={bytes === null}
+        value={typed.text}
+        onInput={(event) => change({ format: typed.format, text: event.currentTarget.value })}
+      />
+      {bytes === null && <Problem error={{ message: `this is not valid hex: ${why}` }} />}
+      {bytes !== null && bytes === refused && (
+        <Problem error={{ message: 'these bytes are not plain text, so they stay in hex' }} />
+      )}
+    </>
   );
-  const field = useRef<HTMLTextAreaElement>(null);
-  useLayoutEffect(() => field.current?.focus(), []);
-  const value = isText ? utf8Text(text) : fromHex(text);
-  const save = async (): Promise<string> => {
-    const line = await write(space, { key: now.key, value, expected: now.revision });
-    close();
+}
+
+/** Edits a value. @param props.change takes null when the edit is saved or discarded */
+export function ValueEditor(props: {
+  space: Space;
+  now: Pair;
+  edit: Edit;
+  change(edit: Edit | null): void;
+}): VNode {
+  const { space, now, edit, change } = props;
+  const { base } = edit;
+  const editor = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => editor.current?.querySelector('textarea')?.focus(), []);
+  const value = bytesOf(edit);
+  const save: Run = async (signal) => {
+    const line = await write(space, [{ key: base.key, value, expected: base.revision }], signal);
+    change(null);
     return line;
   };
-  const warning = now.revision !== first.revision && (
-    <p class="note warn" role="alert">
-      Someone has {now.revision === 0 ? 'deleted' : 'changed'} this {nounOf(space)} since you began
-      to edit. Saving replaces their change.
-    </p>
-  );
   const review = (
-    <Confirm title={`Save ${shown(now.key)}?`} verb="Save" run={save}>
-      {warning}
-      <Difference before={now.value} after={value ?? ''} />
+    <Confirm title={`Save ${shown(base.key)}?`} verb="Save" run={save}>
+      <Difference before={base.value} after={value ?? ''} />
     </Confirm>
   );
+  const isOvertaken = now.revision !== base.revision;
+  const cancel = (): void => {
+    if (!isChanged(edit) || value === now.value || mayDiscard()) change(null);
+  };
   return (
-    <div class="editor">
-      {warning}
-      <textarea
-        ref={field}
-        class="mono"
-        rows={14}
-        spellcheck={false}
-        aria-label={isText ? 'Value' : 'Value in hex'}
-        aria-invalid={value === null}
-        value={text}
-        onInput={(event) => setText(event.currentTarget.value)}
-      />
+    <div class="editor" ref={editor}>
+      {isOvertaken && <Overtaken {...props} />}
+      <ValueField typed={edit} rows={14} change={(typed) => change({ ...edit, ...typed })} />
       <div class="buttons">
-        <Button onClick={close}>Cancel</Button>
-        <Opens class="primary" disabled={value === null} dialog={review}>
+        <Button onClick={cancel}>Cancel</Button>
+        <Opens class="primary" disabled={value === null || isOvertaken} dialog={review}>
           Review changes
         </Opens>
       </div>
+      {edit.overtaken !== undefined && (
+        <>
+          <h3>Your earlier edit</h3>
+          <Value bytes={edit.overtaken} />
+        </>
+      )}
     </div>
+  );
+}
+
+/** Says that a key has changed during an edit, and what the operator can do. */
+function Overtaken({ space, now, edit, change }: Parameters<typeof ValueEditor>[0]): VNode {
+  const it = `this ${nounOf(space)}`;
+  const value = bytesOf(edit) ?? utf8Text(edit.text);
+  const warning = (text: string): VNode => (
+    <p class="note warn" role="alert">
+      {text}
+    </p>
+  );
+  if (now.revision === 0) {
+    const how = edit.base.lease === '0' ? '' : ', or its lease has ended,';
+    return warning(`Someone has deleted ${it}${how} since you began. Your edit cannot be saved.`);
+  }
+  if (now.value === value) return warning('The stored value is now the same as your edit.');
+  return (
+    <>
+      {warning(`Someone has changed ${it} since you began, so your edit cannot be saved over it.`)}
+      <Difference before={edit.base.value} after={now.value} />
+      <div class="buttons">
+        <Button onClick={() => change({ ...editOf(now), overtaken: value })}>
+          Edit their version
+        </Button>
+      </div>
+    </>
   );
 }
 
@@ -76,17 +164,19 @@ export function ValueEditor({ space, now, close }: { space: Space; now: Pair; cl
 export function NewKey({ space, near }: { space: Space; near: string }): VNode {
   const directory = textOf(near.slice(0, near.lastIndexOf('/') + 1));
   const [name, setName] = useState(directory || (space === 'znodes' ? '/' : ''));
-  const [text, setText] = useState('');
-  const create = async (): Promise<string> => {
-    const key = utf8Text(name);
-    const line = await write(space, { key, value: utf8Text(text), expected: 0 });
+  const [typed, setTyped] = useState<Typed>({ format: 'text', text: '' });
+  const [key, value] = [utf8Text(name), bytesOf(typed)];
+  const create: Run = async (signal) => {
+    const line = await write(space, [{ key, value, expected: 0 }], signal);
     go({ key });
     return line;
   };
+  const state = { isReady: name !== '' && value !== null, hasDraft: typed.text !== '' };
   return (
-    <Confirm title={`New ${nounOf(space)}`} verb="Create" isReady={name !== ''} run={create}>
+    <Confirm title={`New ${nounOf(space)}`} verb="Create" run={create} {...state}>
       <Field label="Name" value={name} change={setName} />
-      <Field label="Value" rows={8} value={text} change={setText} />
+      {name !== name.trim() && <p class="note warn">The name begins or ends with a space.</p>}
+      <ValueField typed={typed} rows={8} change={setTyped} />
       <p class="muted">
         If it exists already, nothing is written.
         {space === 'znodes' && ' It gets the ACL of its parent.'}

@@ -1,6 +1,7 @@
 /**
  * What one run of a server has to do with strangers: it greets them, looks for its secret among
- * their greetings while it has no cluster, and reports other clusters of its name.
+ * their greetings while it has no cluster, and reports other clusters of its name, and the servers
+ * that wait to be let in.
  *
  * Invariant: a server greets as a member from the moment at which it decides to create a cluster.
  */
@@ -18,6 +19,11 @@ import { isUndecided, type ServerSecret } from './server-secret.js';
 /** The most clusters of the same name that are reported. Anyone on the network can announce some. */
 const reportedMax = 8;
 
+/** The most waiting servers that are remembered, and for how long after their last sign,
+ * milliseconds. mDNS asks again every ten seconds. */
+const waitingMax = 16;
+const waitingMillis = 25_000;
+
 export interface GreeterDeps extends Omit<SecretSearchDeps, 'own' | 'awaits' | 'make' | 'isOver'> {
   readonly secret: ServerSecret;
   readonly directory: OpenDirectory;
@@ -31,6 +37,8 @@ export class Greeter implements Greetings {
   readonly #search: SecretSearch | null = null;
   /** The first key of each other cluster that was reported. */
   readonly #reported = new Set<string>();
+  /** The servers that wait for this cluster's secret, by address, the longest silent first. */
+  readonly #waiting = new Map<string, { readonly name: string; readonly atMillis: number }>();
   #isCreating = false;
 
   constructor(options: SecretSearchOptions, deps: GreeterDeps) {
@@ -76,6 +84,8 @@ export class Greeter implements Greetings {
     if (!this.#hasCluster) return this.#search?.heard(neighbour);
     const { address, greeting } = neighbour;
     const own = this.own();
+    if (greeting?.state !== 'waiting' || canConnect(own, greeting)) this.#waiting.delete(address);
+    else this.knocked(greeting.name, address);
     // Clusters that can connect find each other by gossip (other-clusters.ts).
     if (own.isOpen || greeting?.state !== 'member' || canConnect(own, greeting)) return;
     const [key = 'open'] = greeting.keys;
@@ -86,6 +96,22 @@ export class Greeter implements Greetings {
       'empty data directory, an unused --id, and --peers (make: SERVER_ID, PEERS)';
     const event = 'a cluster with another secret has the name of this one; they stay apart';
     this.#deps.log.warn({ address, todo }, event);
+  }
+
+  knocked(name: string, address: string): void {
+    if (!this.#hasCluster) return;
+    this.#waiting.delete(address);
+    this.#waiting.set(address, { name, atMillis: this.#deps.clock.monotonicMillis() });
+    if (this.#waiting.size > waitingMax)
+      this.#waiting.delete(this.#waiting.keys().next().value ?? '');
+  }
+
+  /** The servers that have lately said that they lack this cluster's secret, by address. */
+  get waiting(): readonly { readonly name: string; readonly address: string }[] {
+    const sinceMillis = this.#deps.clock.monotonicMillis() - waitingMillis;
+    return [...this.#waiting]
+      .flatMap(([address, { name, atMillis }]) => (atMillis > sinceMillis ? { name, address } : []))
+      .sort((one, other) => one.address.localeCompare(other.address));
   }
 
   start(): void {

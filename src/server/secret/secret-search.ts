@@ -53,6 +53,8 @@ export interface SecretSearchDeps extends Omit<SecretRequestDeps, 'offer'> {
   readonly clock: Clock;
   /** The addresses in PEERS, which may come from DNS or a command. */
   readonly seeds: () => Pick<Seeds, 'areGiven' | 'addresses'>;
+  /** The port at which this server listens. */
+  readonly ownPort: () => number;
   /** The server's present secret, as its greeting describes it. */
   readonly own: () => Pick<Greeting, 'keys' | 'isOpen'>;
   /** Makes a new secret, and keeps it for the account. */
@@ -179,7 +181,9 @@ export class SecretSearch {
   async #round(): Promise<void> {
     const { clock, isOver } = this.#deps;
     const seeds = this.#deps.seeds();
-    for (const peer of await greetAll(seeds.addresses, clock)) this.#note(peer);
+    const knock = { name: this.#options.name, port: this.#deps.ownPort() };
+    const peers = await greetAll(seeds.addresses, clock, this.step === null ? undefined : knock);
+    for (const peer of peers) this.#note(peer);
     if (this.#isStopped || isOver()) return this.stop();
     // Before mDNS has answered, the first of several clusters would look like the only one.
     if (seeds.areGiven || this.#rounds > 0) this.#decide();

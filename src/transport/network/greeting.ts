@@ -22,9 +22,11 @@ const greetingBytesMax = 240;
 /** How long a server may take to send its greeting, milliseconds. */
 const greetMillisMax = 2000;
 
+const nameSchema = v.pipe(v.string(), v.regex(/^[\w.-]{1,64}$/));
+
 const greetingSchema = v.object({
   /** The server's name, the setting `id`. */
-  name: v.pipe(v.string(), v.regex(/^[\w.-]{1,64}$/)),
+  name: nameSchema,
   /** `searching`: the server may create a cluster alone. `restored`: it may start one from a
    * backup. `gathering`: it may create one with others. `waiting`: it needs that of others. */
   state: v.picklist(['searching', 'restored', 'gathering', 'waiting', 'member']),
@@ -36,6 +38,15 @@ const greetingSchema = v.object({
 
 /** What a server says about itself to anybody. */
 export type Greeting = v.InferOutput<typeof greetingSchema>;
+
+const knockSchema = v.object({
+  name: nameSchema,
+  port: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(65_535)),
+});
+
+/** What a server that waits for a secret sends after its request for a greeting, so that the
+ * members can show it. It proves as little as a greeting. */
+export type Knock = v.InferOutput<typeof knockSchema>;
 
 /** A server whose greeting has arrived. */
 export interface Neighbour {
@@ -54,13 +65,24 @@ export interface Greetings {
   readonly hasSecret: Promise<void>;
   /** Called for each announcement of another server. */
   heard(neighbour: Neighbour): void;
+  /** Called for each knock. @param address the host that it came from, with the port that it names */
+  knocked?(name: string, address: string): void;
 }
 
 /** Reads a greeting from its JSON; null: it is none. */
 export function parseGreeting(text: string): Greeting | null {
+  return parseBy(greetingSchema, text);
+}
+
+/** Reads the knock in a request for a greeting; null: it has none. */
+export function parseKnock(request: string): Knock | null {
+  return parseBy(knockSchema, request.slice(greetingRequest.length));
+}
+
+function parseBy<Schema extends v.GenericSchema>(schema: Schema, text: string) {
   if (text.length > greetingBytesMax) return null;
   try {
-    return v.parse(greetingSchema, JSON.parse(text));
+    return v.parse(schema, JSON.parse(text));
   } catch {
     return null;
   }
@@ -71,7 +93,7 @@ export function parseGreeting(text: string): Greeting | null {
  * @param accepted called when the server has accepted the connection
  * @throws the error of the socket if there is no connection, or the reason of `signal`
  */
-export function greet(address: Address, signal: AbortSignal, accepted = () => {}) {
+export function greet(address: Address, signal: AbortSignal, accepted = () => {}, knock?: Knock) {
   return new Promise<Neighbour>((resolve, reject) => {
     const options = { ...address, lookup: socketLookup, autoSelectFamily: true };
     const socket = createConnection(options);
@@ -87,7 +109,7 @@ export function greet(address: Address, signal: AbortSignal, accepted = () => {}
       isHere = isOnThisHost(socket, plainHost(socket.remoteAddress ?? ''));
       accepted();
       // Without the end, a server of 0.1.0 would wait for more until its time limit.
-      socket.end(greetingRequest);
+      socket.end(greetingRequest + (JSON.stringify(knock) ?? ''));
     });
     socket.setEncoding('latin1').on('data', (part: string) => {
       text += part;
@@ -106,14 +128,16 @@ export function greet(address: Address, signal: AbortSignal, accepted = () => {}
 }
 
 /** The servers that answer at these addresses, with their greetings. */
-export async function greetAll(addresses: readonly string[], clock: Clock) {
+export async function greetAll(addresses: readonly string[], clock: Clock, knock?: Knock) {
   const answers = addresses.map(async (address): Promise<Neighbour[]> => {
     const parsed = parseAddress(address);
     if (!parsed.ok) return [];
     const giveUp = new AbortController();
     const late = clock.after(greetMillisMax, () => giveUp.abort());
     // Whoever dials it afterwards reports why an address does not answer.
-    const neighbour = await greet(parsed.address, giveUp.signal).catch(() => null);
+    const neighbour = await greet(parsed.address, giveUp.signal, undefined, knock).catch(
+      () => null,
+    );
     late.cancel();
     return neighbour === null ? [] : [{ ...neighbour, address }];
   });

@@ -13,12 +13,12 @@
 import { createServer as createListener, type Server as Listener, type Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Clock, Timer } from '../../base/clock.js';
-import type { Address } from '../../base/encoding/addresses.js';
+import { type Address, formatAddress } from '../../base/encoding/addresses.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import { batchProtocol } from '../../proto/client/client-path.js';
 import { clientProtocol, clientTls, readIdentity } from '../network/client-encryption.js';
 import { accountErrors } from '../network/dial-error.js';
-import type { Greetings } from '../network/greeting.js';
+import { type Greetings, parseKnock } from '../network/greeting.js';
 import { listenAt } from '../network/listen.js';
 import { listenError } from '../network/listen-error.js';
 import type { NetworkSecret } from '../network/network-secret.js';
@@ -286,6 +286,12 @@ export class ClientAcceptor {
 
   #greet(socket: Socket): void {
     const greeting = this.#onlyHttp.has(socket) ? undefined : this.#deps.greetings?.own();
+    // A knock is sent in one piece with the request, so it is among the bytes that have arrived.
+    const knock = greeting && parseKnock(String(socket.read() ?? ''));
+    if (knock) {
+      const host = plainHost(socket.remoteAddress ?? '');
+      this.#deps.greetings?.knocked?.(knock.name, formatAddress({ host, port: knock.port }));
+    }
     socket.resume().end(JSON.stringify(greeting) ?? '', () => socket.destroy());
   }
 

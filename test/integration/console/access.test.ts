@@ -153,6 +153,23 @@ test('with authentication only root gets in, and open pages end with their acces
   assert.not.match(await asRoot(null), 'later');
 });
 
+test('the session of a password ends with its sign-out, or with the next sign-in', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  using _admin = await new AuthClient(stage.address).enable('ann');
+  const logIn = (name: string) => stage.json('/console/LogIn', { name, password: `${name}'s` });
+  assert.is((await logIn('ann')).error, 'PERMISSION_DENIED');
+  const first = { 'x-console-session': (await logIn('root')).ticket };
+  stage.headers = first;
+  assert.equal(await tryAll(stage), all(200));
+  const { ticket } = await logIn('root');
+  stage.headers = { 'x-console-session': ticket };
+  assert.equal(await tryAll(stage, first), all(401));
+  const read = await stage.follow({ get_overview: {} });
+  await stage.json('/console/SignOut', { ticket });
+  await read(null);
+  assert.equal(await tryAll(stage), all(401));
+});
+
 test('a server that has not caught up shows itself, but no data', async () => {
   await using stage = await ConsoleStage.start({ peers: ['127.0.0.1:9'] });
   assert.is((await stage.ask('get_overview')).status.self.role, 'joining');
@@ -222,7 +239,7 @@ test('a search that is out of time does not name a hidden znode as its next plac
   const places = [...Array.from({ length: 999 }, (_, at) => `hidden/${1000 + at}`), 'open', 'z'];
   const visit: Walk['visit'] = (from, take) => {
     const shown = (key: string) =>
-      key.startsWith('hidden') ? null : { key, value: new Uint8Array(0), revision: 0 };
+      key.startsWith('hidden') ? null : { key, value: new Uint8Array(0), revision: 0, lease: 0 };
     places.every((place) => place < from || take(place, shown(place)));
   };
   assert.is(await scan(new Slices(clock), visit, '', () => true), 'open\0');

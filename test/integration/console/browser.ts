@@ -6,7 +6,13 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { AxeResults } from 'axe-core';
-import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
+import {
+  type Browser,
+  type BrowserContextOptions,
+  chromium,
+  firefox,
+  type Page,
+} from 'playwright-core';
 import { findPrograms, tool } from '../../requirements.js';
 
 const executablePath =
@@ -29,6 +35,43 @@ export async function startBrowser(args: readonly string[] = []): Promise<Browse
   if (executablePath === undefined)
     throw new Error('no Chromium: run bin/install-tools.sh chromium');
   return await chromium.launch({ executablePath, args: ['--no-proxy-server', ...args] });
+}
+
+const [firefoxPath] = ['firefox-esr', 'firefox'].flatMap(findPrograms);
+
+export const firefoxProgram = tool('Firefox', 'firefox', () => firefoxPath !== undefined);
+
+/** Starts the system's Firefox. With this channel, Playwright speaks WebDriver BiDi, and needs no
+ * build of its own. */
+export function startFirefox(): Promise<Browser> {
+  return firefox.launch({ executablePath: firefoxPath as string, channel: 'moz-firefox' });
+}
+
+/** Finds and uses the parts of a page by what they say. */
+export function handsOn(page: Page) {
+  const dialog = page.getByRole('dialog');
+  const sees = (text: string | RegExp) => page.getByText(text).first().waitFor();
+  return {
+    dialog,
+    sees,
+    lacks: (text: string | RegExp) => page.getByText(text).first().waitFor({ state: 'detached' }),
+    button: (name: string | RegExp) => page.getByRole('button', { name, exact: true }),
+    row: (text: string) => page.getByRole('row').filter({ hasText: text }),
+    /** Opens a view, such as `keys?key=a`, without loading the page again. */
+    open: (view: string) => page.evaluate(`location.hash = ${JSON.stringify(`#/${view}`)}`),
+    /** Agrees to the open dialog, and waits for a text. */
+    async agree(result: string | RegExp): Promise<void> {
+      await dialog.locator('[type=submit]').click();
+      await sees(result);
+    },
+    /** Chooses a file to import. */
+    upload: (text: string) =>
+      page.locator('[type=file]').setInputFiles({
+        name: 'keys.jsonl',
+        mimeType: 'application/json',
+        buffer: Buffer.from(text),
+      }),
+  };
 }
 
 /** Opens a page in a profile of its own. @param faults gets its errors */

@@ -15,7 +15,7 @@ import { testWith } from '../../requirements.js';
 import { quorate } from '../../support/process/commands.js';
 import { Servers } from '../../support/process/servers.js';
 import { ZkClient } from '../../support/zookeeper/zk-client.js';
-import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
+import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.js';
 import { addSampleData, checkoutVersions } from './sample-data.js';
 
 const test = testWith(browserProgram);
@@ -55,9 +55,9 @@ function visit(name: string, view: string, body: () => Promise<void>): void {
   });
 }
 
-const sees = (text: string | RegExp) => page.getByText(text).first().waitFor();
-const button = (name: string | RegExp) => page.getByRole('button', { name, exact: true });
-const row = (text: string) => page.getByRole('row').filter({ hasText: text });
+const sees = (text: string | RegExp) => handsOn(page).sees(text);
+const button = (name: string | RegExp) => handsOn(page).button(name);
+const row = (text: string) => handsOn(page).row(text);
 const stored = async (key: string) => String(Buffer.from((await client.get(key))!.value));
 
 /** Agrees to the open dialog, which must explain this. */
@@ -139,6 +139,8 @@ visit('Keys: an edit notices a concurrent change', 'keys?key=config/flags/dark-m
   assert.is(await stored(key), 'theirs');
   await page.keyboard.press('Escape');
   await sees('Someone has changed this key');
+  await button('Edit their version').click();
+  await page.getByLabel('Value', { exact: true }).fill('öff');
   await button('Review changes').click();
   await confirm('− theirs', 'Saved in revision');
   await page.locator('pre.text', { hasText: 'öff' }).waitFor();
@@ -215,9 +217,8 @@ visit('Keys: znodes appear in the same way', 'keys', async () => {
   await button('Delete…').click();
   await confirm('/brokers/8', '3 znodes deleted');
   await page.locator('[type=file]').setInputFiles(await (await saving).path());
-  await confirm('/brokers/8', '3 znodes imported');
-  await page.getByRole('link', { name: '7', exact: true }).click();
-  await sees(/^edited$/);
+  await confirm('/brokers/8', '2 znodes imported, skipped 1 ephemeral znode');
+  await page.getByRole('link', { name: '8', exact: true }).waitFor();
   zk.close();
 });
 
@@ -267,10 +268,10 @@ visit('Cluster: without a majority it says whom it waits for', 'cluster', async 
 visit('Actions: a standby replaces a dead voter, and a server is removed', 'actions', async () => {
   await servers.add('server6');
   await button('Replace server4').click();
-  await confirm('server6, takes its vote', /server4 .*removed/);
+  await confirm('server6 takes its vote', /server4 .*removed/);
   await servers.untilVoters(5);
   await button('Remove server5').click();
-  await confirm('has 3 voters and tolerates 1 failure', /server5 .*removed/);
+  await confirm(/has 3 voters .* tolerates 1 failure/, /server5 .*removed/);
   // A removal has two steps, and a server may not have heard of the second one yet.
   await servers.until('four members', ({ members }) => {
     return String(members.map(({ name }) => name).sort()) === 'server1,server2,server3,server6';

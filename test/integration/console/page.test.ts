@@ -101,7 +101,7 @@ testWithBrowser('a group is paused and resumed, and a lock is taken from its pro
   await confirm('Release', 'No lock is held, and nobody campaigns.');
   await told;
   await page.getByRole('link', { name: 'Timeline' }).first().click();
-  await page.getByText('They ask to release a lock.').waitFor();
+  await page.getByText('An operator asked to release the lock').waitFor();
   assert.equal(faults, []);
 });
 

@@ -60,12 +60,9 @@ async function search(space: Space, text: string, prefix = '') {
 }
 
 /** The line of a write, or its error. */
-function write(
-  space: Space,
-  ...changes: readonly (readonly [string, string | null, number | null])[]
-) {
+function write(space: Space, ...changes: readonly (readonly [string, string | null, number])[]) {
   const all = changes.map(([key, value, expected]): Change => ({ key, value, expected }));
-  return stored.write(space, ...all).catch(({ code, message }) => code ?? message);
+  return stored.write(space, all).catch(({ code, message }) => code ?? message);
 }
 
 test('a directory has its keys and the directories below it, without deleted ones', async () => {
@@ -118,8 +115,8 @@ test('a key has its versions until they are compacted', async () => {
 test('a write happens only over what was seen, and keeps the lease', async () => {
   const { client } = stage;
   const { revision } = await client.put('w', 'old', { ttlMillis: 600_000 });
+  assert.match(await write('keys', ['w', 'x', 0]), 'exists already');
   for (const [value, expected] of [
-    ['x', 0],
     ['x', revision - 1],
     [null, revision - 1],
   ] as const) {
@@ -184,12 +181,12 @@ test('znodes are exported with all below them, and changed all or not at all', a
   for (const [code, ...change] of [
     ['CONFLICT', '/e/a/b', '', 0],
     ['CONFLICT', '/e/a/b', null, revision - 1],
-    ['CONFLICT', '/e/a', null, null],
-    ['NOT_FOUND', '/e/none', null, null],
+    ['CONFLICT', '/e/a', null, revision],
+    ['NOT_FOUND', '/e/none', null, 0],
     ['NOT_FOUND', '/e'.repeat(11), '', 0],
     ['BAD_REQUEST', 'e', '', 0],
     ['BAD_REQUEST', '/', 'x', 0],
-    ['BAD_REQUEST', '/zookeeper/config', 'x', null],
+    ['BAD_REQUEST', '/zookeeper/config', 'x', 0],
     ['BAD_REQUEST', '/e/\xff', '', 0],
   ] as const) {
     assert.is(await write(space, ['/e/new/child', '', 0], change), code, String(change));
@@ -217,26 +214,43 @@ test('the load is kept for six hours, and a spike outlasts the joining of sample
     meter.started += 50;
     for (let n = 0; n < 50; n++) meter.durations.add(at === 4000 ? 900 : 1.5);
     const time = at * 5000;
-    history.add({ time, monotonicMillis: time, revision: at, appliedIndex: at, dataBytes: 7 });
+    const state = { revision: at, appliedIndex: at, dataBytes: 7, isCurrent: at !== 4500 };
+    history.add({ time, monotonicMillis: time, ...state });
   }
   const samples = history.recent(360);
   const { requests, latency50 } = samples[0]!;
   assert.equal([samples.length, requests, latency50], [360, 10, 1.5]);
   assert.is(samples.filter(({ latency99 }) => latency99! > 512).length, 1);
   assert.equal(history.timeOf(4000, 0), { time: 4000 * 5000, isBefore: false });
+  assert.ok(history.timeOf(4501, 0).isBefore, 'the server was catching up');
   assert.equal(history.timeOf(3, 0), { time: (5000 - 4320) * 5000, isBefore: true });
 });
 
 test('the load of the cluster has the requests of all servers, also of younger ones', () => {
   const samplesOf = (requests: readonly number[], latency99: number | null) =>
-    requests.map((count, time) => ({ time, requests: count, errors: 1, entries: 5, latency99 }));
+    requests.map((count, time) => ({
+      time,
+      requests: count,
+      errors: 1,
+      entries: 5,
+      latency99,
+      isPartial: false,
+    }));
   const servers = [samplesOf([0, 0, 0], null), samplesOf([9, 10, 20, 30], 4), samplesOf([1], 7)];
   assert.equal(
-    clusterLoad(servers).map((one) => [one.requests, one.errors, one.entries, one.latency99]),
+    clusterLoad(servers, false).map((one) => [
+      one.time,
+      one.requests,
+      one.errors,
+      one.entries,
+      one.latency99,
+      one.isPartial,
+    ]),
     [
-      [10, 2, 5, 4],
-      [20, 2, 5, 4],
-      [31, 3, 5, 7],
+      [-1, 9, 1, 5, 4, true],
+      [0, 10, 2, 5, 4, true],
+      [1, 20, 2, 5, 4, true],
+      [2, 31, 3, 5, 7, false],
     ],
   );
 });

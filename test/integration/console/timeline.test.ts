@@ -10,9 +10,7 @@ import * as assert from 'uvu/assert';
 import type { Clock } from '../../../src/base/clock.js';
 import { type LogFields, silentLog } from '../../../src/base/log.js';
 import { nodeClock } from '../../../src/base/node-clock.js';
-import { calls } from '../../../src/console/backend/console-front.js';
 import {
-  actions,
   describeEvent,
   details,
   fieldsIn,
@@ -52,6 +50,7 @@ const madeElsewhere = {
   'server/process/run.ts': 1,
   'server/auth/security.ts': 1,
   'server/running-server.ts': 1,
+  'client/support/refusals.ts': 1,
 };
 
 /** Events that are logged at the level `debug` or by way of a table, and their files. */
@@ -89,7 +88,6 @@ test('each event that the timeline can show has a sentence', () => {
     if (message === null) counts[file] = (counts[file] ?? 0) + 1;
   }
   assert.equal(counts, madeElsewhere, 'write the message where it is logged');
-  assert.equal(Object.keys(actions).sort(), calls.write.toSorted());
 });
 
 test('a new event without a sentence is found, however it is written', () => {
@@ -135,8 +133,8 @@ test('fields become words with their units, or are left out', () => {
     ],
     [
       'an operator uses the console',
-      { action: 'ReleaseLock', from: '::1' },
-      'An operator uses the console|They ask to release a lock. Their address is ::1.',
+      { request: 'set voters=3', from: '::1' },
+      'An operator asked to set voters=3|Their address is ::1.',
     ],
     ['mDNS finds nobody', { code: 'ENETUNREACH' }, 'mDNS finds nobody|'],
   ];

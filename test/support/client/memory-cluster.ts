@@ -486,6 +486,7 @@ export class MemoryCluster implements ClientDialer {
           during: null,
           after: null,
           lags: [],
+          removals: [],
         };
       case 'why':
         return { name: request.name, memberId: 1, state: 'voter', lines: ['it votes'] };

@@ -33,7 +33,7 @@ export class ConsoleStage {
 
   static async start(options: ServerOptions = {}): Promise<ConsoleStage> {
     const data = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-console-'));
-    const server = await createTestServer({ data, ...options });
+    const server = await createTestServer({ id: 'server1', data, ...options });
     const client = await connect({ server, timeoutMillis: 30_000 });
     if (options.peers === undefined) await client.get('wait for the leader');
     return new ConsoleStage(server, client, data);

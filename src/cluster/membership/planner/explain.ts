@@ -5,8 +5,10 @@
 
 import type { PlanReport, QuorumReport } from '../../../proto/client/client-messages.js';
 import type { MemberChange, MemberId } from '../../../raft/types.js';
+import { successorOf } from './leadership.js';
+import { planLeave } from './leaving.js';
 import { isUp, sharedNames, symptomsOf } from './member-health.js';
-import { nameOf, type Plan, type PlannerInput } from './plan.js';
+import { nameOf, namesOf, type Plan, type PlannerInput } from './plan.js';
 import { plan } from './planner.js';
 import { sureOf, votersAfter } from './quorums.js';
 import { tolerated } from './tolerance.js';
@@ -21,7 +23,10 @@ export interface PlanContext {
 }
 
 /** Explains the current plan, with both quorums and the failures that each step tolerates. */
-export function explainPlan(input: PlannerInput, context: PlanContext): Omit<PlanReport, 'lags'> {
+export function explainPlan(
+  input: PlannerInput,
+  context: PlanContext,
+): Omit<PlanReport, 'lags' | 'removals'> {
   const { configuration } = input;
   const { term, configurationIndex, busy } = context;
   const made: Plan = busy === null ? plan(input) : { kind: 'rest', rule: busy };
@@ -47,6 +52,25 @@ export function explainPlan(input: PlannerInput, context: PlanContext): Omit<Pla
     during: isChanging ? { old, next: quorumOf(input, next, (id) => sure.has(id)) } : null,
     after: isChanging ? quorumOf(input, next, (id) => isUp(input, id)) : null,
   };
+}
+
+/** Explains what the removal of each voter would do. A leader hands over before it is removed, so
+ * its own removal is planned as its successor would plan it. */
+export function explainRemovals(input: PlannerInput): PlanReport['removals'] {
+  const { configuration } = input;
+  const other = successorOf(input) ?? configuration.voters.find((id) => id !== input.leader);
+  return configuration.voters.map((member) => {
+    const leader = member === input.leader ? (other ?? member) : input.leader;
+    const step = planLeave({ ...input, leader }, { member, why: 'is removed', force: false });
+    const none = { memberId: member, outcome: step.kind, reason: '', successor: '', after: null };
+    if (step.kind !== 'change') return { ...none, reason: 'rule' in step ? step.rule : '' };
+    const voters = votersAfter(configuration, step.changes);
+    const successor = namesOf(
+      configuration,
+      voters.filter((id) => !configuration.voters.includes(id)),
+    );
+    return { ...none, successor, after: quorumOf(input, voters, (id) => isUp(input, id)) };
+  });
 }
 
 /** The observations about the members and the leader that any decision depends on. */

@@ -119,6 +119,10 @@ function whyNoPromotion(input: PlannerInput): string {
   const ready = learners.filter((id) => isReady(input, id)).length;
   if (voters >= policy.votersWanted) return `there are already ${voters} voters, as configured`;
   if (learners.length === 0) return 'there is no learner to promote';
+  const drained = learners.filter((id) => isDrained(input, id));
+  if (drained.length === learners.length) {
+    return `drained servers get no vote: ${namesOf(configuration, drained)}`;
+  }
   if (ready === 0) return 'no learner has been up to date and healthy for long enough';
   if (oddAtMost(voters + ready) > voters) {
     return `keeping ${voters} voters: with more, one zone or host would have too many votes`;

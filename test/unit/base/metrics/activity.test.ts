@@ -113,9 +113,11 @@ test('with the longest names, a report fits into a message between servers', () 
 });
 
 test('a prefix is left out if a longer one has nearly all its weight', () => {
-  assert.equal(prefixesOf('/a/b'), ['', '/', '/a/', '/a/b']);
-  assert.equal(prefixesOf('a/'), ['', 'a/']);
-  assert.is(prefixesOf('/'.repeat(100)).length, 9);
+  assert.equal(prefixesOf('/a/b', 'keys'), ['', '/', '/a/', '/a/b']);
+  assert.equal(prefixesOf('a/', 'keys'), ['', 'a/']);
+  assert.is(prefixesOf('/'.repeat(100), 'keys').length, 9);
+  assert.equal(prefixesOf('a:1/b-c', 'keys'), ['', 'a:', 'a:1/', 'a:1/b-', 'a:1/b-c']);
+  assert.equal(prefixesOf('/a-b', 'znodes'), ['', '/', '/a-b']);
   const weights = { '': 100, 'a/': 95, 'a/b/': 50, 'a/b/c': 46, 'a/b/cd': 45, b: 0.9 };
   const rows = Object.entries(weights).map(([name, weight]) => {
     return { space: 'keys', prefix: textBytes(name), name, weight };

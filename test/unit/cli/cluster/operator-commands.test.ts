@@ -47,6 +47,7 @@ const after = {
 
 const swap: PlanReport = {
   lags: [],
+  removals: [],
   leader: 's1',
   term: 4,
   configurationIndex: 21,

@@ -4,7 +4,10 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { explainPlan } from '../../../../src/cluster/membership/planner/explain.js';
+import {
+  explainPlan,
+  explainRemovals,
+} from '../../../../src/cluster/membership/planner/explain.js';
 import type { PlannerInput } from '../../../../src/cluster/membership/planner/plan.js';
 import { explainMember, unknownMember } from '../../../../src/cluster/membership/planner/why.js';
 import { dead, longDead, reporting, silent, well, world } from './planner-world.js';
@@ -260,6 +263,19 @@ test('an unknown name is answered with those there are', () => {
     state: 'unknown',
     lines: ['no member is named "s9"; there are s1, s2'],
   });
+});
+
+test('a removal is predicted with a learner that is no standby yet, also for the leader', () => {
+  const predicted = (input: PlannerInput) =>
+    explainRemovals(input).map(
+      ({ outcome, successor, after }) => `${outcome} ${successor} ${after?.voters}`,
+    );
+  assert.equal(predicted(world([1, 2, 3], [4], { 4: young })), [
+    'change s4 s2,s3,s4',
+    'change s4 s1,s3,s4',
+    'change s4 s1,s2,s4',
+  ]);
+  assert.equal(predicted(world([1], [])), ['rest  undefined']);
 });
 
 test.run();
