@@ -7,7 +7,7 @@
  */
 
 // long: it makes hundreds of backups and restores
-// time limit: 900 s
+// time limit: 1800 s
 
 import * as fs from 'node:fs';
 import * as path from 'node:path';
@@ -28,6 +28,7 @@ import {
 } from '../../../src/tools/backup/continuous/recovery.js';
 import { patienceMillis } from '../../../src/tools/backup/continuous/retrying-store.js';
 import { Shipper } from '../../../src/tools/backup/continuous/shipper.js';
+import { writeOnce } from '../../../src/tools/backup/continuous/write-once.js';
 import { sample } from '../../soak.js';
 import { type Call, type Fault, faults, OddS3 } from '../../support/backup/odd-s3.js';
 import { HandClock } from '../../support/replica/hand-clock.js';
@@ -250,6 +251,27 @@ test('a store that refuses what a restore needs is an alarm, and still gets the 
     assert.match(String(run.alarm), /AccessDenied|disappeared|not been listed/, String(refused));
     s3.heal();
     assert.is(await restore({}, -1, String(refused)), null);
+  }
+});
+
+test('at most one of two servers gets a request to restore', async () => {
+  const race = async (): Promise<readonly string[]> => {
+    s3.objects.clear();
+    const claim = (writer: string) => writeOnce(s3.open(), { name: 'claim', text: writer, writer });
+    const claims = await Promise.allSettled(['a', 'b'].map(claim));
+    return ['a', 'b'].filter((writer, at) => {
+      return claims[at]?.status === 'fulfilled' && claims[at].value === writer;
+    });
+  };
+  for (const extras of ['ignored', 'refused', 'obeyed'] as const) {
+    s3.extras = extras;
+    s3.heal();
+    assert.is((await race()).length, 1);
+    for (const { name, why } of eachFault(s3.requests.length, 40)) {
+      // Without conditional writes, the servers rely on the listings.
+      if (extras !== 'obeyed' && name.startsWith('a listing without')) continue;
+      assert.ok((await race()).length <= 1, `${extras}: ${why}`);
+    }
   }
 });
 
