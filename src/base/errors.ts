@@ -100,6 +100,20 @@ export const errorTable = {
 /** One of the codes of `errorTable`. */
 export type ErrorCode = keyof typeof errorTable;
 
+/** The codes that mean that no server has handled a request in time, as during an election or after
+ * a lost connection. @internal */
+export const outageCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'NOT_LEADER',
+  'NO_LEADER',
+  'UNREACHABLE',
+  'LEADER_CHANGED',
+  'TIMEOUT',
+  'DISCONNECTED',
+  'STOPPING',
+  'BEHIND',
+  'NOT_MEMBER',
+]);
+
 /** Details that help the caller to continue. Which fields are set depends on the code. */
 export interface ErrorDetails {
   /** The present leader, if known. */

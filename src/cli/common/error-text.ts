@@ -4,7 +4,7 @@
  * time.
  */
 
-import { type ErrorCode, QuorateError } from '../../base/errors.js';
+import { type ErrorCode, outageCodes, QuorateError } from '../../base/errors.js';
 
 /** The exit codes of `quorate`. Scripts rely on them. */
 export const exitCodes = {
@@ -25,19 +25,6 @@ export interface Ending {
 export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
-
-/** Codes that mean that no server handled the request in time. */
-const unserved: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
-  'NOT_LEADER',
-  'NO_LEADER',
-  'UNREACHABLE',
-  'LEADER_CHANGED',
-  'TIMEOUT',
-  'DISCONNECTED',
-  'STOPPING',
-  'BEHIND',
-  'NOT_MEMBER',
-]);
 
 const advice: Partial<Record<ErrorCode, string>> = {
   NO_LEADER: 'run quorate status to see why',
@@ -66,7 +53,7 @@ const advice: Partial<Record<ErrorCode, string>> = {
 /** The exit code for a thrown error. */
 export function exitCodeOf(error: unknown): number {
   if (error instanceof UsageError) return exitCodes.usage;
-  if (error instanceof QuorateError && unserved.has(error.code)) return exitCodes.unserved;
+  if (error instanceof QuorateError && outageCodes.has(error.code)) return exitCodes.unserved;
   return exitCodes.rejected;
 }
 

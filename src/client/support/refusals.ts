@@ -7,21 +7,8 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import { type ErrorCode, type ErrorInfo, QuorateError } from '../../base/errors.js';
+import { type ErrorCode, type ErrorInfo, outageCodes, QuorateError } from '../../base/errors.js';
 import { until } from './abort.js';
-
-/** The errors of an election or a lost connection. `onConnection` reports outages. */
-const outages: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
-  'NOT_LEADER',
-  'NO_LEADER',
-  'UNREACHABLE',
-  'LEADER_CHANGED',
-  'TIMEOUT',
-  'DISCONNECTED',
-  'STOPPING',
-  'BEHIND',
-  'NOT_MEMBER',
-]);
 
 /** The pause after an error doubles from the first to the longest, milliseconds. */
 const pauseMillisFirst = 100;
@@ -65,7 +52,7 @@ export class Refusals {
    * @returns how long the loop should pause, milliseconds
    */
   note(loop: object, what: string | null, { code, message }: ErrorInfo): number {
-    if (outages.has(code)) return pauseMillisFirst;
+    if (outageCodes.has(code)) return pauseMillisFirst;
     const nowMillis = this.#clock.monotonicMillis();
     let streak = this.#streaks.get(loop);
     if (streak?.code !== code || nowMillis - streak.lastMillis > forgetMillis) {
