@@ -3,7 +3,7 @@
  * Each room has one owner, which numbers its lines. A broadcast brings them to all listeners, and
  * one of the programs reports how many there are.
  *
- * Usage:  node chat.mjs [PORT]
+ * Usage:  node chat.mjs [PORT] [PEERS]      Without multicast, PEERS is HOST:9080,HOST:9080,…
  * Listen: curl -N localhost:8080/lobby
  * Speak:  curl -d hello localhost:8080/lobby
  */
@@ -14,8 +14,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { connect, createServer } from 'quorate';
 
 const port = Number(process.argv[2] ?? 8080);
-const listen = `0.0.0.0:${port + 1000}`;
-const server = await createServer({ cluster: 'chat', listen, data: `data/chat-${port}` });
+const own = { listen: `0.0.0.0:${port + 1000}`, data: `data/chat-${port}` };
+const server = await createServer({ cluster: 'chat', ...own, peers: process.argv[3]?.split(',') });
 await server.ready();
 const client = await connect({ server });
 const me = server.status().self.name;

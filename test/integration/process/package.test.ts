@@ -145,6 +145,24 @@ test('the example type-checks, by import and by require', async () => {
   await typeChecks(['example.mts', 'example.cts'], ['node']);
 });
 
+test("the adapter loads beside Socket.IO's, by import and by require, and has types", async () => {
+  const peer = path.join(app, 'node_modules/socket.io-adapter');
+  fs.symlinkSync(path.join(root, 'node_modules/socket.io-adapter'), peer);
+  const use = 'console.log(typeof adapter.createAdapter);\n';
+  const programs = {
+    'adapter.mts': `import * as adapter from 'quorate/socket.io';\n${use}`,
+    'adapter.cts': `import adapter = require('quorate/socket.io');\n${use}`,
+    'adapter.mjs': `import * as adapter from 'quorate/socket.io';\n${use}`,
+    'adapter.cjs': `const adapter = require('quorate/socket.io');\n${use}`,
+  };
+  for (const [file, text] of Object.entries(programs)) fs.writeFileSync(path.join(app, file), text);
+  await typeChecks(['adapter.mts', 'adapter.cts'], ['node']);
+  for (const file of ['adapter.mjs', 'adapter.cjs']) {
+    assert.is((await run(process.execPath, [file], { cwd: app })).stdout, 'function\n');
+  }
+  fs.rmSync(peer);
+});
+
 test('the types need no others', async () => {
   fs.writeFileSync(path.join(app, 'bare.mts'), "export { connect } from 'quorate';\n");
   await typeChecks(['bare.mts'], []);
