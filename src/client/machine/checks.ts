@@ -21,7 +21,7 @@ const lookMillis = { least: 100, most: 400 };
 
 /** Waits, in milliseconds: a fixed time, and one more for each so many bytes of the state. */
 const waits = {
-  /** Between two checks. A digest takes about 30 ms for each megabyte of small objects. */
+  /** Between two checks. A digest pauses commands, so a large state gets one less often. */
   check: { millis: 1000, bytesPerMilli: 1000 },
   /** For the votes of the others. */
   votes: { millis: 1000, bytesPerMilli: 20_000 },

@@ -81,6 +81,7 @@ export interface StateMachine<State, Command, Result> extends AsyncDisposable {
   /** Gives `state` now, and after each command; a slow loop gets several commands at once. Ends
    * after `close`. */
   changes(): AsyncIterable<Readonly<State>>;
+  /** Numbers for the program's own monitoring. */
   metrics(): MachineMetrics;
   /** Ends this participant. The machine stays in the cluster. */
   close(): Promise<void>;

@@ -90,6 +90,7 @@ export interface Shards extends AsyncDisposable {
   owners(): readonly (ShardOwner | null)[];
   /** Gives this object now, and after each change of the owners. Ends after `close`. */
   changes(): AsyncIterable<Shards>;
+  /** Numbers for the program's own monitoring. */
   metrics(): ShardsMetrics;
   /** Aborts the signals of all handlers, and hands each shard over when its handler has ended. */
   close(): Promise<void>;
