@@ -12,6 +12,10 @@ import { oneLine } from '../../base/text/one-line.js';
 /** The deepest nesting of a value. The limit also finds a value that contains itself. */
 const depthMax = 100;
 
+/** After a value above this size, the encoder gets a small buffer again, bytes. It would keep the
+ * large one for ever. */
+const sharedBytesMax = 4 * 1024 * 1024;
+
 // Without copies, bytes that a program keeps would keep a whole buffer of the network.
 const packr = new Packr({ moreTypes: true, copyBuffers: true });
 
@@ -25,7 +29,9 @@ const packr = new Packr({ moreTypes: true, copyBuffers: true });
 export function encodeValue(value: unknown, name: string): Uint8Array {
   const flaw = flawOf(value, 0);
   if (flaw !== null) throw invalidInput(`${name} cannot be sent: it has ${flaw}`);
-  return packr.pack(value);
+  const bytes = packr.pack(value);
+  if (bytes.length > sharedBytesMax) packr.useBuffer(Buffer.allocUnsafeSlow(8192));
+  return bytes;
 }
 
 /** Decodes the result of `encodeValue`. @throws Error for other bytes */

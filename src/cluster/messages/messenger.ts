@@ -5,7 +5,7 @@
  * limits; server/fleet knows what the bytes mean.
  *
  * Invariant: only members send and relay messages, and none goes to a server of 0.1.0, which would
- * close the link. Source: docs/adr/0040.
+ * close the link. Source: docs/adr/0002.
  */
 
 import type { Clock } from '../../base/clock.js';

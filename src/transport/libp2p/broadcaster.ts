@@ -2,7 +2,7 @@
  * The broadcasts of programs: a second gossipsub, apart from that of member records, whose limits a
  * flood would use up. Its streams are the channel `messages`, so it never delays a heartbeat. It
  * has no mesh: the sender publishes to each receiver itself, and nothing is forwarded, signed,
- * hashed or kept (docs/adr/0040).
+ * hashed or kept (docs/adr/0002).
  *
  * Invariant: a peer gets the frames of `messages` in the order in which they were handed over,
  * although gossipsub publishes asynchronously. A call that overtook a large broadcast would make

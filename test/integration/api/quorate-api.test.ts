@@ -399,10 +399,13 @@ test('curl appends and follows, as text or base64', async () => {
 
 /** Methods and fields, in a form that does not depend on their origin. */
 function shapes(all: PackageDefinition): object {
-  const entries = Object.entries(all).map(([name, one]: [string, Message]) => {
+  // The entries of a map `tags` are a message TagsEntry in descriptors. The loader of .proto files
+  // calls it Tags, and does not list it.
+  const declared = Object.entries(all).filter(([name]) => !name.endsWith('.TagsEntry'));
+  const entries = declared.map(([name, one]: [string, Message]) => {
     if (one.format !== undefined) {
       const fields = one.type.field.map((field: Message) => {
-        const type = field.typeName.split('.').at(-1) || field.type;
+        const type = field.typeName.split('.').at(-1).replace('TagsEntry', 'Tags') || field.type;
         return `${field.label} ${type} ${field.name} = ${field.number}`;
       });
       return [name, fields.toSorted()];

@@ -21,6 +21,7 @@ import { testWith } from '../../requirements.js';
 import { eventually } from '../../support/process/eventually.js';
 import { buildOlderVersion, history, isSameBuild } from '../../support/process/older-version.js';
 import { recordsAt, type ServerProcess, Servers } from '../../support/process/servers.js';
+import { SeenEvents, TestFleet, untilAllMet } from '../../support/server/test-fleet.js';
 
 const test = testWith(history);
 
@@ -210,6 +211,41 @@ test('an open server of the older version that is alone is closed, with its data
     const { file } = await server.says('this server has made a secret for its cluster');
     assert.match(await recordsAt(server.address).then(String, String), 'needs its secret');
     assert.equal(await recordsAt(server.address, fs.readFileSync(String(file), 'utf8')), ['kept']);
+  } finally {
+    await servers.stopAll();
+  }
+});
+
+test('members and messages are refused until the last old member is upgraded', async () => {
+  const servers = new Servers(flags);
+  await using fleet = new TestFleet();
+  try {
+    const program = join(buildOlderVersion(), 'bin/quorate.js');
+    const old = await servers.add('old', { program });
+    const options = { peers: [old.address], role: 'replica', tags: { http: '80' } } as const;
+    const [a, b] = [await fleet.start('a', options), await fleet.start('b', options)];
+    await using atOld = await connectNow({ targets: [old.address] });
+    await using atNew = await connectNow({ server: a });
+    const attempts = [
+      a.broadcast('who'),
+      a.call('b', 'who'),
+      (async () => a.setTags({}))(),
+      ...[a, atNew, atOld].map((source) => source.watchMembers().next()),
+    ];
+    const errors = await Promise.all(attempts.map((one) => one.catch((error) => error)));
+    assert.equal(new Set(errors.map((error) => error?.code)), new Set(['UPGRADE_PENDING']));
+    assert.match(errors[0].message, 'wait for old: upgrade or remove them');
+    assert.is(await old.stop(), 0);
+    await servers.start(old);
+    await eventually('both know of the upgrade', () =>
+      [a, b].every((server) => server.status().machine?.version === 2),
+    );
+    await untilAllMet([a, b], 3);
+    b.handle('who', (_, from) => from);
+    assert.is(await a.call('b', 'who'), 'a');
+    const seen = new SeenEvents(atOld.watchMembers());
+    await seen.until('a', 'join');
+    assert.equal(seen.events.find(({ member }) => member.name === 'a')?.member.tags, options.tags);
   } finally {
     await servers.stopAll();
   }

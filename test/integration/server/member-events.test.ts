@@ -4,9 +4,12 @@
 
 // long: it starts and kills servers
 
+import * as fs from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { connect } from '../../../src/client/connect.js';
+import { quorate } from '../../support/process/commands.js';
 import { eventually } from '../../support/process/eventually.js';
 import { freePort } from '../../support/process/free-port.js';
 import { Servers } from '../../support/process/servers.js';
@@ -58,6 +61,27 @@ test('wrong tags change nothing, and a signal ends a loop with its reason', asyn
     const signal = AbortSignal.abort('enough');
     const seen = new SeenEvents(source.watchMembers({ signal }));
     assert.equal([await seen.ended, seen.events], ['enough', []]);
+  }
+});
+
+test('a standalone server reloads its tags, and the command shows them', async () => {
+  const servers = new Servers();
+  try {
+    const config = join(servers.directory, 'server.yaml');
+    fs.writeFileSync(config, 'tags: { old: "1", http: "80" }');
+    const server = await servers.add('x', { flags: ['--config', config] });
+    const client = await servers.client();
+    const seen = new SeenEvents(client.watchMembers());
+    await seen.until('x', 'join');
+    fs.writeFileSync(config, 'tags: { http: "8080", appId: "2" }');
+    server.signal('SIGHUP');
+    await seen.until('x', 'join update');
+    const { out } = await quorate(['members', '-t', server.address]);
+    assert.match(out, /TAGS\n.* appId=2,http=8080\n$/);
+    const json = await fetch(`http://${server.address}/v1/members`, { method: 'POST', body: '{}' });
+    assert.match(await json.text(), '"tags":{"http":"8080","appId":"2"}');
+  } finally {
+    await servers.stopAll();
   }
 });
 

@@ -313,6 +313,23 @@ test('a time has a unit, or is in milliseconds', () => {
   }
 });
 
+test('tags are pairs or a map, and their values stay text', () => {
+  assert.equal(good({ tags: 'http=8080, query=a=b,empty=' }).tags, {
+    http: '8080',
+    query: 'a=b',
+    empty: '',
+  });
+  const inFile = withFile('tags:\n  version: "1.10"\n  list: a,b\n', (config) => good({ config }));
+  assert.equal(inFile.tags, { version: '1.10', list: 'a,b' });
+  assert.equal(
+    withFile('tags:\n  version: 1.10\n', (config) => faults({ config })),
+    ['config file: tags: the tag version must be text: put it in quotes'],
+  );
+  for (const tags of ['http', 'a=1,a=2', '=1', '__proto__=1', `a=${'x'.repeat(1024)}`, ['a=1']]) {
+    assert.match(faults({ tags }).join(), /^--tags: /);
+  }
+});
+
 test('a file that is no YAML, or no list of settings, is a fault', () => {
   withFile('id: [unclosed', (config) => assert.match(faults({ config }).join(), /config file .*:/));
   withFile('- a\n- b\n', (config) => {

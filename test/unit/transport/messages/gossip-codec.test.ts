@@ -233,6 +233,10 @@ test('the largest record that a leader can have is written', () => {
   };
   const read = decodeRecord(encodeRecord(largest));
   assert.equal(read, { ...largest, addresses: largest.addresses.slice(0, 4) });
+  const names = Array.from({ length: 32 }, (_, i) => `${i}`.padEnd(16, 't'));
+  const tags = Object.fromEntries(names.map((name) => [name, name]));
+  const withTags = decodeRecord(encodeRecord({ ...largest, tags, settings: 's'.repeat(512) }));
+  assert.equal([withTags.tags, withTags.addresses.length], [tags, 1]);
 });
 
 test('a signature covers the payload and what it is for', () => {
