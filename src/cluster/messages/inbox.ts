@@ -9,9 +9,9 @@
 
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
+import { TurnBudget } from '../../base/turn-budget.js';
 import { bytesOf, costOf, type MessageEnvelope } from '../../transport/messages/envelope-codec.js';
 import type { PeerId } from '../../transport/transport.js';
-import { TurnBudget } from './turn-budget.js';
 
 /** How long a missing message is waited for, milliseconds: more than a relay adds, also between
  * continents. */

@@ -9,9 +9,9 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import type { Rng } from '../../base/rng.js';
+import { TurnBudget } from '../../base/turn-budget.js';
 import { bytesOf, costOf, type Message } from '../../transport/messages/envelope-codec.js';
 import type { PeerId } from '../../transport/transport.js';
-import { TurnBudget } from './turn-budget.js';
 
 /** How often a receiver with a full window is asked for an acknowledgement, milliseconds. The last
  * messages or their acknowledgement may have been lost with a link. */

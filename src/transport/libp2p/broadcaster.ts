@@ -20,15 +20,20 @@ import { RPC } from '@chainsafe/libp2p-gossipsub/message';
 import type { PeerId as LibP2pPeerId, Startable } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import type { Uint8ArrayList } from 'uint8arraylist';
-import { Queue } from '../../base/collections/queue.js';
+import type { Clock } from '../../base/clock.js';
+import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { unlessThrown } from '../../base/errors.js';
 import type { PeerId } from '../transport.js';
 import { quietLogger } from './patches/quiet-logger.js';
+import { Steps } from './streams/steps.js';
 
 const topic = 'broadcasts';
 
 /** The first byte of gossipsub's frames that have a publication: the tag of their field 2. */
 const publicationByte = 0x12;
+
+/** The memory of a waiting frame besides its bytes. */
+const objectBytes = 256;
 
 const noId = new Uint8Array();
 
@@ -61,6 +66,7 @@ interface Inside extends Startable {
 
 export interface BroadcasterDeps {
   readonly self: PeerId;
+  readonly clock: Clock;
   /** Queues frames on the channel `messages`. @returns false: no link, or a full queue */
   write(peer: PeerId, frames: readonly Uint8Array[]): boolean;
   deliver(peer: PeerId, frames: readonly Uint8Array[]): void;
@@ -69,13 +75,15 @@ export interface BroadcasterDeps {
 export class Broadcaster {
   readonly #deps: BroadcasterDeps;
   readonly #pubsub: GossipSub & Inside;
-  /** The publication in progress, and what waits behind it. */
-  readonly #steps = new Queue<() => unknown>();
+  readonly #outgoing: Steps;
+  readonly #incoming: Steps;
   /** The receivers of the publication in progress. Other subscribers have no room for it. */
   #receivers: ReadonlySet<PeerId> = new Set();
 
   constructor(deps: BroadcasterDeps) {
     this.#deps = deps;
+    this.#outgoing = new Steps(deps.clock);
+    this.#incoming = new Steps(deps.clock);
     // The registrar does nothing, because this gossipsub gets no streams from libp2p.
     const nothing = async (): Promise<void> => {};
     const registrar = { handle: nothing, unhandle: nothing, register: nothing, unregister() {} };
@@ -93,6 +101,11 @@ export class Broadcaster {
     });
   }
 
+  /** Whether all that was sent has reached the channel. */
+  get isIdle(): boolean {
+    return this.#outgoing.isIdle;
+  }
+
   async start(): Promise<void> {
     await this.#pubsub.start();
     this.#pubsub.subscribe(topic);
@@ -105,33 +118,24 @@ export class Broadcaster {
   }
 
   publish(peers: readonly PeerId[], bytes: Uint8Array): void {
-    this.#steps.push(() => {
+    this.#outgoing.push(bytes.length, () => {
       for (const peer of peers) this.#subscriber(peer);
       this.#receivers = new Set(peers);
       return this.#pubsub.publish(topic, bytes).catch(() => undefined);
     });
-    if (this.#steps.length === 1) void this.#run();
   }
 
   /** Sends frames to one peer, behind the publications in progress. */
   send(peer: PeerId, frames: readonly Uint8Array[]): boolean {
-    if (this.#steps.length === 0) return this.#deps.write(peer, frames);
-    this.#steps.push(() => this.#deps.write(peer, frames));
+    if (this.#outgoing.isIdle) return this.#deps.write(peer, frames);
+    this.#outgoing.push(lengthOf(frames), () => this.#deps.write(peer, frames));
     return true;
   }
 
   /** Takes all frames that arrive on the channel `messages`. */
   received(peer: PeerId, frames: readonly Uint8Array[]): void {
-    for (const frame of frames) {
-      if (frame[0] !== publicationByte) {
-        this.#deps.deliver(peer, [frame]);
-        continue;
-      }
-      const rpc = unlessThrown(() => RPC.decode(frame, { limits: { messages: 1 } }));
-      const [message] = rpc?.messages ?? [];
-      if (message?.topic !== topic || message.data === undefined) continue;
-      void this.#pubsub.handleReceivedMessage(this.#subscriber(peer), message);
-    }
+    for (const frame of frames)
+      this.#incoming.push(objectBytes + frame.length, () => this.#take(peer, frame));
   }
 
   linkDown(peer: PeerId): void {
@@ -139,11 +143,12 @@ export class Broadcaster {
     if (id !== undefined) this.#pubsub.removePeer(id);
   }
 
-  async #run(): Promise<void> {
-    for (let step = this.#steps.at(0); step !== undefined; step = this.#steps.at(0)) {
-      await step();
-      this.#steps.shift();
-    }
+  async #take(peer: PeerId, frame: Uint8Array): Promise<void> {
+    if (frame[0] !== publicationByte) return this.#deps.deliver(peer, [frame]);
+    const rpc = unlessThrown(() => RPC.decode(frame, { limits: { messages: 1 } }));
+    const [message] = rpc?.messages ?? [];
+    if (message?.topic !== topic || message.data === undefined) return;
+    await this.#pubsub.handleReceivedMessage(this.#subscriber(peer), message);
   }
 
   /** Makes a peer known to gossipsub. Every member is a subscriber without saying so, because the

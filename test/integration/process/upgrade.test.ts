@@ -226,13 +226,20 @@ test('members and messages are refused until the last old member is upgraded', a
     const [a, b] = [await fleet.start('a', options), await fleet.start('b', options)];
     await using atOld = await connectNow({ targets: [old.address] });
     await using atNew = await connectNow({ server: a });
-    const attempts = [
+    const attempts: Promise<unknown>[] = [
       a.broadcast('who'),
       a.call('b', 'who'),
       (async () => a.setTags({}))(),
       ...[a, atNew, atOld].map((source) => source.watchMembers().next()),
     ];
-    const errors = await Promise.all(attempts.map((one) => one.catch((error) => error)));
+    const errors = await Promise.all(
+      attempts.map((one) =>
+        one.then(
+          () => null,
+          (error) => error,
+        ),
+      ),
+    );
     assert.equal(new Set(errors.map((error) => error?.code)), new Set(['UPGRADE_PENDING']));
     assert.match(errors[0].message, 'wait for old: upgrade or remove them');
     assert.is(await old.stop(), 0);

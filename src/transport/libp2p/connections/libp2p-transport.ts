@@ -155,6 +155,7 @@ class LibP2pTransport implements Transport, UsageSource {
     });
     this.#broadcaster = new Broadcaster({
       self: this.self,
+      clock: deps.clock,
       write: (peer, frames) => this.#write(peer, 'messages', frames),
       deliver: (peer, frames) => this.#handlers?.frames(peer, 'messages', frames),
     });
@@ -369,7 +370,7 @@ class LibP2pTransport implements Transport, UsageSource {
     const deadline = this.#clock.monotonicMillis() + this.#options.stopMillisMax;
     return new Promise((resolve) => {
       const poll = (): void => {
-        const idle = [...this.#connections.values()].every((connection) => connection.isIdle);
+        const idle = [this.#broadcaster, ...this.#connections.values()].every((one) => one.isIdle);
         if (idle || this.#clock.monotonicMillis() >= deadline) resolve();
         else this.#clock.after(5, poll);
       };

@@ -3,7 +3,7 @@
  * heartbeats and probes. Work within the budget is done at once, so a single message never waits.
  */
 
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from './clock.js';
 
 /** The longest work in one turn, milliseconds: a tenth of the interval of heartbeats. */
 const turnMillis = 5;

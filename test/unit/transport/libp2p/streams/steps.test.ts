@@ -1,0 +1,43 @@
+/**
+ * Asynchronous steps keep their order, and leave time to the rest of the process.
+ */
+
+import { setImmediate as microtasksDone } from 'node:timers/promises';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { Steps } from '../../../../../src/transport/libp2p/streams/steps.js';
+import { HandClock } from '../../../../support/replica/hand-clock.js';
+
+/** Adds ten steps, each of which takes two milliseconds after its first `await`. */
+function tenSteps(bytes: number) {
+  const clock = new HandClock();
+  const steps = new Steps(clock);
+  const done: number[] = [];
+  for (let n = 0; n < 10; n++) {
+    steps.push(bytes, async () => {
+      await Promise.resolve();
+      clock.block(2);
+      done.push(n);
+    });
+  }
+  return { clock, steps, done };
+}
+
+test('steps pause after five milliseconds, and go on in the next turn', async () => {
+  const { clock, steps, done } = tenSteps(100);
+  const counts: number[] = [];
+  for (let turn = 0; turn < 4; turn++) {
+    await microtasksDone();
+    counts.push(done.length);
+    clock.settle();
+  }
+  assert.equal([counts, done, steps.isIdle], [[3, 6, 9, 10], [0, 1, 2, 3, 4, 5, 6, 7, 8, 9], true]);
+});
+
+test('steps that hold too much memory do not pause', async () => {
+  const { done } = tenSteps(4 * 1024 * 1024);
+  await microtasksDone();
+  assert.is(done.length, 8);
+});
+
+test.run();
