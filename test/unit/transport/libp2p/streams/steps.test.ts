@@ -11,6 +11,9 @@ import { HandClock } from '../../../../support/replica/hand-clock.js';
 /** Adds ten steps, each of which takes two milliseconds after its first `await`. */
 function tenSteps(bytes: number) {
   const clock = new HandClock();
+  // The clock's own `settle` would end several turns, without promises in between.
+  const afterTurn: (() => void)[] = [];
+  clock.afterTurn = (then) => void afterTurn.push(then);
   const steps = new Steps(clock);
   const done: number[] = [];
   for (let n = 0; n < 10; n++) {
@@ -20,16 +23,16 @@ function tenSteps(bytes: number) {
       done.push(n);
     });
   }
-  return { clock, steps, done };
+  return { afterTurn, steps, done };
 }
 
 test('steps pause after five milliseconds, and go on in the next turn', async () => {
-  const { clock, steps, done } = tenSteps(100);
+  const { afterTurn, steps, done } = tenSteps(100);
   const counts: number[] = [];
   for (let turn = 0; turn < 4; turn++) {
     await microtasksDone();
     counts.push(done.length);
-    clock.settle();
+    for (const then of afterTurn.splice(0)) then();
   }
   assert.equal([counts, done, steps.isIdle], [[3, 6, 9, 10], [0, 1, 2, 3, 4, 5, 6, 7, 8, 9], true]);
 });
