@@ -36,7 +36,7 @@ export interface Call {
 /** Answers a request in a wrong way. @returns null if it has dealt with the connection itself */
 export type Fault = (call: Call) => Reply | null;
 
-export function refusal(status: number, code: string): Reply {
+function refusal(status: number, code: string): Reply {
   return { status, body: `<Error><Code>${code}</Code><Message>${code}</Message></Error>\n` };
 }
 
