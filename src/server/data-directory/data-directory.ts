@@ -54,7 +54,7 @@ import { randomHex, readBootstrap } from './bootstrap.js';
 import { rejectIfCopied } from './copy-mark.js';
 import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
 import {
-  deleteUnusedLogFile,
+  freeSomeBlocks,
   hasMark,
   type Mark,
   makeMark,
@@ -122,7 +122,7 @@ async function openOnce(options: DirectoryOptions, deps: DirectoryDeps): Promise
   const { log, fatal } = deps;
   const lock = await takeLock(path, {
     lost: fatal,
-    freeSpace: () => deleteUnusedLogFile(path),
+    freeSpace: () => freeSomeBlocks(path),
     watching: (holder) => {
       const event = 'waiting a few seconds: another process may still use the data directory';
       log.info({ holder }, event);

@@ -1,6 +1,6 @@
 /**
  * What a data directory does when its disk has no space even for identity.json: it waits, it
- * deletes an unused file, or it records a decision as an empty file, which needs no block.
+ * shortens an unused file, or it records a decision as an empty file, which needs no block.
  *
  * Invariant: a mark counts only for the incarnation that made it, so a new identity ends it.
  */
@@ -13,13 +13,18 @@ import { SpaceWaiter } from '../../replica/health/space-waiter.js';
 import { type DiskError, isOutOfSpace, type Step } from '../../storage/disk/disk.js';
 import { diskErrorOf } from '../../storage/disk/disk-errors.js';
 import { reserveName } from '../../storage/log/disk-space-guard.js';
+import { segmentBytesMinDefault } from '../../storage/log/wal-options.js';
 import { liveSegments } from '../../storage/segments/manifest.js';
 import { segmentPath } from '../../storage/segments/segment-files.js';
 import { endOfNonZero } from '../../storage/segments/segment-scan.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
 
-/** `discarded`: the member is gone, and its server starts over. `distrusted`: its state is wrong. */
+/** `discarded`: the member is gone, and its server starts over. `distrusted`: a wrong state. */
 export type Mark = 'discarded' | 'distrusted';
+
+/** How much `freeSomeBlocks` frees at a time, bytes. A lock needs only two blocks, but btrfs frees
+ * nothing until a whole MiB is cut, which then takes eight tries. */
+const freedBytes = 128 * 1024;
 
 const markPattern = /^(discarded|distrusted)-[0-9a-f]+$/;
 
@@ -40,19 +45,27 @@ export async function removeMarks(path: string): Promise<void> {
   for (const name of names) if (markPattern.test(name)) await fs.promises.rm(`${path}/${name}`);
 }
 
-/** Deletes a file of zeros from the log of a data directory, which no server may be using: the
- * reserve, or else the next segment. The opened log makes the file again. */
-export async function deleteUnusedLogFile(path: string): Promise<void> {
-  const log = `${path}/log`;
-  const names = fs.existsSync(log) ? await fs.promises.readdir(log) : [];
-  if (names.includes(reserveName)) return fs.promises.rm(`${log}/${reserveName}`);
-  const ids = liveSegments(names, null);
-  if (ids.length < 2) return;
-  const newest = segmentPath(log, Math.max(...ids));
-  if (endOfNonZero(await fs.promises.readFile(newest), 0) === 0) await fs.promises.rm(newest);
+/** Frees some blocks in a data directory that no server is using. They are cut from a file of zeros
+ * of the log: the reserve, or else the next segment. The file is deleted only if it would become
+ * too short, because another program might take all its space. */
+export async function freeSomeBlocks(path: string): Promise<void> {
+  const file = await unusedLogFile(`${path}/log`);
+  if (file === null) return;
+  const bytes = (await fs.promises.stat(file)).size - freedBytes;
+  if (bytes >= segmentBytesMinDefault) await fs.promises.truncate(file, bytes);
+  else await fs.promises.rm(file);
 }
 
-/** Wraps the files of a server that creates a cluster with others, so that writes wait for space. */
+async function unusedLogFile(log: string): Promise<string | null> {
+  const names = fs.existsSync(log) ? await fs.promises.readdir(log) : [];
+  if (names.includes(reserveName)) return `${log}/${reserveName}`;
+  const ids = liveSegments(names, null);
+  if (ids.length < 2) return null;
+  const newest = segmentPath(log, Math.max(...ids));
+  return endOfNonZero(await fs.promises.readFile(newest), 0) === 0 ? newest : null;
+}
+
+/** Wraps the files of a server that creates a cluster with others, so that writes wait. */
 export function waitingForSpace(store: BootstrapStore, space: SpaceWaiter): BootstrapStore {
   const waiting = (write: Step, done: (error: DiskError | null) => void): void => {
     space.repeat((ended) => write((error) => ended(error, null)), done);

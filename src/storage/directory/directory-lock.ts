@@ -46,8 +46,8 @@ export interface DirectoryLockOptions {
   /** Called with a description of the present holder, before this process spends several seconds to
    * check whether that holder still runs. @default no call */
   readonly watching?: (holder: string) => void;
-  /** Deletes some unused file. Called if the disk has no space for the lock, and no process holds
-   * the directory. @default nothing is deleted */
+  /** Frees a few blocks. Called if the disk has no space for the lock, and no process holds
+   * the directory. @default nothing is freed */
   readonly freeSpace?: () => Promise<void>;
   /** A holder counts as dead if it does not renew its file for this many milliseconds. File servers
    * and busy machines may pause for seconds. @default 8000 */
@@ -101,7 +101,7 @@ export async function lockDirectory(
     const claim = await takeClaim(directory, options).catch(async (error) => {
       const { freeSpace } = options;
       if (freeSpace === undefined || !isOutOfSpace(error)) throw error;
-      // No file may be deleted under a running server, so check for a holder first.
+      // No file may be changed under a running server, so check for a holder first.
       rejectHeld(directory, await removeDead(new LockDirectory(directory, options)));
       await freeSpace();
       return await takeClaim(directory, options);

@@ -190,6 +190,9 @@ export class LogImage {
   /** True if the last batch read has data. No later batch then proves that the data was on disk, so
    * the log must write an empty batch (a mark) after it. */
   needsMark = false;
+  /** The offset of the last batch read, if it has no data and was written alone; otherwise null.
+   * Everything before such a mark was on disk when the mark was written. */
+  markOffset: number | null = null;
   readonly #isCompacted: boolean;
   /** True once the index at which the log's entries start is known. */
   #hasStart = false;
@@ -217,6 +220,10 @@ export class LogImage {
   #add(bytes: Uint8Array, batch: FoundBatch): string | null {
     const sections = decodeSections(bytes, batch.payloadStart, batch.payloadEnd);
     this.needsMark = batch.payloadEnd > batch.payloadStart && !sections.cleanStop;
+    const { offset, durableEnd, firstIndex } = batch.header;
+    const parts = [sections.base, sections.hardState, sections.truncateFrom];
+    const isEmpty = firstIndex === 0 && parts.every((part) => part === null);
+    this.markOffset = isEmpty && durableEnd === offset ? offset : null;
     if (sections.base !== null) {
       if (this.#hasStart) return 'a second base record';
       this.base ??= sections.base;

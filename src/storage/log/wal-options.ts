@@ -65,7 +65,7 @@ const walDefaults = {
 } as const;
 
 /** Half of the longest command, so that every command fits into a segment of usual length. */
-const segmentBytesMinDefault = commandBytesMax / 2;
+export const segmentBytesMinDefault = commandBytesMax / 2;
 
 /** Smallest segment, for tests and simulations: a header, a small batch and free space. */
 const segmentBytesLeast = 4096;

@@ -5,12 +5,20 @@
  * may have bytes that the disk does not have. This can happen even after a clean stop, because the
  * mark of the clean stop may itself be only in the page cache (the simulator lost acknowledged
  * entries that way). After a crash, the next opening does all this again. Rewriting needs space. On
- * a full disk, the reserve or the prepared next segment is deleted for it. Source:
- * docs/design/storage.md.
+ * a full disk, a log that ends in a mark rewrites only that mark, in place. Any other log deletes
+ * the reserve or the prepared next segment. Source: docs/design/storage.md.
  */
 
 import { ProgressLog } from '../../base/progress-log.js';
-import { type DiskError, type Done, inSequence, isOutOfSpace, type Step } from '../disk/disk.js';
+import {
+  type DiskError,
+  type Done,
+  type FileSteps,
+  inSequence,
+  isOutOfSpace,
+  type Step,
+  withFile,
+} from '../disk/disk.js';
 import { keepSpares } from '../disk/spare-files.js';
 import {
   liveSegments,
@@ -20,7 +28,7 @@ import {
   unnamedSegments,
 } from '../segments/manifest.js';
 import { readWhole, segmentPath, temporarySuffix, writeWhole } from '../segments/segment-files.js';
-import { segmentIdOf, segmentName } from '../segments/segment-header.js';
+import { sectorBytes, segmentIdOf, segmentName } from '../segments/segment-header.js';
 import { reserveName } from './disk-space-guard.js';
 import { beginAnew } from './log-reset.js';
 import { type LogImage, LogWalk, type StartedSegment } from './log-walk.js';
@@ -251,8 +259,13 @@ function rewrite(repair: Repair): Step {
   const name = segmentName(last.segmentId);
   const bytes = Math.max(end, lastLength(repair));
   const whole = { directory: options.directory, name, content, bytes };
-  return (done) =>
+  const write: Step = (done) =>
     writeWhole(deps.disk, whole, (error) => {
+      if (error !== null && isOutOfSpace(error)) rewriteMark(repair, error, done);
+      else done(error);
+    });
+  return (done) =>
+    write((error) => {
       const isLastResort = error !== null && isOutOfSpace(error) && spareFile(walk, names) === null;
       if (!isLastResort) return done(error);
       writeWhole(deps.disk, { ...whole, bytes: end }, (failure) => {
@@ -260,4 +273,19 @@ function rewrite(repair: Repair): Step {
         writeWhole(deps.disk, whole, (last) => done(last && isOutOfSpace(last) ? null : last));
       });
     });
+}
+
+/** Makes the last segment durable without any space, if it ends in a mark: only the mark can be
+ * missing on the disk, and tearing it loses nothing. Otherwise fails with `noSpace`. */
+function rewriteMark({ walk, last, options, deps }: Repair, noSpace: DiskError, done: Done): void {
+  const { end, tail } = last.scanned;
+  const offset = end - sectorBytes;
+  const isWhole = tail === 'empty' && last.bytes.length >= end;
+  if (!isWhole || walk.image.markOffset !== offset) return done(noSpace);
+  const overwrite: FileSteps = (file) => [
+    (next) => file.write([last.bytes.subarray(offset, end)], offset, next),
+    (next) => file.sync(next),
+  ];
+  const path = segmentPath(options.directory, last.segmentId);
+  withFile(deps.disk, { path, write: true }, overwrite, done);
 }

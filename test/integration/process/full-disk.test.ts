@@ -14,7 +14,7 @@ import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import type { ClusterStatus } from '../../../src/proto/client/client-messages.js';
 import { openDataDirectory } from '../../../src/server/data-directory/data-directory.js';
-import { deleteUnusedLogFile } from '../../../src/server/data-directory/full-disk.js';
+import { freeSomeBlocks } from '../../../src/server/data-directory/full-disk.js';
 import { lockDirectory } from '../../../src/storage/directory/directory-lock.js';
 import { attempted, promised } from '../../../src/storage/disk/disk-errors.js';
 import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
@@ -289,14 +289,14 @@ test('a server starts again on a disk that is full to the last block', async () 
     const reserve = `${server.data}/log/reserve`;
     const { size } = fs.statSync(`${server.data}/log/000000000001.wal`);
     fs.writeFileSync(reserve, new Uint8Array(size));
-    const freeSpace = () => deleteUnusedLogFile(server.data);
+    const freeSpace = () => freeSomeBlocks(server.data);
     const running = await lockDirectory(server.data);
     const fill = (name: string) => () => {
       fs.writeFileSync(`${server.data}/${name}`, new Uint8Array(24 * mebibyte));
     };
     assert.throws(fill('other'), /ENOSPC/);
     assert.match(await lockDirectory(server.data, { freeSpace }).then(String, String), /is in use/);
-    assert.ok(fs.existsSync(reserve), 'the reserve of a running server was deleted');
+    assert.is(fs.statSync(reserve).size, size, 'the reserve of a running server was cut');
     running.release();
     assert.throws(fill('more'), /ENOSPC/);
     await servers.start(server);

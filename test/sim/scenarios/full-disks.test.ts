@@ -1,12 +1,13 @@
 /**
  * Disks that fill up at the same time: real servers in a world without faults, with appends until
  * no majority has free space. A trim must succeed and free enough space for new writes, without any
- * manual work on the disks.
+ * manual work on the disks. So must a deletion of keys, on disks that another program keeps full.
  */
 // time limit: 300 s
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { utf8Bytes } from '../../../src/base/text/utf8.js';
 import type { Command } from '../../../src/state/commands/commands.js';
 import { sample } from '../../soak.js';
 import { watch } from '../checkers/hooks.js';
@@ -22,10 +23,10 @@ const record = new Uint8Array(1000);
 const append: Command = { op: 'append', tag: null, stream, records: [record] };
 
 /** Appends until the disks have been full for 5 s. A server looks for space every 2 s. */
-function fill(writer: Writer, host: SimHost): number {
+function fill(writer: Writer, host: SimHost, write = (_: number): Command => append): number {
   let count = 0;
   for (let errors = 0; errors < 10; ) {
-    const outcome = writer.ask(host, append);
+    const outcome = writer.ask(host, write(count));
     if (outcome.ok) count += 1;
     else if (outcome.error.code === 'DISK_FAILED') errors += 1;
     if (outcome.ok) errors = 0;
@@ -52,26 +53,31 @@ interface FaultScript {
   readonly takenAfter?: number;
 }
 
-function simulate(
-  { servers, small, step, late = 0, isCopying = false, takenAfter }: FaultScript,
-  seed: number,
-): void {
+/** Runs `act` in a calm world, once all servers vote and have their reserves. */
+function inWorld(servers: number, seed: number, act: (world: World, writer: Writer) => void): void {
   const options = { seed, seconds: 0, servers, without: new Set<never>(), traceLines: 0 };
-  const calm = calmSwarm(servers);
   const sizes = { segmentBytesMax, laggardBytesMax: 8192, snapshotEntries: 50 };
-  const world = new World(options, { ...calm, ...sizes });
+  const world = new World(options, { ...calmSwarm(servers), ...sizes });
   watch(world.checkers);
   try {
     world.populate();
     for (const client of world.clients) client.rest();
-    const { hosts } = world;
     const writer = new Writer(world);
-    const voters = servers;
     const isWhole = (): boolean =>
-      hosts.every(({ tracked }) => tracked?.configuration.voters.length === voters);
+      world.hosts.every(({ tracked }) => tracked?.configuration.voters.length === servers);
     writer.until(isWhole, 'the cluster never comes to be whole');
-    // The first reserve is created a few seconds after the start.
     writer.pass(8000);
+    act(world, writer);
+  } finally {
+    watch(null);
+  }
+}
+
+function simulate(
+  { servers, small, step, late = 0, isCopying = false, takenAfter }: FaultScript,
+  seed: number,
+): void {
+  inWorld(servers, seed, ({ hosts }, writer) => {
     const any = hosts[hosts.length - 1] as SimHost;
     let before = 0;
     for (; before < (takenAfter ?? 0); before++) assert.ok(writer.ask(any, append).ok);
@@ -99,9 +105,46 @@ function simulate(
     const isWell = ({ server }: SimHost): boolean =>
       (server?.replica?.status().appliedIndex ?? 0) >= reached;
     writer.until(() => fullNow() === 0 && hosts.every(isWell), 'one stays behind');
-  } finally {
-    watch(null);
-  }
+  });
+}
+
+function put(name: string): Command {
+  return { op: 'put', tag: null, key: utf8Bytes(name), value: record, lease: 0, prevKv: false };
+}
+
+/** Another program takes all space of the first disks, and every 10 ms what has become free. */
+function simulateNeighbour(servers: number, small: number, seed: number): void {
+  inWorld(servers, seed, ({ hosts, scheduler }, writer) => {
+    const any = hosts.at(-1) as SimHost;
+    for (let i = 0; i < 200; i++) assert.ok(writer.ask(any, put(`old/${i}`)).ok);
+    writer.pass(11_000);
+    const shared = hosts.slice(0, small);
+    const take = (): void => {
+      for (const { habits } of shared) habits.spaceBytes = 0;
+      scheduler.at(scheduler.nowMillis + 10, null, take);
+    };
+    for (const host of shared) host.diskFaults.add('full');
+    take();
+    const isFull = (): boolean => shared.some((host) => alarmOf(host) !== null);
+    let count = 0;
+    for (; !isFull(); writer.pass(200)) writer.ask(any, put(`kept/${count++}`));
+    if (small === servers) fill(writer, any, (more) => put(`kept/${count + more}`));
+    const [key, end] = [utf8Bytes('old/'), utf8Bytes('old0')];
+    const deleted = writer.ask(any, { op: 'deleteRange', tag: null, key, end, prevKv: false });
+    assert.ok(deleted.ok, JSON.stringify(deleted));
+    const compact = (): boolean => {
+      const revision = any.server?.replica?.status().revision ?? 0;
+      return writer.ask(any, { op: 'compactKeys', tag: null, revision }).ok;
+    };
+    assert.ok(compact());
+    writer.until(() => !isFull(), 'no room after the deletion');
+    writer.pass(2000);
+    // Four segments, so each log reuses its files.
+    for (let i = 0; i < 250; i++) assert.ok(writer.ask(any, put('last')).ok && compact(), `${i}`);
+    writer.pass(2000);
+    const applied = hosts.map(({ server }) => server?.replica?.status().appliedIndex);
+    assert.equal([new Set(applied).size, isFull()], [1, false]);
+  });
 }
 
 const scripts: readonly [string, FaultScript][] = [
@@ -119,6 +162,18 @@ const scripts: readonly [string, FaultScript][] = [
 for (const [name, what] of scripts) {
   test(`a trim gives space to ${name} whose disks are full`, async () => {
     for (let seed = 1; seed <= sample(1, 3); seed++) await inMacroTask(() => simulate(what, seed));
+  });
+}
+
+for (const [servers, small] of [
+  [1, 1],
+  [3, 3],
+  [3, 1],
+] as const) {
+  test(`a deletion gives room to ${small} of ${servers} beside a greedy program`, async () => {
+    for (let seed = 1; seed <= sample(1, 3); seed++) {
+      await inMacroTask(() => simulateNeighbour(servers, small, seed));
+    }
   });
 }
 

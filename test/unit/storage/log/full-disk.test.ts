@@ -264,7 +264,9 @@ test('a log that begins to wait while it is being closed is closed too', () => {
 });
 
 test('a full disk is no reason not to open: the reserve gives the space, and is made again', () => {
-  const { fixture } = withReserve();
+  const { fixture, store: first } = withReserve();
+  // No mark follows this write.
+  fixture.append(first, [{ ...none, hardState: { term: 1, vote: 1 }, entries: [] }]);
   const disk = fixture.disk.afterCrash(() => 'old');
   disk.spaceBytes = 100;
   const full = new Fixture(disk);
@@ -278,7 +280,7 @@ test('a full disk is no reason not to open: the reserve gives the space, and is 
     segmentBytesMax,
     'what was written again gave its space back',
   );
-  full.close(store);
+  full.append(store, [{ ...none, hardState: { term: 2, vote: 1 }, entries: [] }]);
   // So does a segment that was made ahead.
   const ahead = new Fixture(disk.afterCrash(() => 'old'));
   ahead.disk.remove(reserve, () => {});
@@ -300,6 +302,24 @@ test('a full disk is no reason not to open: the reserve gives the space, and is 
   assert.is(bare.done.length, 1);
   assert.is(bare.disk.peek('data/wal/000000000001.wal').length, segmentBytesMax);
   assert.is(new Fixture(bare.disk.afterCrash(() => 'old')).open().recovered.lastIndex, 10);
+});
+
+test('a log that ends in a mark opens without any space, and a crash then loses nothing', () => {
+  for (const isStopped of [false, true]) {
+    const { fixture, store } = withReserve();
+    if (isStopped) fixture.close(store);
+    for (let crashAt = 1, isOpen = false; !isOpen; crashAt++) {
+      const full = new Fixture(fixture.disk.afterCrash(() => 'old'));
+      Object.assign(full.disk, { spaceBytes: 0, crashAt });
+      full.openError();
+      isOpen = !full.disk.isCrashed;
+      for (const fate of ['old', 'new', 'zero'] as const) {
+        const after = new Fixture(full.disk.afterCrash(() => fate));
+        assert.is(after.disk.peek(reserve).length, segmentBytesMax);
+        assert.is(after.open().recovered.lastIndex, 6, `crash at ${crashAt}`);
+      }
+    }
+  }
 });
 
 test('any other fault is the end, also in a shortage', () => {
