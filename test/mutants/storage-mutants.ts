@@ -126,6 +126,22 @@ export const storageMutants: readonly Mutant[] = [
     why: 'the bytes of an old segment are read as a part of the log after a crash',
   },
   {
+    name: 'current-spare-overwritten',
+    file: 'src/storage/disk/spare-files.ts',
+    from: 'current.name === first ? second : first',
+    to: 'first',
+    killer: { file: 'unit/storage/log/segment-reuse.test.ts', test: 'a crash at every step' },
+    why: 'a power cut on a full disk brings back a manifest that names deleted segments',
+  },
+  {
+    name: 'entries-rewritten-in-place',
+    file: 'src/storage/log/log-walk.ts',
+    from: 'isEmpty && durableEnd === offset ? offset : null',
+    to: 'offset',
+    killer: { file: 'unit/storage/log/full-disk.test.ts', test: 'no reason not to open' },
+    why: 'a power cut during a start on a full disk tears a vote or an acknowledged entry',
+  },
+  {
     name: 'segment-made-twice',
     file: 'src/storage/log/disk-space-guard.ts',
     from: 'return this.#checkLater();\n      this.#useSpace(',

@@ -19,13 +19,24 @@ import {
   type StoreView,
   ViewEndedError,
 } from '../../base/store.js';
-import type { Disk, DiskFile } from '../../storage/disk/disk.js';
+import { type Disk, type DiskFile, isOutOfSpace } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
+
+/** Makes room for a write that has found no space, and repeats the write in `store`. Passes
+ * `failure` to `done` if it cannot. */
+export type Rewrite = (
+  store: Store,
+  changes: RowChanges,
+  failure: StoreError,
+  done: (error: StoreError | null) => void,
+) => void;
 
 /** A store that reports its damage. */
 export class GuardedStore implements Store {
   /** Called once, when damage is first found, which may be in the middle of applying an entry. */
   onDamage: (reason: string) => void = () => {};
+  /** Handles writes that find no space; undefined: they fail. */
+  rewrite: Rewrite | undefined;
   readonly #store: Store;
   /** The open views (read snapshots) of the store, each with the value of `spareBytes` when it was
    * opened. */
@@ -86,11 +97,15 @@ export class GuardedStore implements Store {
   }
 
   write(changes: RowChanges, done: (error: StoreError | null) => void): void {
-    this.#store.write(changes, (error) => {
+    const ended = (error: StoreError | null): void => {
       if (error?.code === 'DAMAGED') this.#report(new StoreDamageError(error.message));
       // `done` may read rows and meet damage, which must not end the process. Nothing is logged
       // here, because `onDamage` reports the damage.
       guarded(done, silentLog)(error);
+    };
+    this.#store.write(changes, (error) => {
+      if (error === null || !isOutOfSpace(error) || this.rewrite === undefined) ended(error);
+      else this.rewrite(this.#store, changes, error, ended);
     });
   }
 

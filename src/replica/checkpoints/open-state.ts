@@ -22,7 +22,7 @@ import {
   storeDamage,
 } from '../consensus/restore.js';
 import { Checkpoint, checkpointHeader, restoreCheckpoint } from './checkpoint.js';
-import { GuardedStore } from './guarded-store.js';
+import { GuardedStore, type Rewrite } from './guarded-store.js';
 
 /** The directory of a server's store. */
 export interface StoreDirectory {
@@ -41,6 +41,8 @@ export interface OpenedState {
 /** The input of `openState`. */
 export interface StateSources extends Omit<RestoreInput, 'store'> {
   readonly directory: StoreDirectory;
+  /** Handles a full disk while the snapshot is loaded. @default the load fails */
+  readonly rewrite?: Rewrite | undefined;
 }
 
 /** What to do about the error LOG_TRUNCATED of `machineIn`. */
@@ -127,6 +129,7 @@ function rebuild(sources: StateSources, cause: DiskError, done: StateDone): void
 
 function load(sources: StateSources, store: GuardedStore, done: StateDone): void {
   const fail = (error: DiskError | null): void => store.close(() => done(error, null));
+  store.rewrite = sources.rewrite;
   restoreMachine({ ...sources, store }, (error, machine) => {
     if (machine === null) return fail(error);
     const checkpoint = new Checkpoint(sources.clusterId, machine, store);
@@ -141,6 +144,7 @@ function load(sources: StateSources, store: GuardedStore, done: StateDone): void
       if (failure?.code === 'DAMAGED') return fail(storeDamage(failure.message));
       if (failure !== null) return fail(failure);
       checkpoint.written();
+      store.rewrite = undefined;
       done(null, { machine, store });
     });
   });

@@ -74,7 +74,7 @@ export class StoreReserve {
   ticked(): void {
     const { room, wal, checkpointer } = this.#deps;
     const reserve = this.bytes;
-    const isCovered = this.lacksSpace || freeBytesOf(this.#deps) < plentyBytes;
+    const isCovered = this.lacksSpace || (this.#deps.diskSpace?.()?.freeBytes ?? 0) < plentyBytes;
     const unwritten = isCovered ? checkpointer.unwrittenPagesBytes(room.usedBytes) : 0;
     const wanted = reserve * (1 + marginShare) + unwritten;
     const { freeBytes } = room;

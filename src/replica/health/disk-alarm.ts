@@ -254,6 +254,8 @@ export class DiskAlarm {
     const { machine, store } = this.#deps;
     const command = tryDecodeCommand(encoded);
     if (command instanceof WireError) return false;
+    // The leader proposes a time checkpoint now only to delete what is overdue (lease-manager.ts).
+    if (command.op === 'expireLeases') return true;
     if (command.op === 'renewLeases') {
       const hasRoom = store.segmentLeft({ entries: 0, bytes: 0 }) > renewalShare;
       // A leader with space does not know what the full followers have left.

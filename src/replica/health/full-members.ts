@@ -25,8 +25,13 @@ const smallerShare = 63 / 64;
  * covers gossip, and several checkpoints that wait for space. */
 const strandedMillis = 10_000;
 
-/** A snapshot and the files of records are a little larger than the state that they hold. */
-const snapshotFactor = 9 / 8;
+/** The files of records are a little larger than the records. */
+const recordsFactor = 9 / 8;
+
+/** A join takes this many times its store or its snapshot, whichever is larger. The snapshot gives
+ * its space to the store while it is loaded (server/data-directory/consumed-snapshot.ts), and the
+ * rest is for the beginning of the load, and later for the store's reserve. */
+const rowsFactor = 5 / 4;
 
 /** A new store takes at most this many times the size of the state (docs/adr/0029). The leader's
  * own store may be larger, because deletions leave pages partly empty. */
@@ -35,26 +40,27 @@ const storeFactorMax = 2;
 /** What a member gossips about its space. */
 export type SpaceReport = Pick<MemberRecord, 'stateBytes' | 'freeableBytes' | 'isStranded'>;
 
+type Report = SpaceReport & Pick<MemberRecord, 'memberId' | 'disk'>;
+
 export interface FullMembersDeps extends PartDeps<'clock' | 'diskSpace'> {
   readonly core: Pick<RaftCore, 'leader'>;
   readonly self: MemberId;
-  readonly machine: Pick<Machine, 'appliedIndex' | 'weight' | 'keyChanges'>;
+  readonly machine: Pick<Machine, 'appliedIndex' | 'weight' | 'keyChanges' | 'streams'>;
   readonly room: StoreRoom;
   readonly wal: Pick<LogStore, 'freeableBytes'>;
   readonly alarm: Pick<DiskAlarm, 'isFull' | 'isMajorityFull'>;
   /** Whether this member needs a snapshot that does not fit beside its data. */
   readonly lacksSnapshotSpace: () => boolean;
   /** What the members report about themselves, with their ids. */
-  readonly reports: () => readonly Pick<MemberRecord, 'memberId' | 'disk' | 'stateBytes'>[];
+  readonly reports: () => readonly Report[];
 }
 
 /** The part of one member, as a follower or as the leader, in bringing back full members. */
 export class FullMembers {
   readonly #deps: FullMembersDeps;
   #expectsRoom = false;
-  /** The size of the largest state of another member with a full disk, while this member leads;
-   * otherwise null. Bytes. */
-  #fullStateBytes: number | null = null;
+  /** The reports of the other members that lack space, while this member leads. */
+  #full: readonly Report[] = [];
   #appliedIndex: Index = 0;
   /** When this member last applied an entry or had no reason to, monotonic milliseconds. */
   #movedAt = 0;
@@ -74,17 +80,23 @@ export class FullMembers {
   get isHistoryInTheWay(): boolean {
     const { alarm, machine } = this.#deps;
     if (alarm.isFull) return true;
-    if (this.#fullStateBytes === null) return false;
-    const excess = machine.weight.total - smallerShare * this.#fullStateBytes;
-    return excess >= 0 && excess < machine.keyChanges.historyBytes;
+    const { total } = machine.weight;
+    return this.#full.some(({ isStranded, freeableBytes = 0, stateBytes = 0 }) => {
+      // A stranded member needs a join that fits. Any other needs a smaller state than its own.
+      const fitBytes = isStranded
+        ? (total * freeableBytes) / this.joinBytes
+        : smallerShare * stateBytes;
+      return total >= fitBytes && total - machine.keyChanges.historyBytes < fitBytes;
+    });
   }
 
-  /** The disk space that a new server needs for this member's state, besides an empty log: for a
-   * snapshot, and for the store that is built from it. Bytes. */
+  /** The disk space that a new server needs for this member's state beside an empty log, bytes. */
   get joinBytes(): number {
     const { machine, room } = this.#deps;
     const { total } = machine.weight;
-    return snapshotFactor * total + Math.min(room.usedBytes, storeFactorMax * total);
+    const recordBytes = machine.streams.weight.total;
+    const storeBytes = Math.min(room.usedBytes, storeFactorMax * total);
+    return recordsFactor * recordBytes + rowsFactor * Math.max(storeBytes, total - recordBytes);
   }
 
   /** Compares the members' states. Call it about once a second.
@@ -93,15 +105,14 @@ export class FullMembers {
     const { self, clock, core, machine, alarm, reports } = this.#deps;
     const { total } = machine.weight;
     const others = reports().filter(({ memberId }) => memberId !== self);
-    const full = core.leader === self ? others.filter(({ disk }) => disk === 'full') : [];
-    const sizes = full.map(({ stateBytes = 0 }) => stateBytes);
-    this.#fullStateBytes = sizes.length === 0 ? null : Math.max(...sizes);
+    const full = others.filter(({ disk, isStranded }) => disk === 'full' || isStranded);
+    this.#full = core.leader === self ? full : [];
     const { stateBytes = total } = others.find(({ memberId }) => memberId === core.leader) ?? {};
     this.#expectsRoom = alarm.isFull && stateBytes < smallerShare * total;
     const now = clock.monotonicMillis();
     if (!this.#expectsRoom || machine.appliedIndex > this.#appliedIndex) this.#movedAt = now;
     this.#appliedIndex = machine.appliedIndex;
-    const isSizeWanted = alarm.isFull || full.length > 0;
+    const isSizeWanted = alarm.isFull || this.#full.length > 0;
     return { stateBytes: isSizeWanted ? rounded(total) : undefined, ...this.#offer(now) };
   }
 

@@ -145,9 +145,9 @@ export class LeaseManager {
    */
   ticked(): void {
     const isStalled = this.#checkStall();
-    const isOutage = !this.#hasWorkingLeader || isStalled || this.#deps.alarm.blocksWrites;
-    this.#time.setOutage(isOutage);
-    if (this.#leads && !isOutage && !this.#isProposing) this.#maybeWriteCheckpoint();
+    const canCommit = this.#hasWorkingLeader && !isStalled;
+    this.#time.setOutage(!canCommit || this.#deps.alarm.blocksWrites);
+    if (this.#leads && canCommit && !this.#isProposing) this.#maybeWriteCheckpoint();
   }
 
   /** Whether there is a leader that has committed an entry of its term. */
@@ -172,9 +172,12 @@ export class LeaseManager {
   }
 
   #maybeWriteCheckpoint(): void {
-    const { machine, requests } = this.#deps;
+    const { machine, requests, alarm } = this.#deps;
     const { leases } = machine;
     const now = this.#time.now();
+    // On a full disk, a checkpoint is written only for work that is overdue. That work frees space:
+    // it deletes the rows of trimmed records and deleted streams, and expired idempotency keys.
+    if (alarm.blocksWrites && leases.untilNextEnd(now) >= 0) return;
     this.#ledFromMillis ??= now.uptimeMillis;
     const ledMillis = now.uptimeMillis - this.#ledFromMillis;
     const dueMillis = machine.checkpointDueMillis ?? Number.POSITIVE_INFINITY;

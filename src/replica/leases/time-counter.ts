@@ -63,10 +63,11 @@ export class TimeCounter {
     this.#outageMillis += backMillis;
   }
 
-  /** Returns the total length of the outages since the last call, milliseconds. */
+  /** Returns the total length of the outages since the last call outside an outage,
+   * milliseconds. */
   takeOutageMillis(): number {
     const millis = this.#outageMillis;
-    this.#outageMillis = 0;
+    if (!this.#isOutage) this.#outageMillis = 0;
     return millis;
   }
 

@@ -23,6 +23,7 @@ import { invalidInput, QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { BootstrapStore } from '../../cluster/bootstrap/bootstrap-runner.js';
 import type { SignedBootstrap } from '../../proto/peer/bootstrap-record.js';
+import { isVoter } from '../../raft/configuration/quorum.js';
 import type { LogBase, Membership } from '../../raft/types.js';
 import { guardedClock, guardedDisk } from '../../replica/checkpoints/guarded-store.js';
 import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.js';
@@ -51,6 +52,7 @@ import { LmdbStore } from '../../storage/store/lmdb-store.js';
 import { generatePeerKey } from '../../transport/libp2p/peer-key.js';
 import { peekIdentity } from '../migrations/migrate-directory.js';
 import { randomHex, readBootstrap } from './bootstrap.js';
+import { ConsumedSnapshot } from './consumed-snapshot.js';
 import { rejectIfCopied } from './copy-mark.js';
 import { directoryAt, makeDirectory, takeLock } from './directory-access.js';
 import {
@@ -283,7 +285,8 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
    */
   openLog(membership: Membership, giveUp?: AbortSignal): Promise<OpenedLog> {
     const { error } = this.#identity;
-    if (error === undefined) return whenSpace(() => this.#openLog(membership), this.#deps, giveUp);
+    if (error === undefined)
+      return whenSpace(() => this.#openLog(membership, giveUp), this.#deps, giveUp);
     const todo = 'move the directory away and start this server again, or let it repair itself';
     const message = `${this.#options.path}: ${error}; ${todo}`;
     return Promise.reject(new QuorateError('DAMAGED', message));
@@ -544,7 +547,9 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
   ): Promise<OpenedLog> {
     const { path, scrubBytesPerSecond: bytesPerSecond = 0 } = this.#options;
     const { clock, log } = this.#deps;
-    const opened = await withState(path, membership.clusterId, wal, { log, signal });
+    const votes = isVoter(newestConfiguration(wal.recovered).configuration, membership.memberId);
+    const consumed = votes ? undefined : new ConsumedSnapshot({ clock, log, signal });
+    const opened = await withState(path, membership.clusterId, wal, { log, signal, consumed });
     const { engine } = opened.state.store;
     assert(engine instanceof LmdbStore, 'a data directory has a store on disk');
     this.store = engine;

@@ -21,6 +21,7 @@ import {
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
 import { syncDirectory } from '../../storage/store/store-files.js';
+import type { ConsumedSnapshot } from './consumed-snapshot.js';
 import { directoryAt } from './directory-access.js';
 
 /** Name of the store's directory within the data directory. */
@@ -31,20 +32,25 @@ export const stateDirectories = [storeName, snapshotsDirectory, incomingDirector
 
 /**
  * Opens the state machine's state that belongs to an opened log. After an error the log is closed.
+ * @param deps.consumed lets a full disk consume the snapshot that is loaded
  * @throws QuorateError when neither the store, a snapshot nor the log gives the state.
  */
 export async function withState(
   data: string,
   clusterId: string,
   opened: OpenedWal,
-  { log, signal }: Pick<SnapshotFilesDeps, 'log' | 'signal'>,
+  deps: Pick<SnapshotFilesDeps, 'log' | 'signal'> & {
+    readonly consumed?: ConsumedSnapshot | undefined;
+  },
 ): Promise<OpenedLog> {
-  const snapshots = new SnapshotFiles(data, { ...directoryAt(data), log, signal });
+  const { log, signal } = deps;
+  const { readThrough, rewrite } = deps.consumed ?? {};
+  const snapshots = new SnapshotFiles(data, { ...directoryAt(data), log, signal, readThrough });
   const { newest: newestVersion } = machineVersions;
   const reading = new ProgressLog('reading the snapshot', { clock: nodeClock, log });
   const moved = (index: number, bytes: number): void => reading.moved({ index, bytes });
   const directory = storeDirectory(data, log);
-  const sources = { clusterId, snapshots, directory, newestVersion, log, moved };
+  const sources = { clusterId, snapshots, directory, newestVersion, log, moved, rewrite };
   return await promised((done) => addState(opened, sources, done));
 }
 

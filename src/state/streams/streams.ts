@@ -87,7 +87,10 @@ export interface StreamsFound {
 
 /** The read-only interface of the streams, for code outside the state machine. */
 export interface StreamsView
-  extends Pick<Streams, 'size' | 'list' | 'names' | 'locate' | 'takeChanged' | 'heldBack'> {
+  extends Pick<
+    Streams,
+    'size' | 'list' | 'names' | 'locate' | 'takeChanged' | 'heldBack' | 'weight'
+  > {
   readonly deletions: Pick<DeletedStreams, 'after' | 'forgotten' | 'lastIndex'>;
   /** Finds a stream by name. The result is valid until the next log entry is applied. */
   find(name: string): Pick<Stream, 'state' | 'lastTrim' | 'locateKey' | 'intervalAt'> | undefined;

@@ -44,6 +44,8 @@ export interface SnapshotReadDeps {
   readonly checksum: Checksum;
   /** Ends the reading, with the code ABORT_ERR. A large file takes minutes. */
   readonly signal?: AbortSignal | undefined;
+  /** Wraps the file of a snapshot before it is read. @default it is read as it is */
+  readonly readThrough?: ((source: FrameSource) => FrameSource) | undefined;
 }
 
 /** What is known about a snapshot file after all of it was read and verified. */
@@ -65,7 +67,8 @@ export function readSnapshot(
   done: ResultDone<ReadSnapshot>,
 ): void {
   const read: FileReader<ReadSnapshot> = (file, size, ended) => {
-    new SnapshotReading({ file, size }, deps, admit).run(ended);
+    const source = { file, size };
+    new SnapshotReading(deps.readThrough?.(source) ?? source, deps, admit).run(ended);
   };
   readFile(deps.disk, path, read, done);
 }

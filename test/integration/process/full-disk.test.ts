@@ -425,7 +425,7 @@ soak('a standby replaces a voter whose disk is full, and then another voter may 
 
 soak('a newcomer waits for space, when it joins and when it loads its snapshot', async () => {
   const servers = new Servers(noQuota);
-  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '250m');
+  const disk = SmallDisk.mount(path.join(servers.directory, 'small'), '170m');
   try {
     const flags = ['--snapshot-entries', '50', '--catch-up-bytes', '0', '--log-level', 'debug'];
     const leader = await servers.add('leader', { flags });
@@ -441,7 +441,7 @@ soak('a newcomer waits for space, when it joins and when it loads its snapshot',
     await small.says('the disk is full', waits);
     const from = small.lines.length;
     fs.rmSync(other);
-    // The snapshot fits, but not the store beside it.
+    // The snapshot fits, but too little of the store beside it.
     await small.says('snapshot received', { millis: 60_000 });
     await small.says('the disk is full', { ...waits, from });
     disk.resize('800m');

@@ -179,30 +179,52 @@ for (const [declare, who, script] of scripts) {
   declare(`deleting ${script.data} gives room to ${who}`, () => run(script));
 }
 
-test('a follower that is far behind joins again after 40 % of the data is deleted', async () => {
+test('a follower that is far behind joins again once the data fits', async () => {
   await using stage = new Stage();
   const { servers } = stage;
   for (const name of ['a', 'b']) await servers.start(await stage.place(name, null));
   const small = await servers.start(await stage.place('small', 'tmpfs'));
   await servers.untilVoters(3);
   const client = await servers.client({ only: servers.byName('a') });
-  for (let number = 0; number < 700; number++) await client.put(`${number % 5}/${number}`, value);
+  for (let number = 0; number < 1000; number++) await client.put(`${number % 5}/${number}`, value);
   await small.says('the disk is full');
   await eventually('the advice', async () => {
     const { out } = await quorate(['members', 'why', 'small', '-t', servers.byName('a').address]);
     return /free space on its disk.* takes \d+ MiB now.* have \d+ MiB/s.test(out);
   });
-  await client.delete({ prefix: '0/' });
-  await client.delete({ prefix: '1/' });
+  for (const prefix of ['0/', '1/', '2/']) await client.delete({ prefix });
   await eventually(
     'its return',
     async () => {
       const one = (await client.status()).members.find(({ name }) => name === 'small');
-      return one?.role === 'voter' && one.memberId > 700;
+      return one?.role === 'voter' && one.memberId > 1000;
     },
     120_000,
   );
   assert.ok(await stage.areFull(false));
+  // 40 MB of keys are left, so their snapshot has not fitted beside their store.
+  await servers.byName('b').kill();
+  await client.put('written', 'without b');
+  const reader = await servers.client({ only: small });
+  assert.is((await reader.get('4/999', { consistency: 'stale' }))?.value.length, value.length);
+});
+
+soak('deleting a stream of keyed records gives room in the store', async () => {
+  await using stage = new Stage();
+  await stage.servers.start(await stage.place('only', 'tmpfs'));
+  const client = await stage.servers.client();
+  for (let round = 0; round < 20; round++) {
+    const keys = Array.from({ length: 500 }, (_, at) => `${at}/${round}`.padEnd(250, 'k'));
+    await Promise.all(keys.map((key) => client.append('x', { stream: 'old', key })));
+  }
+  await eventually('a checkpoint', () => stage.areStoresBelow(14e6));
+  for (const disk of stage.disks.values()) disk.keepFull();
+  const impatient = await stage.servers.client({ timeoutMillis: 2000 });
+  for (let number = 0; !(await stage.areFull(true)); number++) {
+    await impatient.put(`kept/${number}`, value).catch(() => {});
+  }
+  await client.deleteStream('old');
+  for (let number = 0; number < 20; number++) await client.put(`more/${number}`, value);
 });
 
 const firstStarts = [

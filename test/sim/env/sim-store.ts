@@ -38,6 +38,9 @@ const pageRowsMax = 8;
 /** Each batch replaces at least one page of this length. */
 const pageBytes = 4096;
 
+/** What the removal of a row writes. Its key is not written, but its page may be. */
+const removalBytes = 16;
+
 /** Longest time of a scrub, milliseconds. Reads often come first. */
 const scrubMillisMax = 15_000;
 
@@ -218,7 +221,7 @@ export class SimStore implements Store, StoreRoom {
     for (const [key, value] of changes) {
       assert(key > last, 'a batch has its keys in order, each once');
       last = key;
-      bytes += key.length + (value?.length ?? 0);
+      bytes += value === null ? removalBytes : key.length + value.length;
       isDamaged ||= contains(file.damagedKeys, key);
     }
     if (isDamaged) {

@@ -8,7 +8,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { utf8Bytes } from '../../../src/base/text/utf8.js';
-import type { Command } from '../../../src/state/commands/commands.js';
+import type { Outcome } from '../../../src/replica/api.js';
+import type { Command, Reply } from '../../../src/state/commands/commands.js';
 import { sample } from '../../soak.js';
 import { watch } from '../checkers/hooks.js';
 import { inMacroTask } from '../env/scheduler.js';
@@ -112,35 +113,40 @@ function put(name: string): Command {
   return { op: 'put', tag: null, key: utf8Bytes(name), value: record, lease: 0, prevKv: false };
 }
 
-/** Another program takes all space of the first disks, and every 10 ms what has become free. */
+/** Another program takes all space of these disks, and every 10 ms what has become free. */
+function keepFull(scheduler: World['scheduler'], hosts: readonly SimHost[]): void {
+  for (const { habits, diskFaults } of hosts) {
+    diskFaults.add('full');
+    habits.spaceBytes = 0;
+  }
+  scheduler.at(scheduler.nowMillis + 10, null, () => keepFull(scheduler, hosts));
+}
+
 function simulateNeighbour(servers: number, small: number, seed: number): void {
   inWorld(servers, seed, ({ hosts, scheduler }, writer) => {
     const any = hosts.at(-1) as SimHost;
     for (let i = 0; i < 200; i++) assert.ok(writer.ask(any, put(`old/${i}`)).ok);
     writer.pass(11_000);
     const shared = hosts.slice(0, small);
-    const take = (): void => {
-      for (const { habits } of shared) habits.spaceBytes = 0;
-      scheduler.at(scheduler.nowMillis + 10, null, take);
-    };
-    for (const host of shared) host.diskFaults.add('full');
-    take();
+    keepFull(scheduler, shared);
     const isFull = (): boolean => shared.some((host) => alarmOf(host) !== null);
     let count = 0;
     for (; !isFull(); writer.pass(200)) writer.ask(any, put(`kept/${count++}`));
     if (small === servers) fill(writer, any, (more) => put(`kept/${count + more}`));
     const [key, end] = [utf8Bytes('old/'), utf8Bytes('old0')];
-    const deleted = writer.ask(any, { op: 'deleteRange', tag: null, key, end, prevKv: false });
-    assert.ok(deleted.ok, JSON.stringify(deleted));
-    const compact = (): boolean => {
-      const revision = any.server?.replica?.status().revision ?? 0;
-      return writer.ask(any, { op: 'compactKeys', tag: null, revision }).ok;
+    const compact = (written: Outcome<Reply>): void => {
+      assert.ok(written.ok && 'revision' in written.value, JSON.stringify(written));
+      const { revision } = written.value;
+      assert.ok(writer.ask(any, { op: 'compactKeys', tag: null, revision }).ok);
     };
-    assert.ok(compact());
+    const deletion = { op: 'deleteRange', tag: null, prevKv: false } as const;
+    assert.ok(writer.ask(any, { ...deletion, key, end }).ok);
+    // A compaction keeps the values of its own revision, unless they take more than a MiB.
+    compact(writer.ask(any, { ...deletion, key: utf8Bytes('kept/0'), end: null }));
     writer.until(() => !isFull(), 'no room after the deletion');
     writer.pass(2000);
     // Four segments, so each log reuses its files.
-    for (let i = 0; i < 250; i++) assert.ok(writer.ask(any, put('last')).ok && compact(), `${i}`);
+    for (let i = 0; i < 250; i++) compact(writer.ask(any, put('last')));
     writer.pass(2000);
     const applied = hosts.map(({ server }) => server?.replica?.status().appliedIndex);
     assert.equal([new Set(applied).size, isFull()], [1, false]);
@@ -164,6 +170,23 @@ for (const [name, what] of scripts) {
     for (let seed = 1; seed <= sample(1, 3); seed++) await inMacroTask(() => simulate(what, seed));
   });
 }
+
+test('deleting a stream frees its rows in the store, although writes are rejected', async () => {
+  await inMacroTask(() => {
+    inWorld(1, 1, ({ hosts: [host], scheduler }, writer) => {
+      const only = host as SimHost;
+      for (let count = 0; count < 400; count++) {
+        const keyed = { key: `${count}`.padEnd(250, 'k'), records: [record.subarray(0, 1)] };
+        assert.ok(writer.ask(only, { op: 'append', tag: null, stream, ...keyed }).ok);
+      }
+      writer.pass(11_000);
+      keepFull(scheduler, [only]);
+      fill(writer, only, (count) => put(`kept/${count}`));
+      assert.ok(writer.ask(only, { op: 'deleteStream', tag: null, stream }).ok);
+      writer.until(() => writer.ask(only, put('more')).ok, 'no room after the deletion');
+    });
+  });
+});
 
 for (const [servers, small] of [
   [1, 1],

@@ -50,11 +50,13 @@ export function evictLearner(input: PlannerInput): Plan | null {
  */
 export function evictFull(input: PlannerInput): Plan | null {
   const member = input.configuration.members.find(({ id }) => {
-    const { freeableBytes = 0, isStranded = true } = input.members.get(id)?.report ?? {};
+    const { freeableBytes = 0, isStranded } = input.members.get(id)?.report ?? {};
     const problem = problemOf(input, id);
     const isBehind = id !== input.leader && (problem === 'full' || problem === 'behind');
-    const isOffered = isBehind && isStranded && isUp(input, id) && !isDrained(input, id);
-    return isOffered && freeableBytes > input.joinBytes;
+    const isOffered = isBehind && isStranded !== false && isUp(input, id) && !isDrained(input, id);
+    // A server of version 0.1.0 needs its whole snapshot beside its store.
+    const neededBytes = isStranded === undefined ? 2 * input.joinBytes : input.joinBytes;
+    return isOffered && freeableBytes > neededBytes;
   });
   if (member === undefined) return null;
   const frozen = whyPaused(input);

@@ -12,7 +12,12 @@ class Stage {
   readonly clock = new HandClock();
   readonly core = { leader: 2 };
   readonly alarm = { isFull: true, isMajorityFull: false };
-  readonly machine = { appliedIndex: 5, weight: { total: 1000 }, keyChanges: { historyBytes: 0 } };
+  readonly machine = {
+    appliedIndex: 5,
+    weight: { total: 1000 },
+    keyChanges: { historyBytes: 0 },
+    streams: { weight: { total: 0 } },
+  };
   readonly other = { memberId: 2, disk: 'well', stateBytes: 1000 };
   lacksSnapshotSpace = false;
   readonly members = new FullMembers({
@@ -57,7 +62,7 @@ test('a follower with space reports nothing, unless its snapshot does not fit', 
   assert.equal(stage.after(0), [false, true]);
 });
 
-test('a leader gives up history only if that makes its state smaller than a full one', () => {
+test('a leader gives up history only if that brings a full member back', () => {
   const stage = new Stage();
   [stage.core.leader, stage.alarm.isFull] = [1, false];
   const rows = [
@@ -71,6 +76,16 @@ test('a leader gives up history only if that makes its state smaller than a full
     stage.machine.keyChanges.historyBytes = historyBytes;
     assert.is(stage.members.sample().stateBytes, disk === 'full' ? 1000 : undefined);
     assert.is(stage.members.isHistoryInTheWay, expected, `${disk} with ${stateBytes} bytes`);
+  }
+  assert.is(stage.members.joinBytes, 1875);
+  for (const [freeableBytes, expected] of [
+    [900, false],
+    [1000, true],
+    [1900, false],
+  ]) {
+    Object.assign(stage.other, { isStranded: true, freeableBytes });
+    stage.members.sample();
+    assert.is(stage.members.isHistoryInTheWay, expected, `stranded with ${freeableBytes} bytes`);
   }
 });
 
