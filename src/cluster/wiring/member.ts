@@ -647,6 +647,9 @@ export class Member {
       newestVersion: this.#options.versions.newest,
       shortage: () => this.alarm.line,
       install: (base) => this.#install(base),
+      // A full member may be evicted and join again, and must not replay the whole history then.
+      mustCompact: () =>
+        this.fullMembers.leadsSome && this.core.status().baseIndex === this.origin.index,
       trustsLeader: () => this.history.trustsLeader,
       fatal: (reason) => this.#fatal(reason),
     });

@@ -53,6 +53,9 @@ export interface CompactorDeps
    * after that index is kept while the disk has room, or the receivers would need another snapshot
    * at once. */
   readonly keepAfter: () => Index;
+  /** Whether the log must lose its first entries, so that a server that joins gets a snapshot. The
+   * states in between may be too large for its disk. @default never */
+  readonly mustCompact?: () => boolean;
 }
 
 /** How much of the log is kept. */
@@ -114,10 +117,10 @@ export class Compactor {
    * tick. */
   ticked(): void {
     if (this.#work !== null) return this.#compactIfDurable(this.#work);
-    const { clock, isHeld, hasSpace } = this.#deps;
+    const { clock, isHeld, hasSpace, mustCompact } = this.#deps;
     const now = clock.monotonicMillis();
     if (isHeld()) return;
-    const pauseMillis = hasSpace() ? sweepMillis : fullSweepMillis;
+    const pauseMillis = hasSpace() && !mustCompact?.() ? sweepMillis : fullSweepMillis;
     if (this.#hasNewBase || now - this.#sweptAt >= pauseMillis) this.#begin(now);
   }
 
@@ -131,7 +134,9 @@ export class Compactor {
   #begin(now: number): void {
     this.#sweptAt = now;
     this.#hasNewBase = false;
-    const base = this.#choose();
+    const chosen = this.#choose();
+    const least = this.#deps.mustCompact?.() ? this.#leastBase() : undefined;
+    const base = least !== undefined && least.index > chosen.index ? least : chosen;
     const files = this.#deps.store.rangesUpTo(base.index);
     if (files.length === 0) return;
     const retainedRanges = this.#deps.machine.countRecords(files);
@@ -198,6 +203,13 @@ export class Compactor {
       if (base.index <= needed || isTooLong || isOverdue) chosen = base;
     }
     return chosen;
+  }
+
+  /** The oldest checkpoint that frees a file, unless followers need the log before it. */
+  #leastBase(): LogBase | undefined {
+    const indexMax = Math.min(this.#neededAfter(), this.#snapshotsNeedAfter());
+    const { store } = this.#deps;
+    return this.#bases.find(({ index }) => index <= indexMax && store.rangesUpTo(index).length > 0);
   }
 
   /** The index after which followers that receive a snapshot will need the log; Infinity if there

@@ -75,6 +75,11 @@ export class FullMembers {
     return this.#expectsRoom;
   }
 
+  /** Whether this member leads, and another member lacks space. */
+  get leadsSome(): boolean {
+    return this.#full.length > 0;
+  }
+
   /** Whether a full disk would get room if the history of keys were compacted. Deleted keys take
    * space until then, and clients of ZooKeeper cannot compact. */
   get isHistoryInTheWay(): boolean {

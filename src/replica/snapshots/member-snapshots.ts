@@ -90,6 +90,8 @@ export interface MemberSnapshotsDeps
   readonly install: (base: LogBase) => void;
   /** False while the leader may lack entries that this member has committed (history-guard.ts). */
   readonly trustsLeader: () => boolean;
+  /** Whether the log must lose its first entries soon (compactor.ts). */
+  readonly mustCompact: () => boolean;
   /** The store on disk that holds the state machine's rows. */
   readonly rows: GuardedStore;
   readonly applier: Pick<Applier, 'isBetweenEntries' | 'wake'>;
@@ -166,6 +168,7 @@ export class MemberSnapshots {
       taken: (taken: LogBase) => driver.input({ type: 'snapshotTaken', base: taken }),
       stateBytes: () => machine.weight.total,
       keepAfter: () => this.orders.keepAfter(),
+      mustCompact: deps.mustCompact,
       isHeld: () => this.backups.isHolding,
       compacted: () => {
         this.#cleaner.wake();

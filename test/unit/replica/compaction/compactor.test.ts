@@ -26,6 +26,7 @@ class Server {
   sendingAfter = Number.POSITIVE_INFINITY;
   isHeld = false;
   hasSpace = true;
+  mustCompact = false;
   freeBytes = 1e12;
   fileBytes = 1000;
   /** Up to where files are closed, and what was given to the log. */
@@ -57,6 +58,7 @@ class Server {
       taken: ({ index }) => this.taken.push(index),
       keepAfter: () => this.sendingAfter,
       isHeld: () => this.isHeld,
+      mustCompact: () => this.mustCompact,
       hasSpace: () => this.hasSpace,
       diskSpace: () => ({ totalBytes: 1e12, freeBytes: this.freeBytes }),
     });
@@ -223,6 +225,16 @@ test('a leader without space keeps the log for a follower only for ten seconds',
   server.clock.pass(2000);
   server.tick();
   assert.equal(server.taken, [300]);
+});
+
+test('a log that must be compacted loses only its first file', () => {
+  const server = new Server(plenty, 1_000_000);
+  for (const index of [50, 150, 250]) server.cover(index);
+  assert.equal(server.taken, []);
+  server.mustCompact = true;
+  server.clock.pass(2000);
+  server.tick();
+  assert.equal(server.taken, [150]);
 });
 
 test('a large snapshot frees space for as much of the log', () => {
