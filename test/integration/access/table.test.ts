@@ -1,7 +1,7 @@
 /**
  * Calls each operation of each interface as five kinds of clients. The results must be what the
- * operation's row in operations.ts says. The tables in docs/reference/permissions.md show them;
- * REWRITE=1 writes them.
+ * operation's row in operations.ts says. The tables in docs/reference/permissions.md show what each
+ * operation needs; REWRITE=1 writes them.
  */
 
 // long: every operation, by every protocol
@@ -258,20 +258,16 @@ async function prepare({ operator }: Stage): Promise<void> {
   ]);
 }
 
-function tablesOf(
-  all: ReadonlyMap<string, readonly Operation[]>,
-  cells: ReadonlyMap<Operation, readonly boolean[]>,
-): string {
-  const head =
-    '| operation | needs | anonymous | without | with | expired | revoked |\n|---|---|---|---|---|---|---|\n';
-  const line = (one: Operation): string => {
-    const results = cells.get(one)?.map((isAllowed) => (isAllowed ? 'yes' : 'no')) ?? [];
-    return `| ${[`\`${one.name}\``, one.needs.replace('-', ' '), ...results].join(' | ')} |\n`;
+/** A table for each interface, with one row for all operations that need the same. */
+function tablesOf(all: ReadonlyMap<string, readonly Operation[]>): string {
+  const table = ([title, rows]: readonly [string, readonly Operation[]]): string => {
+    const lines = [...new Set(rows.map(({ needs }) => needs))].map((needs) => {
+      const names = rows.filter((one) => one.needs === needs).map(({ name }) => `\`${name}\``);
+      return `| ${needs.replace('-', ' ')} | ${names.join(', ')} |\n`;
+    });
+    return `\n## ${title}\n\n| needs | operations |\n|---|---|\n${lines.join('')}`;
   };
-  return Array.from(
-    all,
-    ([title, rows]) => `\n## ${title}\n\n${head}${rows.map(line).join('')}`,
-  ).join('');
+  return Array.from(all, table).join('');
 }
 
 /** Makes the calls of one cell, which must all have this result. */
@@ -344,14 +340,12 @@ test('each operation is allowed to exactly those who have what it needs', () =>
     await prepare(stage);
     const admin = await stage.zooKeeper(`root:${password}`);
     await admin.call({ op: 'create', path: '/z' });
-    const cells = new Map(rows.map((one) => [one, [] as boolean[]]));
     /** Makes the calls of all cells that should have this result. */
     const callAll = async (expected: boolean): Promise<void> => {
-      for (const [one, results] of cells) {
+      for (const one of rows) {
         for (const [at, clients] of (await columnsFor(one.needs)).entries()) {
           if (expectedOf(one.needs)[at] !== expected) continue;
           await callCell(stage, one, clients, expected);
-          results[at] = expected;
         }
       }
     };
@@ -366,7 +360,7 @@ test('each operation is allowed to exactly those who have what it needs', () =>
     assert.equal(await state(), before, 'a call that was denied has changed something');
     await callAll(true);
     const written = readFileSync(page, 'utf8');
-    const wanted = written.slice(0, written.indexOf(marker)) + marker + tablesOf(all, cells);
+    const wanted = written.slice(0, written.indexOf(marker)) + marker + tablesOf(all);
     if (process.env['REWRITE'] === '1') writeFileSync(page, wanted);
     else assert.fixture(written, wanted, `${page} is out of date: use REWRITE=1`);
   }));
