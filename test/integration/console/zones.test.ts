@@ -32,7 +32,7 @@ async function confirm(page: Page, action: string, result: string): Promise<void
 test('the leader is drained and undrained, and a policy brings the leadership back', async () => {
   const start = (id: string, zone: string, more: object) =>
     ConsoleStage.start({ id, zone, hostId: id, console: 'write', stabilisation: 300, ...more });
-  await using one = await start('one', 'a', {});
+  await using one = await start('one', 'a', { tags: { http: '8080', note: '<b>' } });
   await using _two = await start('two', 'b', { peers: [one.address] });
   await using _three = await start('three', 'c', { peers: [one.address] });
   const faults: string[] = [];
@@ -40,6 +40,7 @@ test('the leader is drained and undrained, and a policy brings the leadership ba
   const page = await openPage(browser, url, faults);
   const sees = (text: string | RegExp) => page.getByText(text).first().waitFor();
   await sees('The cluster survives the loss of any 1 server, or any 1 zone.');
+  await sees('http=8080, note=<b>');
   await page.goto(`${url}actions`);
   await confirm(page, 'Drain one', 'is drained: it may stop');
   await confirm(page, 'Drain two', 'two cannot be drained now: only 1 of 3 voters would be left');

@@ -397,6 +397,15 @@ test('status shows zones, and members shows hosts if only some servers share one
   assert.match(await statusText(on('x', 'x', 'y')), /^NAME +ROLE +HEALTH +ZONE +ON DISK$/m);
 });
 
+test('a change of tags is a line of a watch', () => {
+  const [before, after] = [{}, { b: '$&', a: '1' }].map((tags) => {
+    return { ...calm, members: [member('s1'), member('s2', { tags })] };
+  });
+  assert.equal(linesOf(watchedMembers, before ?? null, after as ClusterStatus), [
+    's2 (member 2): voter, alive, tags a=1,b=$&',
+  ]);
+});
+
 test('a disk that is not well stands beside the health of a server that is there', async () => {
   const rows: readonly (readonly [Partial<MemberStatus>, string])[] = [
     [{ disk: 'slow' }, 'alive, disk slow'],
