@@ -594,6 +594,14 @@ export const permissionMutants: readonly Mutant[] = [
     why: 'any user can open the console, and sees the keys of all others',
   },
   {
+    name: 'console-keeps-former-session',
+    file: 'src/console/backend/console-front.ts',
+    from: 'this.#sessions.redeem((call.client as ConsoleClient).ticket);',
+    to: '',
+    killer: { file: 'integration/console/access.test.ts', test: 'the session of a password' },
+    why: 'after a second sign-in, no sign-out ends the first session',
+  },
+  {
     name: 'console-ignores-acl',
     file: 'src/api/quorate/znode-methods.ts',
     from: 'return isAuthenticated || allows(',

@@ -43,6 +43,9 @@ const routine: ReadonlySet<string> = new Set([
   'member is alive again',
 ]);
 
+/** Ends the details of an election by a server that does not know why it was held. */
+const ledBefore = ' led before.';
+
 type Level = 'info' | 'warn' | 'error';
 
 /** Events that matter more to an operator than their level in the log says. */
@@ -62,7 +65,7 @@ export class Timeline {
    * removed when the server learns of its first leader. */
   readonly #startTexts = new Set<string>();
   #leader = { name: '', term: 0 };
-  /** The last term in which this server stood because the leader told it to. */
+  /** The last term that a transfer has begun in which this server took part, on either side. */
   #handedTerm = 0;
   /** Whether this server has asked for pre-votes, which it does before every other candidacy. */
   #isPreCandidate = false;
@@ -131,7 +134,9 @@ export class Timeline {
 
   #logged(level: Level | 'debug', fields: LogFields, event: string): void {
     const shown = levels.get(event) ?? level;
+    if (event === 'transfer given up') this.#handedTerm = 0;
     if (event === 'role changed') this.#roleChanged(fields);
+    else if (event === 'transfer begun') this.#handedTerm = this.#leader.term + 1;
     else if (event === 'campaign') {
       if (!fields['preVote'] && !this.#isPreCandidate) this.#handedTerm = Number(fields['term']);
       this.#isPreCandidate = fields['preVote'] === true;
@@ -165,15 +170,15 @@ export class Timeline {
     });
   }
 
-  /** Only the winner of an election knows whether the former leader has handed over. */
+  /** Only the former leader and the new one know whether there was a transfer. */
   #whyReplaced(former: string, leader: unknown, term: unknown): string {
     const { members = [], self } = this.status?.() ?? {};
     const member = members.find((one) => one.name === former);
     const it = `The former leader ${former}`;
     if (former === leader) return 'It led before, and had lost contact with the majority.';
-    if (self?.name !== leader) return `${former} led before.`;
     if (member?.health === 'left') return `${it} was stopped.`;
     if (this.#handedTerm === term) return `${it} handed over.`;
+    if (self?.name !== leader) return `${former}${ledBefore}`;
     if (member === undefined) return `${it} is no member any more.`;
     if (member.silentMillis !== 0) return `The connection to the former leader ${former} was lost.`;
     return `${it} fell silent: it froze or was overloaded, or the network failed.`;
@@ -196,7 +201,7 @@ export class Timeline {
 
 /** Merges the timelines of the members, the oldest event first. An event that several members have
  * reported appears once, with the time and the details of the first report. An election has the
- * details of its winner. */
+ * details of its winner, or else of a server that knows its reason. */
 export function clusterEvents(reports: readonly TimelineEvent[]): readonly TimelineEvent[] {
   const events: TimelineEvent[] = [];
   /** The position of the newest event of each kind. */
@@ -216,10 +221,10 @@ export function clusterEvents(reports: readonly TimelineEvent[]): readonly Timel
       !servers.some((server) => first.servers.includes(server));
     if (isSame) {
       const all = [...first.servers, ...servers].sort();
-      const isWinner = term > 0 && text.startsWith(`${servers[0]} is`);
+      const isBetter = text.startsWith(`${servers[0]} is`) || first.detail.endsWith(ledBefore);
       events[at] = {
         ...first,
-        ...(isWinner && { detail }),
+        ...(term > 0 && isBetter && { detail }),
         count: Math.max(first.count, count),
         servers: all,
       };

@@ -20,7 +20,7 @@ import { counted, sentence, size } from './text.js';
 /** The console's view with the operator's actions: on members, on the policy, and for a backup. */
 export function ActionsView(): VNode {
   const members = ({ status }: { readonly status: ClusterStatus }): VNode => (
-    <Table label="List of members" heads={['Name', 'Role', 'Health', 'Actions>']}>
+    <Table label="List of members" heads={['Name', 'State', 'Actions>']}>
       {status.members.map((member) => (
         <Member key={member.memberId} member={member} status={status} />
       ))}
@@ -69,9 +69,9 @@ function Member({ member, status }: MemberProps): VNode {
   return (
     <tr>
       <th scope="row">{name}</th>
-      <td>{role}</td>
       <td>
         <Badge {...healthOf(member)} />
+        <small>{role}</small>
       </td>
       <td>
         <div class="buttons">

@@ -38,7 +38,7 @@ export function KeysView(): VNode {
   return (
     <>
       <Headline title={titles[space]}>
-        {counted(cluster?.[space] ?? 0, noun)}. Changes appear as they happen.
+        {cluster && `${counted(cluster[space], noun)}.`} Changes appear as they happen.
       </Headline>
       <div class="toolbar">
         <SearchField label="Search names and values" maxLength={80} />

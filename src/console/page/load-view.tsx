@@ -12,13 +12,15 @@ import { useLive, useShown } from './server.js';
 import { duration, moment, number, size } from './text.js';
 import { isDark } from './theme.js';
 
+type Measure = Exclude<keyof LoadSample, 'isPartial'>;
+
 interface PlotKind {
   readonly title: string;
   readonly format: (value: number) => string;
   /** Whether it needs the measurements of all servers. */
   readonly isSummed?: true;
   /** The labels of its lines, by their fields. */
-  readonly lines: Partial<Record<Exclude<keyof LoadSample, 'isPartial'>, string>>;
+  readonly lines: Partial<Record<Measure, string>>;
 }
 
 const plots: readonly PlotKind[] = [
@@ -87,8 +89,10 @@ export function LoadView(): VNode {
 
 /** A value of a sample. Zero requests at some servers say nothing about the cluster, so that is a
  * gap. */
-function measured(sample: LoadSample, field: 'requests'): number | null {
-  return sample.isPartial && sample[field] === 0 ? null : sample[field];
+function measured(sample: LoadSample, field: Measure): number | null {
+  return field === 'requests' && sample.isPartial && sample.requests === 0
+    ? null
+    : (sample[field] ?? null);
 }
 
 function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[] }): VNode {
@@ -98,7 +102,7 @@ function Plot({ kind, samples }: { kind: PlotKind; samples: readonly LoadSample[
   const data: Plotter.AlignedData = [
     samples.map(({ time }) => time / 1000),
     ...Object.keys(kind.lines).map((field) =>
-      samples.map((one) => measured(one, field as 'requests')),
+      samples.map((one) => measured(one, field as Measure)),
     ),
   ];
   const latest = useRef(samples);

@@ -24,7 +24,7 @@ export function LocksView(): VNode {
   const locks = useLive('getLocks', { text: textBytes(q), from: textBytes(from) });
   const shards = useLive('getShards', { text: textBytes(q), from: textBytes(set) }).value;
   const leases = useLive('getLeases', { lease: String(after) });
-  const count = <span class="muted">{counted(leases.value?.count ?? 0, 'lease')}</span>;
+  const count = <span class="muted">{leases.value && counted(leases.value.count, 'lease')}</span>;
   return (
     <>
       <Headline title="Locks, elections and leases">

@@ -33,7 +33,7 @@ export interface Change {
 }
 
 /** Reads one key or znode; null: it does not exist. */
-export async function read(space: Space, key: string, signal: AbortSignal): Promise<Pair | null> {
+export async function read(space: Space, key: string, signal?: AbortSignal): Promise<Pair | null> {
   if (space === 'znodes') {
     const { exists, data, zxid, lease } = await call('getZnode', { path: textBytes(key) }, signal);
     return exists ? { key, value: data, revision: zxid, lease } : null;
@@ -56,7 +56,7 @@ export async function* search(space: Space, request: RequestOf<'search'>, signal
 }
 
 /** Reads many keys or znodes, a few at a time. */
-export async function* readAll(space: Space, keys: readonly string[], signal: AbortSignal) {
+export async function* readAll(space: Space, keys: readonly string[], signal?: AbortSignal) {
   for (let at = 0; at < keys.length; at += readsMax) {
     const part = keys.slice(at, at + readsMax).map((key) => read(space, key, signal));
     yield (await Promise.all(part)).filter((pair) => pair !== null);
@@ -68,22 +68,21 @@ const readsMax = 16;
 /** Makes all changes atomically, or none. Resolves with a line for the operator. */
 export async function write(space: Space, changes: readonly Change[], signal?: AbortSignal) {
   if (space === 'znodes') return await editZnodes(changes, signal);
-  const compares = changes.map(({ key, expected }) => isAt(key, expected));
-  const success = changes.map(({ key, value, expected }) => opOf(key, value, expected > 0));
-  const [one] = changes.length === 1 ? changes : [];
-  const failure = one
-    ? [{ op: { $case: 'get', value: { key: textBytes(one.key) } } } as const]
-    : [];
-  const { succeeded, revision, results } = await transact({ compares, success, failure }, signal);
-  if (succeeded) return `saved in revision ${revision}`;
-  // The other write may be the operator's own, whose answer was lost.
-  const [found] = results.flatMap(({ result }) =>
-    result?.$case === 'get' ? result.value.keys : [],
+  // A key that is gone has the revision 0. It stops no deletion, which can so be repeated.
+  const compares = changes.map(({ key, value, expected }) =>
+    value === null ? { ...isAt(key, expected + 1), relation: '<' } : isAt(key, expected),
   );
-  if (one?.value === (found?.value ?? null))
-    return 'nothing was changed: the key is like this already';
-  if (one?.expected === 0) throw new Error('this key exists already');
-  throw new Error(`${one ? 'this' : 'a'} key has expired, or someone has changed it meanwhile`);
+  const success = changes.map(({ key, value, expected }) => opOf(key, value, expected > 0));
+  const { succeeded, revision } = await transact({ compares, success }, signal);
+  if (succeeded) return `saved in revision ${revision}`;
+  const [one, other] = changes;
+  if (one === undefined || other !== undefined)
+    throw new Error('someone has changed a key meanwhile');
+  // The other write may be the operator's own, whose answer was lost.
+  const now = await read(space, one.key, signal);
+  if (now?.value === one.value) return 'nothing was changed: the key is like this already';
+  if (one.expected === 0) throw new Error('this key exists already');
+  throw new Error('this key has expired, or someone has changed it meanwhile');
 }
 
 /**
@@ -95,7 +94,7 @@ export async function writeNew(space: Space, pairs: readonly Pair[], replaces: b
   if (space === 'znodes') {
     const existing = new Set<string>();
     const asked = replaces ? [] : pairs.map(({ key }) => key);
-    for await (const part of readAll(space, asked, new AbortController().signal)) {
+    for await (const part of readAll(space, asked)) {
       for (const { key } of part) existing.add(key);
     }
     const wanted = pairs.filter(({ key }) => !existing.has(key));
@@ -134,10 +133,13 @@ async function editZnodes(changes: readonly Edit[], signal?: AbortSignal): Promi
 const idempotencyMillis = 120_000;
 
 /** Runs a transaction, and asks once more if its answer is lost. The idempotency key makes the
- * cluster answer the second call with the result of the first. */
+ * cluster answer the second call with the result of the first. Deletions need no such key, and a
+ * cluster whose quota is used up would reject it. */
 async function transact(txn: RequestOf<'txn'>, signal?: AbortSignal) {
   const idempotencyKey = `console-${toHex(crypto.getRandomValues(new Uint8Array(12)))}`;
-  const send = () => call('txn', { ...txn, idempotencyKey, idempotencyMillis }, signal);
+  const isDeletion = txn.success?.every(({ op }) => op?.$case === 'delete');
+  const request = isDeletion ? txn : { ...txn, idempotencyKey, idempotencyMillis };
+  const send = () => call('txn', request, signal);
   return await send().catch((first: Failure) => {
     if (first.code !== 'DISCONNECTED' && first.code !== 'LEADER_CHANGED') throw first;
     // Only the first error says that the outcome is unknown.

@@ -41,11 +41,12 @@ type Records = ResponseOf<'read'>;
 /** The console's view of streams: their list, and the records of the chosen stream. */
 export function StreamsView(): VNode {
   const { stream = '' } = useRoute().params;
-  const count = useLive('getOverview').value?.streams ?? 0;
+  const count = useLive('getOverview').value?.streams;
   return (
     <>
       <Headline title="Streams">
-        {counted(count, 'stream')}. New records appear as they are appended.
+        {count !== undefined && `${counted(count, 'stream')}.`} New records appear as they are
+        appended.
       </Headline>
       <div class="toolbar">
         <SearchField label="Beginning of the name" />

@@ -173,7 +173,7 @@ function Slowest({ slowest }: Top): VNode {
 function Who({ address, user, isClosed }: Client): VNode {
   return (
     <>
-      <span class="mono">{address}</span>
+      <span class="mono id">{address}</span>
       <small>
         {user || 'no login'}
         {isClosed && ', closed connections'}

@@ -6,13 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import type { AxeResults } from 'axe-core';
-import {
-  type Browser,
-  type BrowserContextOptions,
-  chromium,
-  firefox,
-  type Page,
-} from 'playwright-core';
+import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 import { findPrograms, tool } from '../../requirements.js';
 
 const executablePath =
@@ -35,16 +29,6 @@ export async function startBrowser(args: readonly string[] = []): Promise<Browse
   if (executablePath === undefined)
     throw new Error('no Chromium: run bin/install-tools.sh chromium');
   return await chromium.launch({ executablePath, args: ['--no-proxy-server', ...args] });
-}
-
-const [firefoxPath] = ['firefox-esr', 'firefox'].flatMap(findPrograms);
-
-export const firefoxProgram = tool('Firefox', 'firefox', () => firefoxPath !== undefined);
-
-/** Starts the system's Firefox. With this channel, Playwright speaks WebDriver BiDi, and needs no
- * build of its own. */
-export function startFirefox(): Promise<Browser> {
-  return firefox.launch({ executablePath: firefoxPath as string, channel: 'moz-firefox' });
 }
 
 /** Finds and uses the parts of a page by what they say. */

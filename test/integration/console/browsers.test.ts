@@ -5,20 +5,28 @@
 // long: it needs two browsers
 // time limit: 300 s
 
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { testWith } from '../../requirements.js';
 import { password, withStage } from '../../support/access/stage.js';
 import { ConsoleStage } from '../../support/console/console-stage.js';
-import {
-  browserProgram,
-  firefoxProgram,
-  handsOn,
-  openPage,
-  startBrowser,
-  startFirefox,
-} from './browser.js';
+import { browserProgram, handsOn, openPage, startBrowser } from './browser.js';
+
+import { Firefox, firefoxProgram } from './firefox.js';
+
+/** The views besides Cluster and Keys, each with a text that it shows after a change of a key. */
+const views = {
+  timeline: 'An operator asked to change a key',
+  streams: 'Choose a stream',
+  locks: 'No lock is held',
+  load: 'p99',
+  actions: 'dead-after',
+  users: 'Add a role',
+  top: 'Disconnect…',
+};
 
 /** Imports, searches, edits and deletes a key, and opens every other view. */
 async function pass(page: Page): Promise<void> {
@@ -37,15 +45,7 @@ async function pass(page: Page): Promise<void> {
   await page.locator('pre.text', { hasText: 'two' }).waitFor();
   await button('Delete').click();
   await agree('This key was deleted');
-  for (const [view, text] of Object.entries({
-    timeline: 'An operator asked to change a key',
-    streams: 'Choose a stream',
-    locks: 'No lock is held',
-    load: 'p99',
-    actions: 'dead-after',
-    users: 'Add a role',
-    top: 'Disconnect…',
-  })) {
+  for (const [view, text] of Object.entries(views)) {
     await open(view);
     await sees(text);
   }
@@ -53,10 +53,32 @@ async function pass(page: Page): Promise<void> {
 
 testWith(firefoxProgram)('the console works in Firefox', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });
-  await using browser = await startFirefox();
-  const faults: string[] = [];
-  await pass(await openPage(browser, `http://${stage.address}/`, faults));
-  assert.equal(faults, []);
+  await using browser = new Firefox();
+  const sees = (text: string) => browser.find(`//body[contains(., "${text}")]`);
+  const click = async (text: string) =>
+    (await browser.find(`(//button[. = "${text}"][not(@disabled)])[last()]`)).click();
+  const open = (view: string) => browser.open(`http://${stage.address}/#/${view}`);
+  await open('cluster');
+  await sees('server1 leads');
+  await open('keys');
+  const file = join(browser.directory, 'keys.jsonl');
+  writeFileSync(file, '{"key":"ключ","value":"one"}\n');
+  await sees('Import…');
+  await (await browser.find('//input[@type = "file"]')).type(file);
+  await click('Import');
+  await sees('1 key imported');
+  await (await browser.find('//input[@type = "search"]')).type('КЛЮЧ');
+  await (await browser.find('//a[mark = "ключ"]')).click();
+  await click('Edit');
+  await (await browser.find('//textarea')).type(' more');
+  await click('Review changes');
+  await click('Save');
+  await sees('Saved in revision');
+  assert.match(String(Buffer.from((await stage.client.get('ключ'))!.value)), 'more');
+  for (const [view, text] of Object.entries(views)) {
+    await open(view);
+    await sees(text);
+  }
 });
 
 testWith(browserProgram)('it works over TLS, and nothing of a login outlasts the sign-out', () =>

@@ -72,7 +72,8 @@ test('a removal is predicted by the planner, also just after an election', async
   await button('Replace server1').click();
   await sees('server4 takes its vote in the same step. Afterwards the cluster has 3 voters');
   await client.drain('server4');
-  await sees('No standby replaces it. Afterwards the cluster has 2 voters');
+  await sees('The leader would reject this: 2 of 3 voters would remain');
+  await hands.agree('server1 cannot be removed now: 2 of 3 voters would remain');
   await button('Cancel').click();
   await open('cluster');
   await sees('drained servers get no vote: server4');
@@ -109,6 +110,9 @@ test('a reload during a backup does not block the next, which needs no majority'
   for (const name of ['server1', 'server3']) await servers.byName(name).kill();
   await button('Download a backup…').click();
   await sees('only this server’s copy can be saved');
+  await page.getByLabel('Take this server’s copy').uncheck();
+  await agree('This server’s copy needs no leader');
+  await page.getByLabel('Take this server’s copy').check();
   const saving = page.waitForEvent('download');
   await agree('The backup is verified');
   assert.is(await (await saving).failure(), null);

@@ -127,6 +127,13 @@ test('a write happens only over what was seen, and keeps the lease', async () =>
   assert.is((await stage.ask('get_lease', { lease })).ttl_millis, '600000');
 });
 
+test('a deletion can be repeated after a part of it is done', async () => {
+  const [a, b] = [await stage.client.put('d/a', ''), await stage.client.put('d/b', '')];
+  await stage.client.delete('d/a');
+  assert.match(await write('keys', ['d/a', null, a.revision], ['d/b', null, b.revision]), 'saved');
+  assert.is(await stage.client.get('d/b'), null);
+});
+
 test('the event stream brings each answer, and then only those that change', async () => {
   const read = await stage.follow({ get_policy: {} }, { list_directory: { prefix: 'live/' } });
   assert.match(await read('get_policy'), 'dead-after');

@@ -52,6 +52,26 @@ export async function addSampleData(client: Client): Promise<void> {
   await client.lock('nightly-report', { ttlMillis: 60_000 });
 }
 
+/** A name without a place at which a line could break. */
+export const longName = 'payments_reconciliation_europe_west_production_primary_2';
+
+/** Adds what strains a layout: long names of every kind, and 20,000 keys. */
+export async function addLargeData(client: Client): Promise<void> {
+  const long = longName;
+  for (let from = 0; from < 20_000; from += 2000) {
+    const keys = Array.from({ length: 2000 }, (_, at) => `${long}/${long}-${10_000 + from + at}`);
+    await Promise.all(keys.map((key) => client.put(key, '紀伊國屋書店 Привет, мир '.repeat(3))));
+  }
+  await client.lock(`${long}/${long}`, { ttlMillis: 60_000 });
+  await client.append('', { stream: long });
+  const stop = new AbortController();
+  await client.consume({ stream: 'orders', group: long, signal: stop.signal }, () => stop.abort());
+  for (const value of [long, 'worker-2']) client.shards(long, { count: 64, value }, async () => {});
+  await changeAuth(client, { kind: 'addUser', user: long, hash: null }, 60_000);
+  await changeAuth(client, { kind: 'addRole', role: long }, 60_000);
+  await changeAuth(client, { kind: 'grantRole', user: long, role: long }, 60_000);
+}
+
 async function addUsers(client: Client): Promise<void> {
   const grant = (role: string, access: 'read' | 'readWrite', on: Names['on'], name: string) => {
     const range = rangeOfNames({ on, name: Buffer.from(name), isPrefix: name.endsWith('/') });

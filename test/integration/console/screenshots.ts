@@ -1,7 +1,7 @@
 /**
  * Takes the pictures of the console for the documentation, from a real cluster in which the leader
  * has just been killed. With a directory as its argument it takes every view there instead, in both
- * themes and on a phone, for those who change the design.
+ * themes and on a phone, with long names and many keys, for those who change the design.
  *
  * Usage: make build && node --import tsx test/integration/console/screenshots.ts [FOLDER]
  */
@@ -11,7 +11,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
 import { Servers } from '../../support/process/servers.js';
 import { openPage, startBrowser } from './browser.js';
-import { addSampleData } from './sample-data.js';
+import { addLargeData, addSampleData, longName } from './sample-data.js';
 
 const [directory] = process.argv.slice(2);
 const browser = await startBrowser();
@@ -23,7 +23,7 @@ const views: Readonly<Record<string, readonly [string, (page: Page) => Promise<u
     'cluster',
     async (page) => {
       await page.getByText('has failed').waitFor();
-      await page.getByText('server6 can vote instead').waitFor();
+      await page.getByText('can vote instead').waitFor();
     },
   ],
   keys: [
@@ -33,14 +33,18 @@ const views: Readonly<Record<string, readonly [string, (page: Page) => Promise<u
       await page.locator('del').first().waitFor();
     },
   ],
-  search: ['keys?q=premium', (page) => page.getByText('9 results').waitFor()],
+  far: [
+    `keys?key=${longName}/${longName}-25000`,
+    (page) => page.locator('.line.current').waitFor({ state: 'attached' }),
+  ],
+  search: ['keys?q=%d0%bf%d1%80', (page) => page.getByText('Type more').waitFor()],
   timeline: ['timeline', (page) => page.getByText('has failed').waitFor()],
   streams: ['streams?stream=orders', (page) => page.getByText('"order":5120').waitFor()],
-  locks: ['locks', (page) => page.getByText('worker-2').waitFor()],
+  locks: ['locks', (page) => page.getByText('worker-2').first().waitFor()],
   load: ['load', (page) => page.locator('canvas').first().waitFor()],
   top: ['top', (page) => page.getByText('Main client').waitFor()],
   actions: ['actions', (page) => page.getByText('dead-after').waitFor()],
-  users: ['users', (page) => page.getByText('orders').waitFor()],
+  users: ['users', (page) => page.getByText('orders').first().waitFor()],
   grant: [
     'users',
     (page) => page.getByRole('button', { name: 'Grant a permission' }).first().click(),
@@ -51,17 +55,20 @@ const viewport = { width: 1280, height: 1090 };
 const looks = {
   light: { viewport, colorScheme: 'light' },
   dark: { viewport, colorScheme: 'dark' },
-  phone: { viewport: { width: 390, height: 800 }, isMobile: true },
+  phone: { viewport: { width: 390, height: 1500 }, isMobile: true },
 } as const;
 
 try {
   for (const [at, zone] of [...'abcabc'].entries()) {
-    const name = `server${at + 1}`;
-    await servers.add(name, { flags: ['--zone', zone, '--host-id', name] });
+    const isLong = directory !== undefined && at === 2;
+    const name = isLong ? longName : `server${at + 1}`;
+    const tags = isLong ? ['--tags', `service=${longName},rack=7`] : [];
+    await servers.add(name, { flags: ['--zone', zone, '--host-id', name, ...tags] });
   }
   await servers.untilVoters(5);
   const client = await servers.client({ only: servers.byName('server2') });
   await addSampleData(client);
+  if (directory !== undefined) await addLargeData(client);
   // Something to plot.
   for (let tenth = 0; tenth < (directory === undefined ? 0 : 200); tenth++) {
     await Promise.all([client.put('counter', `${tenth}`), client.get('counter'), pause(100)]);

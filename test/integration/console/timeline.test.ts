@@ -230,6 +230,36 @@ test('an event that several servers report appears once, and their own ones name
   ]);
 });
 
+test('an election has the reason of a server that knows it, whoever reports first', () => {
+  const reasonOf = (notes: Readonly<Record<string, readonly (readonly [LogFields, string])[]>>) => {
+    const clock = {
+      wallMillis: () => 0,
+      afterTurn: (run: () => void) => run(),
+    } as unknown as Clock;
+    const reports = Object.entries(notes).flatMap(([name, own]) => {
+      const timeline = new Timeline(clock);
+      const members = [{ name: 'a', silentMillis: 0 }];
+      timeline.status = () => ({ members, self: { name } }) as unknown as ClusterStatus;
+      const elected = (leader: string, term: number) =>
+        [{ leader, term, hasLeader: true }, 'role changed'] as const;
+      for (const [fields, event] of [elected('a', 1), ...own, elected('b', 2)])
+        timeline.tee(silentLog).debug(fields, event);
+      return timeline.report(1, name, 3);
+    });
+    return clusterEvents(reports)
+      .map(({ detail }) => detail)
+      .join();
+  };
+  const campaign = (preVote: boolean) => [{ term: 2, preVote }, 'campaign'] as const;
+  const handing = [[{}, 'transfer begun']] as const;
+  assert.match(reasonOf({ c: [], b: [campaign(false)] }), 'a handed over');
+  assert.match(reasonOf({ c: [], a: handing }), 'a handed over');
+  assert.match(
+    reasonOf({ a: handing, b: [campaign(true), campaign(false)], c: [] }),
+    'fell silent',
+  );
+});
+
 test("a server's search for the leader at its start is no outage, but a later one is", () => {
   const { logOf, merged } = cluster();
   const outage = (lastLeader: string | null, term: number): void => {
