@@ -8,10 +8,13 @@ import { dirname, join, relative } from 'node:path';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 
-/** Each page in these is in the index. */
-const indexed = ['tutorials', 'guides', 'reference', 'design', 'dev'].map((name) => `docs/${name}`);
+/** Each page in these is in the index of the manual. */
+const indexed = ['tutorials', 'guides', 'reference', 'design'].map((name) => `docs/${name}`);
 
-const directories = ['.', 'docs', 'docs/adr', 'docs/deploy', 'docs/examples', ...indexed];
+const directories = [
+  ...['.', 'docs', 'docs/adr', 'docs/deploy', 'docs/dev', 'docs/examples', ...indexed],
+  ...['test', 'test/bench', 'test/integration/console', 'test/mutants', 'test/soak'],
+];
 const pages = directories.flatMap((directory) =>
   readdirSync(directory)
     .filter((name) => name.endsWith('.md'))
@@ -32,14 +35,35 @@ function anchorsOf(page: string): ReadonlySet<string> {
   );
 }
 
+/** The links of a page to files of the repository. */
+function linksOf(page: string, text: string) {
+  const links = [...text.matchAll(/\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]*))?\)/g)];
+  return links.map(([link, path = '', anchor]) => ({
+    name: `${page}: ${link}`,
+    target: path === '' ? page : join(dirname(page), path),
+    anchor,
+  }));
+}
+
 /** Links of a page that lead nowhere. */
 function deadLinks(page: string, text: string): readonly string[] {
-  const links = [...text.matchAll(/\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]*))?\)/g)];
-  return links.flatMap(([link, path = '', anchor]) => {
-    const target = path === '' ? page : join(dirname(page), path);
+  return linksOf(page, text).flatMap(({ name, target, anchor }) => {
     const isAlive = existsSync(target) && (anchor === undefined || anchorsOf(target).has(anchor));
-    return isAlive ? [] : [`${page}: ${link}`];
+    return isAlive ? [] : [name];
   });
+}
+
+/** npm adds the first two to every package. */
+const packed: readonly string[] = [
+  'README.md',
+  'LICENSE',
+  ...JSON.parse(readFileSync('package.json', 'utf8')).files,
+];
+
+/** Whether the package has a file. The last entry of `files` that covers the path decides. */
+function isShipped(path: string): boolean {
+  const last = packed.findLast((entry) => `${path}/`.startsWith(`${entry.replace(/^!/, '')}/`));
+  return last !== undefined && !last.startsWith('!');
 }
 
 test('every link leads to a page and a heading that exist', () => {
@@ -48,12 +72,43 @@ test('every link leads to a page and a heading that exist', () => {
   assert.is(dead.join('\n'), '');
 });
 
-test('the index of the documentation lists each page', () => {
-  const index = readFileSync('docs/README.md', 'utf8');
-  const wanted = pages.filter((page) => indexed.includes(dirname(page)));
-  assert.ok(wanted.length > 30, `${wanted.length} pages`);
-  const missing = wanted.filter((page) => !index.includes(`](${relative('docs', page)})`));
-  assert.equal(missing, []);
+test('the package has the manual, and no page for contributors', () => {
+  const manual = ['docs/deploy', 'docs/examples', ...indexed];
+  const others = pages.filter((page) => isShipped(page) !== manual.includes(dirname(page)));
+  assert.equal(others.sort(), ['CHANGELOG.md', 'README.md', 'SECURITY.md', 'docs/README.md']);
+});
+
+test('a page in the package links only to files in the package', () => {
+  const links = pages
+    .filter(isShipped)
+    .flatMap((page) => linksOf(page, readFileSync(page, 'utf8')));
+  assert.ok(links.length > 100, `${links.length} links`);
+  const outside = links.filter(({ target }) => !isShipped(target));
+  assert.is(outside.map(({ name }) => name).join('\n'), '');
+});
+
+test('the indexes for users and for contributors list each of their pages', () => {
+  for (const [home, folders] of [
+    ['docs', indexed],
+    ['docs/dev', ['docs/dev']],
+  ] as [string, string[]][]) {
+    const index = `${home}/README.md`;
+    const text = readFileSync(index, 'utf8');
+    const wanted = pages.filter((page) => page !== index && folders.includes(dirname(page)));
+    assert.ok(wanted.length > 3, `${wanted.length} pages`);
+    const missing = wanted.filter((page) => !text.includes(`](${relative(home, page)})`));
+    assert.equal(missing, []);
+  }
+});
+
+test('each test that the promises name exists', () => {
+  const page = readFileSync('docs/reference/promises.md', 'utf8');
+  const named = page.match(/(?<=`)test\/[\w./-]+(?=`)/g) ?? [];
+  assert.ok(named.length > 30, `${named.length} tests`);
+  assert.equal(
+    named.filter((path) => !existsSync(path)),
+    [],
+  );
 });
 
 /** The code, and the configuration at the top of the repository. */
@@ -73,7 +128,7 @@ function citedRecords(text: string): readonly string[] {
 
 test('each page that the code names exists', () => {
   const named = codeFiles.flatMap(
-    (file) => readFileSync(file, 'utf8').match(/docs\/[\w/-]+\.md/g) ?? [],
+    (file) => readFileSync(file, 'utf8').match(/\b(?:docs|test)\/[\w/-]+\.md/g) ?? [],
   );
   assert.ok(named.length > 50, `${named.length} names`);
   assert.equal(

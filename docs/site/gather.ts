@@ -1,6 +1,7 @@
 /**
  * Gathers the pages of the site for VitePress: the README and all that its links lead to, and the
- * generated references. A linked source file becomes a page. docs/README.md is the menu.
+ * generated references. A linked source file becomes a page. The indexes for users and
+ * for contributors are the menu.
  *
  * Usage: node --import tsx docs/site/gather.ts
  */
@@ -11,12 +12,19 @@ import { apiPage } from './api-page.js';
 import { commandsPage } from './commands-page.js';
 
 const source = 'docs/site/vitepress/source';
+const forContributors = 'docs/dev/README.md';
 
 /** An entry of the menu. With a target, the browser leaves the site's own pages. */
 interface Item {
   readonly text: string;
   readonly link: string;
   readonly target?: string;
+}
+
+interface Section {
+  readonly text: string;
+  readonly collapsed: boolean;
+  readonly items: readonly Item[];
 }
 
 const generated = [
@@ -66,21 +74,26 @@ function gather(path: string): void {
   for (const each of linked) gather(each);
 }
 
-function menu(): readonly { text: string; collapsed: boolean; items: readonly Item[] }[] {
-  const [, ...sections] = fs.readFileSync('docs/README.md', 'utf8').split(/^## /m);
+/** The sections of an index. */
+function menuOf(index: string): readonly Section[] {
+  const [, ...sections] = fs.readFileSync(index, 'utf8').split(/^## /m);
   return sections.map((section) => {
     const [text = ''] = section.split('\n', 1);
     const items: Item[] = [...section.matchAll(/^- \[(.+?)\]\((.+?)(#.*?)?\)/gm)].map(
-      ([, name = '', link = '']) => ({ text: name, link: `/${siteName(join('docs', link))}` }),
+      ([, name = '', link = '']) => ({
+        text: name,
+        link: `/${siteName(join(dirname(index), link))}`,
+      }),
     );
     if (text === 'Reference') {
       items.push(...generated.map(({ text, link }) => ({ text, link })), library);
     }
-    return { text, collapsed: text === 'Development', items };
+    return { text, collapsed: index === forContributors, items };
   });
 }
 
 fs.rmSync(source, { recursive: true, force: true });
 gather('README.md');
+gather(forContributors);
 for (const { link, page } of generated) write(link, page);
-write('menu.json', JSON.stringify(menu()));
+write('menu.json', JSON.stringify(['docs/README.md', forContributors].flatMap(menuOf)));

@@ -30,7 +30,7 @@ function roundsOf({ own, other }: Comparison, results: readonly Result[]) {
   );
 }
 
-/** Each comparison that was measured, and whether it has reached its goal. */
+/** Each comparison that was measured, and whether it has reached its goal, if any has one. */
 export function comparisonTable(all: readonly Comparison[], results: readonly Result[]): string {
   const lines = all.flatMap((comparison) => {
     const { name, better, other, goal } = comparison;
@@ -51,7 +51,10 @@ export function comparisonTable(all: readonly Comparison[], results: readonly Re
     const verdict = `${better === 'more' ? '≥' : '≤'} ${goal}: ${isReached ? 'reached' : 'missed'}`;
     return [[label, ...figures, verdict]];
   });
-  return markdown(['load', 'Quorate', 'beside', 'ratio (range)', 'goal'], lines);
+  const head = ['load', 'Quorate', 'beside', 'ratio (range)', 'goal'];
+  const columns = all.some(({ goal }) => goal !== undefined) ? head.length : head.length - 1;
+  const cut = (cells: Cells): Cells => cells.slice(0, columns);
+  return markdown(cut(head), lines.map(cut));
 }
 
 /** The rate and latency of each load with each system, and the CPU time of one operation. */

@@ -32,11 +32,13 @@ async function compare(scene: Scene): Promise<void> {
   const about = introduce(chosen, reporter);
   const { results, failures } = await measure(scene);
   const method = `${options.rounds} rounds, ${options.seconds} s for each load`;
-  const tables = [comparisonTable(comparisons, results), costTable(results, contenders)];
-  const report = [about.join('\n'), method, ...tables, ...failures].join('\n\n');
-  reporter.show(`\n${report}`);
+  const reportOf = (rows: typeof comparisons): string => {
+    const tables = [comparisonTable(rows, results), costTable(results, contenders)];
+    return [about.join('\n'), method, ...tables, ...failures].join('\n\n');
+  };
+  reporter.show(`\n${reportOf(comparisons)}`);
   const files = {
-    REPORT: () => report,
+    REPORT: () => reportOf(comparisons.map(({ goal: _goal, ...row }) => row)),
     JSON: () => JSON.stringify({ about, options, results, failures }, null, 2),
     CHART: () => chartOf(comparisons, results),
   };

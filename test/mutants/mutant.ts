@@ -7,7 +7,7 @@
 export interface Mutant {
   /** In kebab-case: `MUTANT=name` chooses it. */
   readonly name: string;
-  /** Rows of docs/dev/traps.md that it belongs to, if any. */
+  /** Rows of test/mutants/traps.md that it belongs to, if any. */
   readonly traps?: readonly number[];
   /** From the root of the repository. */
   readonly file: string;

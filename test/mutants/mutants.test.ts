@@ -1,5 +1,5 @@
 /**
- * Checks the table of mutants: each patch still fits its file, and docs/dev/traps.md lists each
+ * Checks the table of mutants: each patch still fits its file, and traps.md lists each
  * trap with its tests and mutants. `make mutants` checks that every mutant is killed.
  */
 
@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import { mutants } from './mutants.js';
 import { patched } from './source-patch.js';
 
-const page = readFileSync('docs/dev/traps.md', 'utf8');
+const page = readFileSync('test/mutants/traps.md', 'utf8');
 
 // A mutant quotes the source, so it must be updated whenever that line changes. This is worth it
 // only for rules whose failure does lasting harm:
@@ -57,7 +57,7 @@ function scenarioTitles(): string {
   return lines.join('\n');
 }
 
-test('docs/dev/traps.md has a row for each of the 54 traps, with all mutants of the trap', () => {
+test('traps.md has a row for each of the 54 traps, with all mutants of the trap', () => {
   for (let trap = 1; trap <= 54; trap++) {
     const row = new RegExp(`^\\| ${trap} \\|.*$`, 'm').exec(page)?.[0] ?? '';
     assert.is.not(row, '', `trap ${trap}`);
@@ -94,7 +94,7 @@ test('each trap has a test with its number, and a mutant', () => {
   }
 });
 
-test('the tests and scenario files that docs/dev/traps.md names exist', () => {
+test('the tests and scenario files that traps.md names exist', () => {
   const named = [...page.matchAll(/`([\w/-]+\.(?:test\.ts|txt))`/g)].map((match) => match[1]!);
   assert.ok(named.length > 40, `${named.length} names`);
   for (const name of named) assert.ok(readFileSync(`test/${name}`, 'utf8').length > 0, name);

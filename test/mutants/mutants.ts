@@ -1,5 +1,5 @@
 /**
- * All mutants. docs/dev/traps.md lists those of numbered traps; run.ts checks that each mutant is
+ * All mutants. traps.md lists those of numbered traps; run.ts checks that each mutant is
  * killed. mutants.test.ts says which rules get one.
  */
 

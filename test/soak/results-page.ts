@@ -10,7 +10,7 @@ import { cellsOf, type Result, tableRow } from './results.js';
 import type { Step } from './steps.js';
 
 /** Relative to the root of the clone. The table of results must be the end of the page. */
-export const resultsPagePath = 'docs/dev/soak-results.md';
+export const resultsPagePath = 'test/soak/results.md';
 
 export class ResultsPage {
   readonly #path: string;

@@ -66,7 +66,7 @@ const pubsubSettings = {
   globalSignaturePolicy: 'StrictNoSign',
   msgIdFn: (message) => createHash('sha256').update(message.data).digest().subarray(0, 16),
   fallbackToFloodsub: false,
-  // Send to all peers at once, even before the mesh has formed (docs/dev/libp2p.md).
+  // Send to all peers at once, even before the mesh has formed (docs/dev/internals.md).
   floodPublish: true,
   allowPublishToZeroTopicPeers: true,
   ignoreDuplicatePublishError: true,
@@ -202,7 +202,7 @@ export class GossipTopic implements Startable {
   }
 
   /** Puts our check of inbound streams in front of gossipsub's handler, before the node accepts its
-   * first connection. libp2p's middleware cannot do this (docs/dev/libp2p.md). */
+   * first connection. libp2p's middleware cannot do this (docs/dev/internals.md). */
   async afterStart(): Promise<void> {
     const { handler, options } = this.#registrar.getHandler(gossipProtocol);
     this.#handler = handler;

@@ -1,6 +1,6 @@
 /**
  * Builds the libp2p node of a server: TCP, Noise, Yamux, gossipsub, mDNS and identify, with
- * explicit limits and time-outs (docs/dev/libp2p.md). Some features of libp2p are
+ * explicit limits and time-outs (docs/dev/internals.md). Some features of libp2p are
  * off, because this transport has its own: the connection monitor (peer-connection.ts),
  * reconnecting (dialler.ts), and limits for each host (inbound-gate.ts).
  *

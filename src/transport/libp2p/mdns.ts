@@ -9,7 +9,7 @@
  * A server is dialled first at the address from which its announcement came, whatever it announces.
  * A peer is reported when it is new or its addresses changed, and otherwise at most every
  * `repeatMillis`. At most `peersMax` peers are remembered. So a flood of false announcements costs
- * little. Without a route for multicast nothing is found (docs/dev/libp2p.md), so this is
+ * little. Without a route for multicast nothing is found (docs/dev/internals.md), so this is
  * tested and logged.
  */
 

@@ -1,7 +1,7 @@
 /**
  * A server's identity: an Ed25519 key and the peer id derived from it. The key is encoded in
  * libp2p's protobuf format, so that other libp2p tools can read it. The server stores the key file.
- * Invariant: a key always has the same peer id (docs/dev/libp2p.md).
+ * Invariant: a key always has the same peer id (docs/dev/internals.md).
  */
 
 import './patches/node-shim.js';

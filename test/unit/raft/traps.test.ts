@@ -1,6 +1,6 @@
 /**
- * Traps of docs/dev/traps.md that need more than a row or a scenario file: each in the words of the
- * mistake. What other files of this directory hold already is not held again here.
+ * Traps of test/mutants/traps.md that need more than a row or a scenario file: each in the words
+ * of the mistake. What other files of this directory hold already is not held again here.
  */
 
 import { test } from 'uvu';

@@ -1,5 +1,5 @@
 /**
- * Traps of docs/dev/traps.md that the log on disk must not fall into, each in the words of the
+ * Traps of test/mutants/traps.md that the log on disk must not fall into, each in the words of the
  * mistake, and truncation against a model.
  */
 

@@ -1,8 +1,8 @@
 /**
  * Dials each peer that the server wants to stay linked to (a "kept" peer) until there is a link,
  * which either side may open. The pause between dials doubles up to a limit. If another peer
- * answers at the address, the connection is closed (docs/dev/libp2p.md). After the loss of a link
- * the side with the lower id dials first, so that both sides rarely dial at the same time.
+ * answers at the address, the connection is closed (docs/dev/internals.md). After the loss of a
+ * link the side with the lower id dials first, so that both sides rarely dial at the same time.
  */
 
 import type { Clock, Timer } from '../../../base/clock.js';

@@ -1,6 +1,6 @@
 /**
  * The link to one peer: all connections to it, and which of them is used. If both sides dial at the
- * same time, there are two (docs/dev/libp2p.md). Both sides choose the same one. The side that
+ * same time, there are two (docs/dev/internals.md). Both sides choose the same one. The side that
  * dialled the other one retires it: it reports this to the peer, and closes the connection once
  * frames in flight have arrived. Nothing is lost, and the transport's user (its "owner") sees one
  * link.

@@ -75,7 +75,7 @@ export function boundMuxer(
 }
 
 /** Drops Yamux's control frames once the connection is closed. Yamux sends them from `abort` and
- * from microtasks, and would throw where nobody catches it (trap 21 in docs/dev/libp2p.md). */
+ * from microtasks, and would throw where nobody catches it (trap 21 in docs/dev/internals.md). */
 function dropLateFrames(muxer: Inside, connection: MessageStream): void {
   const { sendFrame } = muxer;
   assert(sendFrame !== undefined, 'install the pinned version of @libp2p/yamux with npm ci');

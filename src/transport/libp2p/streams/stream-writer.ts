@@ -1,11 +1,11 @@
 /**
  * The sending half of a channel: a limited queue of frames, and the rules for writing them to a
  * stream. Queued frames are sent in few large writes, because each write costs libp2p several
- * allocations, and the cipher one call per buffer (docs/dev/libp2p.md, measured). While the stream
+ * allocations, and the cipher one call per buffer (docs/dev/internals.md). While the stream
  * is full, frames wait here, where they are limited, and not inside libp2p, where they are not.
  *
  * Invariant: `#queuedBytes` is the size of all frames not yet passed to the stream. It uses the
- * `drain` event, because `stream.onDrain()` waits only once (docs/dev/libp2p.md).
+ * `drain` event, because `stream.onDrain()` waits only once (docs/dev/internals.md).
  */
 
 import type { Stream } from '@libp2p/interface';

@@ -1,6 +1,6 @@
 /**
- * Traps of docs/dev/traps.md that the planner must not fall into. Those of trap 50 that take time
- * are in healing-model.test.ts.
+ * Traps of test/mutants/traps.md that the planner must not fall into. Those of trap 50 that take
+ * time are in healing-model.test.ts.
  */
 
 import { test } from 'uvu';
