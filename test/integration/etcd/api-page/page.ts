@@ -33,7 +33,8 @@ function section(title: string, names: readonly string[], messagesOf: (name: str
     }
   }
   const list = [...notes].map(([note, fields]) => `- \`${fields.join('`, `')}\`: ${note}\n`);
-  return `\n## ${title}\n\n\`${names.join('`, `')}\`\n${list.length > 0 ? '\n' : ''}${list.join('')}`;
+  const start = `\n## ${title}\n\n\`${names.join('`, `')}\`\n`;
+  return list.length > 0 ? `${start}\n${list.join('')}` : start;
 }
 
 /** @throws if a field counts as working, but no test has used it */
