@@ -25,6 +25,10 @@ const reserveBytesMin = mebibyte;
 const storeShare = 1 / 8;
 const growthBytesMax = 64 * mebibyte;
 
+/** The reserve holds one step of a deletion, bytes, unless the whole store is smaller. A step
+ * cannot be divided, and removes up to a thousand rows, each perhaps from another page. */
+export const deletionStepBytes = 4 * mebibyte;
+
 /** The file has this share of the reserve more than it needs. A shortage ends only when that is
  * free again, so the shortage does not come and go with each write. */
 const marginShare = 1 / 4;
@@ -61,7 +65,8 @@ export class StoreReserve {
   /** The size of the reserve, bytes. A checkpoint may write all state on the heap anew. */
   get bytes(): number {
     const { room, wal, checkpointer } = this.#deps;
-    const growth = Math.min(growthBytesMax, room.usedBytes * storeShare);
+    const step = Math.min(deletionStepBytes, room.usedBytes);
+    const growth = Math.max(step, Math.min(growthBytesMax, room.usedBytes * storeShare));
     return Math.min(reserveBytesMin, wal.segmentBytes() / 4) + growth + checkpointer.heapBytes;
   }
 

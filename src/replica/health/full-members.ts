@@ -15,6 +15,7 @@ import type { Index, MemberId } from '../../raft/types.js';
 import type { Machine } from '../../state/machine.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { MemberRecord } from '../../transport/messages/member-record.js';
+import { deletionStepBytes } from '../checkpoints/store-reserve.js';
 import type { PartDeps } from '../part-deps.js';
 import type { DiskAlarm } from './disk-alarm.js';
 
@@ -101,7 +102,8 @@ export class FullMembers {
     const { total } = machine.weight;
     const recordBytes = machine.streams.weight.total;
     const storeBytes = Math.min(room.usedBytes, storeFactorMax * total);
-    return recordsFactor * recordBytes + rowsFactor * Math.max(storeBytes, total - recordBytes);
+    const rowsBytes = rowsFactor * Math.max(storeBytes, total - recordBytes);
+    return recordsFactor * recordBytes + rowsBytes + Math.min(storeBytes, deletionStepBytes);
   }
 
   /** Compares the members' states. Call it about once a second.

@@ -10,11 +10,11 @@ import { HandClock } from '../../../support/replica/hand-clock.js';
 
 const mebibyte = 2 ** 20;
 
-/** A store of 24 MiB, so with a reserve of 4 MiB and a margin of 1 MiB. Sizes are in MiB. */
+/** A store of 3 MiB, so with a reserve of 4 MiB and a margin of 1 MiB. Sizes are in MiB. */
 class Stage {
   readonly clock = new HandClock();
   disk = 100;
-  used = 24;
+  used = 3;
   free = 0;
   unwritten = 0;
   isShort = false;
@@ -72,8 +72,8 @@ class Stage {
 
 test('the reserve follows the size of the store', () => {
   const stage = new Stage();
-  const rooms = [0, 24, 1e6, 0].map((used) => stage.after({ used, disk: 100 }).free);
-  assert.equal(rooms, [1.25, 5, 81.25, 1.25]);
+  const rooms = [0, 3, 24, 56, 1e6, 0].map((used) => stage.after({ used, disk: 100 }).free);
+  assert.equal(rooms, [1.25, 5, 6.25, 10, 81.25, 1.25]);
 });
 
 test('unwritten rows get their space in advance, unless the disk has plenty', () => {

@@ -77,11 +77,11 @@ test('a leader gives up history only if that brings a full member back', () => {
     assert.is(stage.members.sample().stateBytes, disk === 'full' ? 1000 : undefined);
     assert.is(stage.members.isHistoryInTheWay, expected, `${disk} with ${stateBytes} bytes`);
   }
-  assert.is(stage.members.joinBytes, 1875);
+  assert.is(stage.members.joinBytes, 3375);
   for (const [freeableBytes, expected] of [
-    [900, false],
-    [1000, true],
-    [1900, false],
+    [1600, false],
+    [1800, true],
+    [3400, false],
   ]) {
     Object.assign(stage.other, { isStranded: true, freeableBytes });
     stage.members.sample();
