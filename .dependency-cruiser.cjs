@@ -255,7 +255,11 @@ module.exports = {
       comment: 'An import that cannot be found, or a package that package.json does not name.',
       severity: 'error',
       from: { path: '^src/' },
-      to: { dependencyTypes: [...unfound, 'npm-no-pkg', 'npm-unknown'] },
+      // An optional peer also counts as `npm-no-pkg`, because of `peerDependenciesMeta`.
+      to: {
+        dependencyTypes: [...unfound, 'npm-no-pkg', 'npm-unknown'],
+        dependencyTypesNot: ['npm-peer'],
+      },
     },
   ],
   options: {

@@ -109,6 +109,11 @@ class Fleet {
     }
   }
 
+  async killAll(): Promise<void> {
+    this.#isSubmitting = false;
+    await Promise.all(this.all.map((one) => this.end(one, 'kill')));
+  }
+
   async assertMachines(submitting: Promise<unknown>): Promise<number> {
     this.#isSubmitting = false;
     await submitting;
@@ -196,7 +201,7 @@ test(
       assert.equal(wrong, [], 'two owners at once, or a token that did not rise');
       console.log(`${commands} commands, ${changes.length} changes of an owner`);
     } finally {
-      await Promise.all(fleet.all.map((one) => fleet.end(one, 'kill')));
+      await fleet.killAll();
     }
   }),
 );

@@ -89,18 +89,19 @@ export class Messenger {
     deps.roster.onChanged(() => this.#membersChanged());
   }
 
-  /**
-   * Sends a message to members, which may include this server. Answers may fill the outbox twice as
-   * far as other messages, so that a program that floods still answers calls.
-   * @returns false: the outbox is full, and nothing was sent
-   */
+  /** Whether the outbox takes a message of this kind. Answers may fill it twice as far as other
+   * messages, so that a program that floods still answers calls. */
+  hasRoom(kind: Message['kind']): boolean {
+    const isAnswer = kind === 'reply' || kind === 'failure';
+    if (this.#outbox.bytes < this.#bytesMax * (isAnswer ? 2 : 1)) return true;
+    this.#overflows += 1;
+    return false;
+  }
+
+  /** Sends a message to members, which may include this server.
+   * @returns false: the outbox is full, and nothing was sent */
   send(peers: readonly PeerId[], outgoing: Outgoing): boolean {
-    const isAnswer = outgoing.message.kind === 'reply' || outgoing.message.kind === 'failure';
-    if (this.#isStopped) return false;
-    if (this.#outbox.bytes >= this.#bytesMax * (isAnswer ? 2 : 1)) {
-      this.#overflows += 1;
-      return false;
-    }
+    if (this.#isStopped || !this.hasRoom(outgoing.message.kind)) return false;
     // A member that has just restarted must get this message on its new stream.
     this.#membersChanged();
     this.#counts.sent += 1;

@@ -11,7 +11,7 @@ import * as v from 'valibot';
 import { callback, optionsOf, take, text } from '../../base/arguments.js';
 import type { Clock } from '../../base/clock.js';
 import { label } from '../../base/encoding/schemas.js';
-import { invalidInput, QuorateError } from '../../base/errors.js';
+import { type ErrorCode, hasCode, invalidInput, QuorateError } from '../../base/errors.js';
 import type { Log } from '../../base/log.js';
 import type { Meters } from '../../base/metrics/meters.js';
 import type { Usage } from '../../base/metrics/usage.js';
@@ -34,6 +34,12 @@ import { type Failure, Handlers } from './handlers.js';
 /** The shortest time between two warnings of one kind, milliseconds. A flood would otherwise
  * continue in the log. */
 const warnMillis = 10_000;
+
+/** How long a sender waits for its refusal if it is overloaded, milliseconds. */
+const overloadMillis = 50;
+
+/** The errors that are mistakes of the program, and so must not go unnoticed. */
+const callerCodes: readonly ErrorCode[] = ['BAD_REQUEST', 'TOO_LARGE'];
 
 const callOptions = optionsOf<MemberCallOptions>()({
   timeoutMillis: v.optional(v.message(v.pipe(v.number(), v.gtValue(0)), 'a number above 0'), 5000),
@@ -77,7 +83,7 @@ export class Messages {
   broadcast(topic: string, data: unknown): Promise<void> {
     const { clock, members } = this.#deps;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const fail = (error: unknown): void => clock.afterTurn(() => reject(error));
+    const fail = (error: unknown): void => this.#later(error, reject);
     const notSent = (error: QuorateError): void => {
       // Many programs await no broadcast. An unhandled rejection would end them, just when their
       // fleet is busy or upgrades.
@@ -86,9 +92,8 @@ export class Messages {
       if (!this.#mayWarn('broadcast')) return;
       this.#deps.log.warn({ topic, error: error.message }, 'a broadcast was not sent to all');
     };
-    let message: Message | null = null;
     try {
-      message = { kind: 'broadcast', id: 0, topic: topicOf(topic), data: encoded(data, 'data') };
+      const message = this.#newMessage('broadcast', topic, data);
       const alive = members().filter(({ health }) => health === 'alive');
       this.#send(alive, message, (misses) => {
         const stalled = misses.filter(({ reason }) => reason === 'stalled');
@@ -98,19 +103,20 @@ export class Messages {
         notSent(new QuorateError('TIMEOUT', `sent to all but ${names}: no messages get through`));
       });
     } catch (error) {
-      if (message === null) fail(error);
-      else notSent(error as QuorateError);
+      const isOfCaller = !(error instanceof QuorateError) || callerCodes.includes(error.code);
+      if (isOfCaller) fail(error);
+      else notSent(error);
     }
     return promise;
   }
 
   call(name: string, topic: string, data: unknown, options?: MemberCallOptions): Promise<unknown> {
     const { promise, resolve, reject: rejectNow } = Promise.withResolvers();
-    const reject = (error: unknown): void => this.#deps.clock.afterTurn(() => rejectNow(error));
+    const reject = (error: unknown): void => this.#later(error, rejectNow);
     let id = 0;
     try {
       const { timeoutMillis, signal } = callOptions(options);
-      const request = { kind: 'call', topic: topicOf(topic), data: encoded(data, 'data') } as const;
+      const request = this.#newMessage('call', topic, data);
       const member = this.#running(take(text, name, 'name'));
       id = this.calls.begin({ member, topic, timeoutMillis, signal, resolve, reject });
       const done = ([miss]: readonly Miss[]): void => {
@@ -147,6 +153,21 @@ export class Messages {
     this.#handlers.run(message, sender, { returned, failed });
   }
 
+  /** Encodes a message, unless the outbox would refuse it: a program that floods would otherwise
+   * fill each turn of the event loop with encoding what is never sent. */
+  #newMessage(kind: 'broadcast' | 'call', topic: string, data: unknown): Message {
+    const checked = topicOf(topic);
+    if (!this.#deps.messenger().hasRoom(kind)) throw overloaded();
+    return { kind, id: 0, topic: checked, data: encoded(data, 'data') };
+  }
+
+  /** Rejects in a later turn. A refusal for overload waits, so that a loop of retries cannot spin. */
+  #later(error: unknown, reject: (error: unknown) => void): void {
+    const { clock } = this.#deps;
+    if (hasCode(error, 'OVERLOADED')) clock.after(overloadMillis, () => reject(error));
+    else clock.afterTurn(() => reject(error));
+  }
+
   /** @throws QuorateError unless a member of this name runs */
   #running(name: string): ClusterMember {
     const member = this.#deps.members().find((one) => one.name === name);
@@ -163,9 +184,7 @@ export class Messages {
     isWanted = (): boolean => true,
   ): void {
     const peers = members.map(({ peerId }) => peerId);
-    if (this.#deps.messenger().send(peers, { message, done, isWanted })) return;
-    const why = 'this server sends faster than the members receive: nothing was sent';
-    throw new QuorateError('OVERLOADED', why, { retryAfterMillis: 50 });
+    if (!this.#deps.messenger().send(peers, { message, done, isWanted })) throw overloaded();
   }
 
   /** Logs why a broadcast was not handled, because no caller learns it. A member without a handler
@@ -181,6 +200,11 @@ export class Messages {
     this.#warnedAt.set(kind, now);
     return true;
   }
+}
+
+function overloaded(): QuorateError {
+  const why = 'this server sends faster than the members receive: nothing was sent';
+  return new QuorateError('OVERLOADED', why, { retryAfterMillis: overloadMillis });
 }
 
 function topicOf(topic: unknown): string {
