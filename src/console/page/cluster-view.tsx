@@ -99,13 +99,15 @@ function activityOf({ self, leader, members }: ClusterStatus, plan: Plan): strin
         ),
     );
   const why = rules.length === 0 ? '' : `: ${rules.join('; ')}`;
+  // The planner's rules are about votes, so they explain nothing about a server without one.
+  const whyVoter = names((one) => one.role === 'voter' && !isWorking(one)) === '' ? '' : why;
   if (down !== '') {
     const isVoterDown = names(({ role, health }) => role === 'voter' && health !== 'alive') !== '';
     const then =
       isVoterDown && standbys !== '' ? `; if that takes long, ${standbys} can vote instead` : '';
-    return `${leader.name} leads, and waits for ${down} to answer${why || then}.`;
+    return `${leader.name} leads, and waits for ${down} to answer${whyVoter || then}.`;
   }
-  if (unfit !== '') return `${leader.name} leads, and does not count on ${unfit}${why}.`;
+  if (unfit !== '') return `${leader.name} leads, and does not count on ${unfit}${whyVoter}.`;
   if (learners !== '') return `${leader.name} leads, and waits for ${learners} to be ready${why}.`;
   if (why !== '') return `${leader.name} leads, and changes nothing${why}.`;
   return `${leader.name} leads. All servers answer, so there is nothing to repair.`;

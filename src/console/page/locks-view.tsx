@@ -172,6 +172,12 @@ function Release({ name, holder }: { readonly name: string; readonly holder: Wai
         gets it at once. Writes with the token {holder.token} fail from then on. Work without that
         fence may go on beside the new holder, and etcd’s clients are not told.
       </p>
+      {holder.lease === '0' && (
+        <p class="note warn">
+          This deletes the key <span class="mono">{shown(holder.key)}</span>. It has no lease, so
+          check that it is no other data.
+        </p>
+      )}
     </Confirm>
   );
   return <Opens dialog={dialog}>Release</Opens>;

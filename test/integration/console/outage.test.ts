@@ -76,7 +76,8 @@ test('a removal is predicted by the planner, also just after an election', async
   await hands.agree('server1 cannot be removed now: 2 of 3 voters would remain');
   await button('Cancel').click();
   await open('cluster');
-  await sees('drained servers get no vote: server4');
+  await sees('leads, and does not count on server4.');
+  await sees('The leader reports: server4 is drained.');
 });
 
 test('the timeline tells a transfer from a leader that froze', async () => {

@@ -21,7 +21,6 @@ test.before(async () => {
 test.after(() => browser?.close());
 
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
-const explanation = async (page: Page) => `${await page.getByRole('dialog').textContent()}`;
 
 async function confirm(page: Page, action: string, result: string): Promise<void> {
   await button(page, action).click();
@@ -137,16 +136,11 @@ test('the picture groups servers by zone, and stays readable in large clusters',
   }
 });
 
-test('only working voters may lead, and only they count after a removal', async () => {
+test('only working voters may lead', async () => {
   await using stage = await ConsoleStage.start({ console: 'write' });
   const page = await pageWith(stage, 'actions', nine);
   const offered = page.getByRole('row').filter({ hasText: 'Make leader' }).getByRole('rowheader');
   assert.equal(await offered.allTextContents(), ['server2', 'server5']);
-  await button(page, 'Replace server2').click();
-  assert.match(await explanation(page), '5 voters and tolerates 0 failures');
-  const small = await pageWith(stage, 'actions', [{}, {}, {}]);
-  await button(small, 'Remove server2').click();
-  assert.match(await explanation(small), '2 voters and tolerates 0 failures');
 });
 
 test.run();

@@ -278,4 +278,9 @@ test('a removal is predicted with a learner that is no standby yet, also for the
   assert.equal(predicted(world([1], [])), ['rest  undefined']);
 });
 
+test('a drained voter does not count after a removal', () => {
+  const { after } = explainRemovals(world([1, 2, 3, 4, 5], [6], {}, { drained: [3] }))[1] ?? {};
+  assert.equal([after?.voters.length, after?.tolerates], [5, 1]);
+});
+
 test.run();

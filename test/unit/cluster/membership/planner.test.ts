@@ -46,6 +46,7 @@ test('nobody is promoted, and the rule says why', () => {
     ],
     [world([1], []), /no learner to promote/],
     [world([1], [2, 3], { 2: young, 3: silent }), /no learner has been up to date/],
+    [world([1, 2, 3], [4], {}, { drained: [4] }), /drained servers get no vote: s4/],
     [world([1], [2, 3], { 3: silent }), /is kept odd/],
     [world([1, 2, 3], [4, 5], { 2: silent, 3: silent }), /only 1 of 3 voters respond/],
     // Two live voters of three, and joining servers count as down: two of five is no majority.
