@@ -12,6 +12,7 @@ import { counter, positive } from '../../base/encoding/schemas.js';
 import { readWhole, writeWhole } from '../segments/segment-files.js';
 import {
   type CheckedDirectory,
+  type CheckedDone,
   type CheckedFields,
   encodeChecked,
   readChecked,
@@ -43,8 +44,18 @@ interface Current {
   readonly generation: number;
 }
 
-function sparesOf(name: string): readonly [string, string] {
+/** The names of a file's spares. */
+export function sparesOf(name: string): readonly [string, string] {
   return [`${name}.spare-1`, `${name}.spare-2`];
+}
+
+/** Reads a spare. Errors: DAMAGED, also if it was never used or its write was torn. */
+export function readSpare(
+  location: CheckedDirectory,
+  spare: string,
+  done: CheckedDone<Omit<Current, 'name'>>,
+): void {
+  readChecked(location, spare, Number.POSITIVE_INFINITY, spareFields, done);
 }
 
 /** Finds the file that has the newest content of `name`. Errors: the disk's own. */
@@ -58,10 +69,9 @@ export function findCurrent(
     const replaces = missing === null ? location.checksum(bytes, 0) : null;
     let current: Current = { name, replaces, generation: 0 };
     const steps = stepsOf(sparesOf(name), (spare, next) => {
-      readChecked(location, spare, Number.POSITIVE_INFINITY, spareFields, (error, found) => {
+      readSpare(location, spare, (error, found) => {
         const isNewer = found?.replaces === replaces && found.generation > current.generation;
         if (isNewer) current = { name: spare, ...found };
-        // A spare that was never used, or whose write was torn, reads as damaged.
         next(error?.code === 'DAMAGED' ? null : error);
       });
     });

@@ -11,6 +11,7 @@
 import type { CheckedDirectory } from '../disk/checked-file.js';
 import type { DamagedRange, DiskError } from '../disk/disk.js';
 import { attempted, promised } from '../disk/disk-errors.js';
+import { readSpare, sparesOf } from '../disk/spare-files.js';
 import { reserveName } from '../log/disk-space-guard.js';
 import type { RecoveredLog } from '../log/log-store.js';
 import { LogWalk } from '../log/log-walk.js';
@@ -136,7 +137,11 @@ class LogCheck {
       for (const segmentId of liveSegments(names, manifest)) await this.#live(segmentId);
       this.#ended();
     }
-    if (names.includes(reserveName)) await this.#reserve();
+    if (names.includes(reserveName)) await this.#unused(reserveName);
+    for (const spare of sparesOf(manifestName).filter((name) => names.includes(name))) {
+      const [error] = await attempted<unknown>((done) => readSpare(this.#input, spare, done));
+      if (error !== null) await this.#unused(spare);
+    }
     const { base, termRuns, configurations, index } = image;
     if (!this.#isValidated || base === null) return null;
     const origin = manifest?.origin ?? base;
@@ -243,8 +248,9 @@ class LogCheck {
     this.#damage({ file, offset: 0, entries: null, reason: whose }, archiveAdvice);
   }
 
-  async #reserve(): Promise<void> {
-    const file = `${this.#input.directory}/${reserveName}`;
+  /** Checks a file that only holds space, and so must contain only zeros. */
+  async #unused(name: string): Promise<void> {
+    const file = `${this.#input.directory}/${name}`;
     const todo = 'delete that file: it is created again';
     const bytes = await this.#read(file, 'remark', todo);
     if (bytes === null || endOfNonZero(bytes, 0) === 0) return;
