@@ -63,11 +63,8 @@ const show = command({
 const add = command({
   description: "keep a secret for this account's servers, commands and programs",
   parameters: { '[file]': kind.name('secret file (default: ask, or read standard input)') },
-  examples: [
-    'secret add',
-    'secret add secret.key',
-    'ssh host1 quorate secret show | quorate secret add',
-  ],
+  notes: 'From another machine: ssh host1 quorate secret show | quorate secret add',
+  examples: ['secret add', 'secret add secret.key'],
   async run({ file }, { report }) {
     const { parseSecret } = await import('../../transport/network/network-secret.js');
     const { keepSecret } = await import('../../transport/network/kept-secrets.js');

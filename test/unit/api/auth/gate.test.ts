@@ -141,7 +141,7 @@ async function passedOn(
     operate: ({ type }: { type: string }) => sent.push(type),
     onMemberRequest: () => {},
     tail: () => sent.push('tail'),
-    status: () => ({ term: sent.push('status') }),
+    status: () => ({ term: sent.push('status'), self: {} }),
   });
   const clock = new VirtualClock();
   const front = new ApiFront({}, clock, () => authorizer);

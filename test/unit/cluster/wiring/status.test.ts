@@ -74,6 +74,8 @@ function statusOf(
     identity: { clusterId: 'aa', memberId: Number(self.slice(1)) },
     membership: { standbys: () => leads.standbys, unhealthy: () => leads.unhealthy ?? [] },
     alarm: { line: 'the disk is full' },
+    quota: { line: null },
+    retention: { line: null },
     snapshots: {
       receiver: { status: leads.incoming ?? null },
       orders: { statusOf: (id: number) => leads.orders?.get(id) ?? null },
