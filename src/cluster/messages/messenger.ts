@@ -54,6 +54,9 @@ export class Messenger {
   /** The last members that were compared, and when each live one had started. */
   #seen: Members | null = null;
   #runs: ReadonlyMap<PeerId, number> = new Map();
+  /** The members of which gossip has not heard yet, as after a start. They probably run,
+   * so their messages wait until that is known. */
+  #unknown: ReadonlySet<PeerId> = new Set();
   #overflows = 0;
   #isStopped = false;
 
@@ -72,6 +75,7 @@ export class Messenger {
       rng,
       dropped,
       windowBytes: () => windowsBytes / Math.max(4, gossip.members.length),
+      isHeld: (peer) => this.#unknown.has(peer),
       transmit: (message, places) => this.#transmit(message, places),
     });
     this.#inbox = new Inbox({
@@ -192,14 +196,19 @@ export class Messenger {
   /** Ends the streams to members that have stopped or restarted: nobody would acknowledge them. */
   #membersChanged(): void {
     const { members } = this.#deps.roster;
-    if (!members.ok || members === this.#seen) return;
+    if (members === this.#seen) return;
     this.#seen = members;
+    if (!members.ok) return this.#outbox.close((peer) => this.#unknown.has(peer));
+    const unknown = members.value.filter(({ health }) => health === 'unknown');
+    this.#unknown = new Set(unknown.map(({ peerId }) => peerId));
     const before = this.#runs;
     const alive = members.value.filter(({ health }) => health === 'alive');
     const runs = new Map(alive.map(({ peerId, startedAt }) => [peerId, startedAt]));
     this.#runs = runs;
     const hasRestarted = (peer: PeerId) => before.has(peer) && before.get(peer) !== runs.get(peer);
-    this.#outbox.close((peer) => !runs.has(peer) || hasRestarted(peer));
+    const isOver = (peer: PeerId) => !runs.has(peer) || hasRestarted(peer);
+    this.#outbox.close((peer) => !this.#unknown.has(peer) && isOver(peer));
+    this.#outbox.resume();
     this.#inbox.forget((peer) => !members.value.some(({ peerId }) => peerId === peer));
   }
 }

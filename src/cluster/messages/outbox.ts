@@ -75,6 +75,8 @@ export interface OutboxDeps {
   readonly dropped: () => void;
   /** The most cost of unacknowledged messages to one receiver. One message may exceed it. */
   readonly windowBytes: () => number;
+  /** Whether the messages for a peer must wait. `resume` is to be called when that changes. */
+  readonly isHeld: (peer: PeerId) => boolean;
   /** Hands a message to the network. @returns the receivers to which there is no way */
   readonly transmit: (message: Message, places: readonly Place[]) => readonly PeerId[];
 }
@@ -88,7 +90,7 @@ export class Outbox {
 
   constructor(deps: OutboxDeps) {
     this.#deps = deps;
-    this.#budget = new TurnBudget(deps.clock, () => this.#resume());
+    this.#budget = new TurnBudget(deps.clock, () => this.resume());
   }
 
   /** Sends a message to each of `peers`, at least one, after all earlier messages to that peer. */
@@ -125,12 +127,13 @@ export class Outbox {
   }
 
   /** Continues with the longest queue. In a fixed order, the first streams could take all turns. */
-  #resume(): void {
+  resume(): void {
     const streams = [...this.#streams.values()].sort((a, b) => b.queue.length - a.queue.length);
     for (const stream of streams) this.#flush(stream);
   }
 
   #flush(stream: Stream): void {
+    if (this.#deps.isHeld(stream.peer)) return;
     for (let item = stream.queue.at(0); item !== undefined; item = stream.queue.at(0)) {
       if (this.#isFull(stream)) return this.#blocked(stream);
       const { message, isWanted } = item.outgoing;
@@ -148,7 +151,8 @@ export class Outbox {
     if (item.waits === 1) return [];
     return [...this.#streams.values()].filter((stream) => {
       const isNext = stream !== first && stream.queue.at(0) === item;
-      return isNext && !this.#isFull(stream) && this.#budget.take(costOf(item.outgoing.message));
+      if (!isNext || this.#isFull(stream) || this.#deps.isHeld(stream.peer)) return false;
+      return this.#budget.take(costOf(item.outgoing.message));
     });
   }
 

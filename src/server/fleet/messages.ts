@@ -94,11 +94,13 @@ export class Messages {
     };
     try {
       const message = this.#newMessage('broadcast', topic, data);
-      const alive = members().filter(({ health }) => health === 'alive');
-      this.#send(alive, message, (misses) => {
+      const receivers = members().filter(
+        ({ health }) => health === 'alive' || health === 'unknown',
+      );
+      this.#send(receivers, message, (misses) => {
         const stalled = misses.filter(({ reason }) => reason === 'stalled');
         if (stalled.length === 0) return clock.afterTurn(resolve);
-        const late = alive.filter(({ peerId }) => stalled.some(({ peer }) => peer === peerId));
+        const late = receivers.filter(({ peerId }) => stalled.some(({ peer }) => peer === peerId));
         const names = late.map(({ name }) => name).join(', ');
         notSent(new QuorateError('TIMEOUT', `sent to all but ${names}: no messages get through`));
       });

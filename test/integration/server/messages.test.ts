@@ -11,6 +11,7 @@ import * as assert from 'uvu/assert';
 import { mebibyte } from '../../../src/base/text/units.js';
 import type { QuorateError, Server } from '../../../src/index.js';
 import { eventually } from '../../support/process/eventually.js';
+import { freePort } from '../../support/process/free-port.js';
 import { TestFleet, untilAllMet } from '../../support/server/test-fleet.js';
 import { CollectedLog } from '../../support/transport/transport-world.js';
 
@@ -155,6 +156,20 @@ test('a stop ends the calls to a member, and it is heard at once after its resta
   c.handle('last', () => 'again');
   assert.is(await c.call('a', 'hello'), 'a');
   assert.is(await a.call('c', 'last'), 'again');
+});
+
+test('a broadcast right after a restart reaches the members not heard of yet', async () => {
+  await using own = new TestFleet();
+  const first = await own.start('first');
+  const listen = `127.0.0.1:${await freePort()}`;
+  await (await own.start('second', { listen, role: 'replica' })).stop();
+  const heard: unknown[] = [];
+  first.handle('back', (data) => void heard.push(data));
+  const second = await own.restart('second', { listen, role: 'replica' });
+  await untilAllMet([second], 1);
+  await Promise.all([1, 2].map((number) => second.broadcast('back', number)));
+  await eventually('the broadcasts', () => heard.length === 2, 20_000);
+  assert.equal(heard, [1, 2]);
 });
 
 test.run();

@@ -23,6 +23,7 @@ class Stage {
   constructor(window = 100, bytesMax = 1e9) {
     const common = { clock: this.clock, dropped: () => {} };
     this.outbox = new Outbox({
+      isHeld: () => false,
       ...common,
       rng: new Rng(1),
       windowBytes: () => window * 1024,
