@@ -6,6 +6,7 @@
  * Usage:  node chat.mjs [PORT] [PEERS]      Without multicast, PEERS is HOST:9080,HOST:9080,…
  * Listen: curl -N localhost:8080/lobby
  * Speak:  curl -d hello localhost:8080/lobby
+ * Look:   npx quorate members -t localhost:9080
  */
 
 import { createServer as createWebServer } from 'node:http';
@@ -16,15 +17,16 @@ import { connect, createServer } from 'quorate';
 const port = Number(process.argv[2] ?? 8080);
 const own = { listen: `0.0.0.0:${port + 1000}`, data: `data/chat-${port}` };
 const server = await createServer({ cluster: 'chat', ...own, peers: process.argv[3]?.split(',') });
-await server.ready();
-const client = await connect({ server });
-const me = server.status().self.name;
 
 // A broadcast: each program writes a line to its own listeners of that room.
 const listeners = new Map();
 server.handle('line', ({ room, line }) => {
   for (const [response, heard] of listeners) if (heard === room) response.write(`${line}\n`);
 });
+
+await server.ready();
+const client = await connect({ server });
+const me = server.status().self.name;
 
 // One owner for each room. The handler could load a shard's rooms, and run until its signal aborts.
 const rooms = client.shards('rooms', { count: 64, value: me }, (_shard, _lock, _signal) => {});
@@ -37,7 +39,7 @@ server.handle('say', async ({ room, words }) => {
   return line;
 });
 
-// A job that runs once in the fleet. If its program dies, another one takes over.
+// A job that only one program of the fleet runs. If its program dies, another one takes over.
 const ending = new AbortController();
 const job = client.whileLeading('reporter', me, report, { signal: ending.signal });
 async function report(_leadership, signal) {

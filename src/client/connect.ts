@@ -36,6 +36,7 @@ export type { Client };
  * const client = await connect({ targets: ['10.0.0.4:5555', '10.0.0.5:5555'] });
  */
 export async function connect(options?: ConnectOptions | string): Promise<Client> {
+  if ('dialer' in Object(options)) throw invalidInput('give a server as connect({ server })');
   const given = typeof options === 'string' ? { targets: options.split(/\s*,\s*/) } : options;
   const { server, secret, open, user, password, token, tls, signal, ...rest } =
     resolveOptions(given);

@@ -86,6 +86,7 @@ function verdict(status: ClusterStatus): string {
   }
   if (errors !== '') return `degraded, writes work: ${errors}`;
   if (status.waitingForSpace) return 'degraded, writes work: a server waits for disk space';
+  if (backupAlarm(status.backup) !== null) return 'degraded, writes work: backups fail (ALARM)';
   const healthy = `healthy, tolerates ${failures(faultTolerance)}`;
   if (otherClusters.length > 0) return `${healthy}, but another cluster has this name`;
   return members.length < serversWanted

@@ -8,9 +8,9 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { basename, delimiter, join } from 'node:path';
-import { CommandError } from '../../base/errors.js';
+import { CommandError, unlessThrown } from '../../base/errors.js';
 import type { Guard } from '../../tools/guard/guard.js';
 import { machineMillis, type Order, type Report } from '../../tools/guard/guard-messages.js';
 import { idsVariable, ownStartTicks, ProcessTree } from '../../tools/guard/process-tree.js';
@@ -175,9 +175,10 @@ function warnOfForeign(pids: readonly number[]): void {
 function exitOf(child: ChildProcess, file: string): Promise<number> {
   return new Promise((resolve, reject) => {
     child.once('error', (error: NodeJS.ErrnoException) => {
-      if (!isNotFound(file, error)) return reject(new CommandError(`${file}: ${error.message}`));
-      warn(`command not found: "${file}"`);
-      resolve(notFoundCode);
+      const hasNoInterpreter = error.code === 'ENOENT' && lookUp(file) === 'runnable';
+      const why = hasNoInterpreter ? 'the program in its first line is missing' : error.message;
+      if (lookUp(file) === 'missing') resolve(notFound(file));
+      else reject(new CommandError(`${file}: ${why}`));
     });
     child.once('exit', (code, signal) => {
       resolve(code ?? (signal === null ? signalledCode : exitCodeFor(signal)));
@@ -185,13 +186,25 @@ function exitOf(child: ChildProcess, file: string): Promise<number> {
   });
 }
 
+/** Says that a command does not exist. @returns the exit code of shells for that */
+export function notFound(file: string): number {
+  warn(`command not found: "${file}"`);
+  return notFoundCode;
+}
+
 /**
- * Whether an error of `spawn` means that the command does not exist. The system reports EACCES for
- * a missing command if the PATH has a directory that this user may not search. Shells treat that as
- * not found too.
+ * Looks for a command's file as the system does. The error of `spawn` cannot tell: it is EACCES for
+ * a missing command if the PATH has a directory that this user may not search.
  */
-function isNotFound(file: string, { code }: NodeJS.ErrnoException): boolean {
-  if (code !== 'EACCES' || basename(file) !== file) return code === 'ENOENT';
-  const directories = (process.env['PATH'] ?? '').split(delimiter);
-  return !directories.some((directory) => existsSync(join(directory, file)));
+export function lookUp(file: string): 'runnable' | 'forbidden' | 'missing' {
+  const directories = basename(file) === file ? (process.env['PATH'] ?? '').split(delimiter) : [''];
+  const endings = process.platform === 'win32' ? ['', '.com', '.exe'] : [''];
+  const paths = directories.flatMap((one) => endings.map((end) => join(one, file + end)));
+  const found = paths.filter((path) => existsSync(path));
+  const isRunnable = (path: string): boolean => {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  };
+  if (found.some((path) => unlessThrown(() => isRunnable(path)))) return 'runnable';
+  return found.length > 0 ? 'forbidden' : 'missing';
 }

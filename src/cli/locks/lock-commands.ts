@@ -14,9 +14,9 @@ import { until } from '../../client/support/abort.js';
 import type { Leader, LockOptions } from '../../client/types/calls.js';
 import { Guard } from '../../tools/guard/guard.js';
 import { fenceEnvironment, kind, passable } from '../common/arguments.js';
-import { ChildCommand } from '../common/child-command.js';
+import { ChildCommand, lookUp } from '../common/child-command.js';
 import { command } from '../common/command.js';
-import { type CommandContext, outputFlushed, print, printJson } from '../common/context.js';
+import { type CommandContext, outputFlushed, print, printJson, warn } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
 import { withOutageNotice } from '../common/outage-notice.js';
 import type { Values } from '../common/parameters.js';
@@ -100,6 +100,9 @@ export const elect = command({
     if (isOperating(given, rest)) return operate(context, given, 'election');
     if (given.observe && rest.length > 0) throw new UsageError('--observe takes only the name');
     if (given.observe) return observeLeader(context, given.name);
+    if (args.length === 0 && first?.text.includes('/') && lookUp(first.text) === 'runnable') {
+      warn(`${first.text} is only the value that others see: to run it, put -- before it`);
+    }
     const client = await context.connect();
     const value = argumentBytes(first?.text ?? processName());
     const take = (options: LockOptions) => client.elect(given.name, value, options);

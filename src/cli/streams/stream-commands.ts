@@ -120,6 +120,9 @@ const retention = command({
     ...forced,
     '--none': kind.flag('remove all limits', { conflicts: ['records', 'bytes', 'age', 'force'] }),
   },
+  notes: `
+Records that a consumer group has not acknowledged are kept. For a queue, start
+a worker first: it creates the group.`,
   examples: ['stream retention orders', 'stream retention orders --records 10000 --age 7d'],
   async run({ name, records, bytes, age, force, none }, { connect, limits, report }) {
     const wanted = defined({ recordsMax: records, bytesMax: bytes, ageMillisMax: age });

@@ -6,6 +6,7 @@
  */
 
 import { InvalidArgumentError } from 'commander';
+import { CommandError } from '../../base/errors.js';
 import {
   ackTimeoutMillisDefault,
   deliveriesMaxDefault,
@@ -14,7 +15,7 @@ import {
 import type { ConsumeOptions, Job } from '../../client/types/group-shapes.js';
 import { Guard } from '../../tools/guard/guard.js';
 import { kind, passable, readCount } from '../common/arguments.js';
-import { ChildCommand } from '../common/child-command.js';
+import { ChildCommand, lookUp, notFound } from '../common/child-command.js';
 import { command } from '../common/command.js';
 import { type CommandContext, printJson, warn } from '../common/context.js';
 import { exitCodes } from '../common/error-text.js';
@@ -74,6 +75,10 @@ the record. After any other exit code, the record is delivered again.`,
  */
 async function runJobs(given: WorkValues, context: CommandContext): Promise<number> {
   const args = passable(given.command);
+  // A mistyped command must not use up the deliveries of a sound record.
+  const [file = ''] = args;
+  if (lookUp(file) === 'missing') return notFound(file);
+  if (lookUp(file) === 'forbidden') throw new CommandError(`${file} is not executable`);
   const client = await context.connect();
   await using guard = await Guard.start();
   const { ackTimeout: timeoutMillis = ackTimeoutMillisDefault } = given;

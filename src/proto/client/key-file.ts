@@ -93,11 +93,12 @@ function keysIn(text: string, base64: Base64): readonly KeyLine[] {
 /** Parses etcd's RangeResponse as Go writes it: with bytes in base64, and without empty fields. */
 function keysOfEtcdctl(text: string, base64: Base64): readonly KeyLine[] {
   if (hasMoreItems(text, etcdItemsMax)) throw new Error(`it has too many keys; ${splitAdvice}`);
-  const { kvs = [], count = 0 } = responseIn(text);
+  const { kvs = [], count = 0, more } = responseIn(text);
   if (!Array.isArray(kvs)) throw new Error('"kvs" is not a list');
   if (kvs.length === 0 && Number(count) > 0) {
     throw new Error('it has only the number of keys: run etcdctl get without --count-only');
   }
+  if (more === true) throw new Error('it lacks keys of its range: run etcdctl get without --limit');
   const keys = kvs.map((entry, at): KeyLine => {
     const { key, value = '', lease = 0 } = Object(entry);
     const bytes = bytesOfBase64(key, `the key of entry ${at + 1}`, base64);
@@ -113,7 +114,7 @@ function keysOfEtcdctl(text: string, base64: Base64): readonly KeyLine[] {
   );
 }
 
-function responseIn(text: string): { readonly kvs?: unknown; readonly count?: unknown } {
+function responseIn(text: string): Readonly<Partial<Record<'kvs' | 'count' | 'more', unknown>>> {
   let values: readonly unknown[];
   try {
     values = jsonValues(text, 1);

@@ -46,10 +46,14 @@ const printMillis = 10_000;
  */
 export function createAdapter(
   server: Fleet,
-  { topic = 'socket.io', onError = printSome() }: AdapterOptions = {},
+  { topic = 'socket.io', onError = printSome(), ...others }: AdapterOptions = {},
 ): (namespace: unknown) => Adapter {
   if (typeof server?.handle !== 'function') {
     throw new TypeError('createAdapter takes the server that createServer returns');
+  }
+  const [name] = Object.keys(others);
+  if (name !== undefined) {
+    throw new TypeError(`createAdapter has no option "${name}", only topic and onError`);
   }
   const link = new Link(server, topic, onError);
   // Socket.IO calls it with `new`, which an arrow function does not allow.

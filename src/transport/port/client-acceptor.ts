@@ -348,7 +348,8 @@ export class ClientAcceptor {
   #acceptServer(socket: Socket, passToLibp2p: (socket: Socket) => void): void {
     const { secret, unknownPeer } = this.#deps;
     if (secret !== null || this.#protectionOf(socket).isAdmitted) return passToLibp2p(socket);
-    unknownPeer(remoteAddressOf(socket), accountErrors.notAdmitted);
+    // A connection that is closed already, such as a probe of the port, has no owner.
+    unknownPeer(remoteAddressOf(socket), `it has closed at once, or ${accountErrors.notAdmitted}`);
     socket.resume().end(accountErrors.refused, () => socket.destroy());
   }
 

@@ -157,12 +157,15 @@ test('a signal that arrives twice counts once, and a later one counts again', as
   assert.equal(counts, [1, 1, 2]);
 });
 
-test('a command that does not exist ends the worker after one record', async () => {
+test('a command that does not exist, or may not run, takes no record', async () => {
   const stage = await withJobs('one', 'two');
   const working = runWith(stage.client, 'work jobs -- no-such-command-here');
   assert.is(await within(20_000, 'work', working), 127);
-  const [group] = await stage.client.groups({ stream: 'jobs' });
-  assert.equal([group?.waiting, group?.delayed], [1, 1]);
+  for (const file of ['./package.json', './src']) {
+    const error = await runWith(stage.client, `work jobs -- ${file}`).catch(String);
+    assert.match(String(error), /is not executable/);
+  }
+  assert.equal(await stage.client.groups({ stream: 'jobs' }), []);
 });
 
 test('groups have their own positions, and can be listed and deleted', async () => {

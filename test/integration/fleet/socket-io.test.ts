@@ -153,7 +153,9 @@ test('a program that closes Socket.IO and its server exits', async () => {
 
 test('what the adapter cannot do is refused', () => {
   assert.throws(() => createAdapter({} as Fleet), /the server that createServer returns/);
-  const adapter = createAdapter({ handle() {} } as unknown as Fleet);
+  const fleet = { handle() {} } as unknown as Fleet;
+  assert.throws(() => createAdapter(fleet, { key: 'a' } as object), /no option "key"/);
+  const adapter = createAdapter(fleet);
   assert.throws(() => new Server({ adapter, connectionStateRecovery: {} }), /stores no events/);
 });
 

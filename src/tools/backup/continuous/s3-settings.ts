@@ -30,6 +30,9 @@ export async function readS3Settings(): Promise<S3Settings> {
     env['AWS_ENDPOINT_URL'] ||
     configFile[`services.${profile['services']}`]?.['s3.endpoint_url'] ||
     profile['endpoint_url'];
+  if (endpoint && !/^https?:\/\//i.test(endpoint)) {
+    throw new Error(`the endpoint "${endpoint}" must begin with http:// or https://`);
+  }
   const style = profile['s3.addressing_style'];
   const bundle = env['AWS_CA_BUNDLE'] || profile['ca_bundle'];
   return {

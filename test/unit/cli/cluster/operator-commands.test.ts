@@ -266,6 +266,7 @@ test('status first says whether the cluster is healthy, and whether writes work'
       { members: [member('s1')], faultTolerance: 0 },
       'healthy, tolerates 0 more failures: 3 servers tolerate one',
     ],
+    [{ backup: { shippers: [], error: 'denied' } as never }, `${works} backups fail (ALARM)`],
     [s2({ drained: true, health: 'left' }), `${works} s2 is drained`],
     [s2({ health: 'dead', problem: 'crashing' }), `${works} s2 keeps crashing`],
     [s2({ problem: 'behind' }), `${works} s2 does not keep up`],

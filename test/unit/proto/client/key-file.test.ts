@@ -48,6 +48,7 @@ test('lines may be indented, and have the marks of Windows', async () => {
 test('a file of another kind is refused with the cause, and none of its keys is read', async () => {
   const rows: readonly (readonly [string | Uint8Array, string])[] = [
     [etcdctl.replace(/,"value":"[^"]*"/g, ''), 'without --keys-only'],
+    ['{"kvs":[{"key":"YQ==","value":"YQ=="}],"more":true,"count":3}', 'without --limit'],
     ['{"header":{},"count":3}', 'without --count-only'],
     [etcdctl.slice(0, -30), 'is not one JSON object'],
     [etcdctl.replace('NA==', 'four!'), 'the value of entry 3 is not valid base64'],
