@@ -287,7 +287,7 @@ function environmentFor(file: TestFile, options: RunOptions, home: string): Node
     // Node reads these certificates at each start, which can take longer than the start itself.
     // Only a test that downloads packages needs them.
     REGISTRY_CA_CERTS: NODE_EXTRA_CA_CERTS,
-    // With the default size, each new server writes 128 MiB of zeros.
+    // Segments stay short also in tests that write much, so that logs are compacted early.
     ...(!isSoak && !file.isSoakOnly && { QUORATE_SEGMENT_BYTES_MAX: '4MiB' }),
     ...(isCounted && { NODE_V8_COVERAGE: coverageDirectory }),
   };

@@ -20,7 +20,8 @@
 
 import { describeCluster, joinOptions } from '../../proto/client/cluster-advice.js';
 import type { LogBase, Membership } from '../../raft/types.js';
-import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
+import { closeOpened, type DataDirectory, type OpenedLog } from '../../replica/data-directory.js';
+import { type DiskError, isOutOfSpace } from '../../storage/disk/disk.js';
 import type { StartupState } from '../../transport/messages/discovery-answers.js';
 import type { BootstrapMessage } from '../../transport/messages/peer-messages.js';
 import type { Handshake, PeerId } from '../../transport/transport.js';
@@ -456,12 +457,18 @@ export class ClusterFormation {
     this.#entering = new Promise((resolve) => {
       ended = resolve;
     });
+    // A server that stops gives up waiting for space. Its next start enters the cluster again.
+    const isAbandoned = (error: DiskError | null): boolean => {
+      return this.#isClosed && error !== null && isOutOfSpace(error);
+    };
     directory.createLog(membership, base, (error, opened) => {
       if (opened === null) {
         ended();
+        if (isAbandoned(error)) return;
         return fatal(`the log cannot be created: ${error?.message}`);
       }
       directory.saveMembership(membership, (failed) => {
+        if (isAbandoned(failed)) return closeOpened(opened, ended);
         ended();
         if (failed !== null) return fatal(`identity not written: ${failed.message}`);
         this.stop();

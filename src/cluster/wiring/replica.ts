@@ -329,6 +329,7 @@ export class Replica {
     // An entry into a cluster that has begun must finish first. Otherwise the member would begin
     // after the stop, in a data directory that is not locked any more.
     const entering = this.#formation?.close() ?? null;
+    this.#space.abandonEntry();
     if (entering !== null) await entering;
     for (const part of this.#parts.toReversed()) await part.stop?.();
     this.#isStopped = true;

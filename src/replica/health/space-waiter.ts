@@ -25,6 +25,7 @@ export interface SpaceWaiterDeps extends PartDeps<'clock' | 'log'> {
 /** Makes operations wait for disk space instead of failing. */
 export class SpaceWaiter {
   readonly #deps: SpaceWaiterDeps;
+  readonly #entry = new AbortController();
   #isStopped = false;
   #pause: Timer | null = null;
 
@@ -41,15 +42,25 @@ export class SpaceWaiter {
         this.repeat((ended) => directory.keepIdentity((error) => ended(error, null)), done);
       },
       saveMembership: (own, done) => {
-        this.repeat((ended) => directory.saveMembership(own, (error) => ended(error, null)), done);
+        this.repeat(
+          (ended) => directory.saveMembership(own, (error) => ended(error, null)),
+          done,
+          this.#entry.signal,
+        );
       },
       createLog: (own, base, done) => {
-        this.repeat((ended) => directory.createLog(own, base, ended), done);
+        this.repeat((ended) => directory.createLog(own, base, ended), done, this.#entry.signal);
       },
       installIncoming: (own, signal, done) => {
         this.repeat((ended) => directory.installIncoming(own, signal, ended), done, signal);
       },
     };
+  }
+
+  /** Ends the waits of a server that enters a cluster, with their last errors. A stop waits for
+   * that entry, and would hang while the disk is full. */
+  abandonEntry(): void {
+    this.#entry.abort();
   }
 
   /** Cancels the waiting retry, and begins no more retries. */

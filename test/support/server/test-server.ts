@@ -8,7 +8,7 @@ import { createServer, type ServerOptions } from '../../../src/server/embed.js';
 import type { Server } from '../../../src/server/server.js';
 
 /** Like `createServer`, on any free port of loopback, without mDNS or a log, and with small
- * segments: a new server would otherwise write 128 MiB of zeros. */
+ * segments, however much a test writes. */
 export function createTestServer(options: ServerOptions): Promise<Server> {
   const defaults = { listen: '127.0.0.1:0', mdns: false, segmentBytesMax: 4 * mebibyte };
   return createServer({ ...defaults, log: silentLog, ...options });
