@@ -11,7 +11,6 @@ import * as assert from 'uvu/assert';
 import { mebibyte } from '../../../src/base/text/units.js';
 import type { QuorateError, Server } from '../../../src/index.js';
 import { eventually } from '../../support/process/eventually.js';
-import { freePort } from '../../support/process/free-port.js';
 import { TestFleet, untilAllMet } from '../../support/server/test-fleet.js';
 import { CollectedLog } from '../../support/transport/transport-world.js';
 
@@ -158,18 +157,18 @@ test('a stop ends the calls to a member, and it is heard at once after its resta
   assert.is(await a.call('c', 'last'), 'again');
 });
 
-test('a broadcast right after a restart reaches the members not heard of yet', async () => {
+test('after a restart, a broadcast waits until it is known which members run', async () => {
   await using own = new TestFleet();
-  const first = await own.start('first');
-  const listen = `127.0.0.1:${await freePort()}`;
-  await (await own.start('second', { listen, role: 'replica' })).stop();
-  const heard: unknown[] = [];
-  first.handle('back', (data) => void heard.push(data));
-  const second = await own.restart('second', { listen, role: 'replica' });
+  const all = [await own.start('first'), await own.start('second', { role: 'replica' })];
+  for (const server of all) await server.stop();
+  const second = await own.restart('second', { role: 'replica' });
   await untilAllMet([second], 1);
-  await Promise.all([1, 2].map((number) => second.broadcast('back', number)));
-  await eventually('the broadcasts', () => heard.length === 2, 20_000);
-  assert.equal(heard, [1, 2]);
+  const steps: string[] = [];
+  second.handle('ping', () => {});
+  const sent = second.broadcast('ping').then(() => steps.push('sent'));
+  await second.call('second', 'ping').then(() => steps.push('called'));
+  await sent;
+  assert.equal(steps, ['called', 'sent']);
 });
 
 test.run();

@@ -19,11 +19,12 @@ class Stage {
   readonly misses: Miss['reason'][] = [];
   readonly outbox: Outbox;
   readonly inbox: Inbox;
+  isHeld = false;
 
   constructor(window = 100, bytesMax = 1e9) {
     const common = { clock: this.clock, dropped: () => {} };
     this.outbox = new Outbox({
-      isHeld: () => false,
+      isHeld: () => this.isHeld,
       ...common,
       rng: new Rng(1),
       windowBytes: () => window * 1024,
@@ -70,6 +71,17 @@ test('messages that overtake wait, and one that comes after its gap was skipped 
   stage.arrive(2, 5);
   stage.clock.pass(250);
   assert.equal(stage.got, [0, 1, 3, 4, 5]);
+});
+
+test('the messages for a receiver that is held leave in order when it is not any more', () => {
+  const stage = new Stage();
+  stage.isHeld = true;
+  stage.send(0, 1);
+  assert.equal(stage.wire, []);
+  stage.isHeld = false;
+  stage.outbox.resume();
+  stage.flow();
+  assert.equal([stage.got, stage.misses], [[0, 1], []]);
 });
 
 test('a new stream is heard at once, and the old one no longer', () => {
