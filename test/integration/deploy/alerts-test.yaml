@@ -164,7 +164,7 @@ tests:
         exp_alerts:
           - exp_labels: { job: bad, instance: bad, severity: critical }
             exp_annotations:
-              summary: "bad has a full disk, damaged data, or data near its limit."
+              summary: "bad has a full disk, damaged data, data near its limit, or a stream that a group holds back."
               hint: 'Run "quorate status" at this server. It says what to do.'
 
   - interval: 1m
