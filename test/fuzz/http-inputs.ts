@@ -96,6 +96,8 @@ function fieldValue(chance: Chance, field: DescField, depth: number): JsonValue 
   if (field.scalar === ScalarType.STRING) return chance.pick(words[field.name] ?? names);
   if (field.scalar === ScalarType.BYTES) return Buffer.from(chance.pick(names)).toString('base64');
   const number = BigInt(chance.pick(numbers));
+  if (field.scalar === ScalarType.UINT32) return String(BigInt.asUintN(32, number));
+  if (field.scalar === ScalarType.INT32) return String(BigInt.asIntN(32, number));
   return String(field.scalar === ScalarType.UINT64 ? BigInt.asUintN(64, number) : number);
 }
 
