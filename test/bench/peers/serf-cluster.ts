@@ -24,7 +24,8 @@ export class SerfCluster {
 
   async start(count: number): Promise<void> {
     for (let n = 1; n <= count; n++) {
-      const [address, rpc] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+      // Serf needs UDP too, whose port `freePort` holds on 127.0.0.1.
+      const [address, rpc] = [`127.0.0.2:${await freePort()}`, `127.0.0.1:${await freePort()}`];
       const agent = { name: `m${n}`, address, rpc, lines: [] };
       this.#agents.push(agent);
       await this.#launch(agent);
