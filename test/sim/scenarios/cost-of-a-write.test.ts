@@ -81,13 +81,19 @@ function limits(...counts: [number, number, number, number]): Cost {
   return { serverMessages, clientMessages, entries, diskWrites };
 }
 
+/** Any change of the timing moves the counts of a single seed by a few per cent. */
+const seeds = [1, 2, 3];
+
 for (const [what, servers, clients, isSpread, most] of rows) {
   test(`${what}, ${servers} servers: a write costs no more than before`, () =>
     inMacroTask(() => {
       const load = { servers, clients, isSpread };
-      const cost = withCluster(dataCentreSwarm(servers), 1, (cluster) => costOf(cluster, load));
-      for (const name of Object.keys(cost) as (keyof Cost)[]) {
-        assert.ok(cost[name] > 0 && cost[name] <= most[name], `${name} in ${JSON.stringify(cost)}`);
+      const costs = seeds.map((seed) =>
+        withCluster(dataCentreSwarm(servers), seed, (cluster) => costOf(cluster, load)),
+      );
+      for (const name of Object.keys(most) as (keyof Cost)[]) {
+        const mean = costs.reduce((sum, cost) => sum + cost[name], 0) / seeds.length;
+        assert.ok(mean > 0 && mean <= most[name], `${name} in ${JSON.stringify(costs)}`);
       }
     }));
 }
