@@ -223,6 +223,7 @@ test('deleting a stream of keyed records gives room in the store', async () => {
     await impatient.put(`kept/${number}`, value).catch(() => {});
   }
   await client.deleteStream('old');
+  await eventually('room on the disk', () => stage.areFull(false));
   for (let number = 0; number < 20; number++) await client.put(`more/${number}`, value);
 });
 
