@@ -57,6 +57,7 @@ export type {
   PolicyReport,
   PolicyRow,
   QuorumReport,
+  RemovalReport,
   SecurityStatus,
   ServerStatus,
   SnapshotOnItsWay,

@@ -209,6 +209,11 @@ export interface SecurityStatus {
 /** A set of voters, and how many failures it survives. */
 export interface QuorumReport extends v1.PlanResponse_Quorum {}
 
+/** What the leader would do if it were asked to remove a voter. */
+export interface RemovalReport extends v1.PlanResponse_Removal {
+  readonly after: QuorumReport | null;
+}
+
 /** Which change of membership the leader would make now, and why. A field that is not set is
  * null. */
 export interface PlanReport extends v1.PlanResponse {
@@ -217,6 +222,7 @@ export interface PlanReport extends v1.PlanResponse {
   readonly during: { readonly old: QuorumReport; readonly next: QuorumReport } | null;
   readonly after: QuorumReport | null;
   readonly lags: readonly { readonly memberId: number; readonly entries: number }[];
+  readonly removals: readonly RemovalReport[];
 }
 
 /** The answer to `quorate members why`: the state of one server, and what it waits for. A field

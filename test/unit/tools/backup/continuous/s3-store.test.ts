@@ -2,6 +2,8 @@
  * What S3 and stores with its API do differently from each other, and AWS's settings.
  */
 
+// long: it needs OpenSSL
+
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
