@@ -14,7 +14,8 @@
  *   --root FOLDER    where the files are (test)
  *   --coverage       prints what the tests reached (c8, by .c8rc.json) before the last line
  * A FILTER is the name of a layer (`raft`) or a part of a path (`raft/quorum`).
- * A file with a line `// soak only` is long. It runs with SOAK=1, or if a FILTER names it.
+ * A file is long if its name is NAME.long.test.ts or NAME.soak.test.ts. The latter runs only with
+ * SOAK=1, or if a FILTER names it.
  */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -25,10 +26,6 @@ import { parseArgs } from 'node:util';
 import { compile, withSourceLines } from './compile.js';
 import { takeShard } from './soak/shard.js';
 import { isSoak } from './soak.js';
-
-/** Their files are long, unless they have a line `// short: reason`. Elsewhere, a file is long if
- * it has a line `// long: reason`. */
-const layersLong = ['process', 'migration', 'lab', 'sim', 'fuzz', 'model', 'bench'];
 
 /** Layers that run the program as users have it. Counting for the coverage would slow it down. */
 const layersUncounted = ['process', 'lab'];
@@ -117,15 +114,14 @@ function describe(path: string, options: RunOptions): TestFile {
   const text = readFileSync(path, 'utf8');
   const stated = /^\s*(?:\/\/|\*)\s*time limit: (\d+) s\s*$/m.exec(text);
   const layer = /^(?:unit\/|integration\/)?([^/]+)\//.exec(name)?.[1] ?? '';
-  const isSoakOnly = /^\/\/ soak only\b/m.test(text);
-  const length = /^\/\/ (long|short): /m.exec(text)?.[1];
+  const isSoakOnly = name.endsWith('.soak.test.ts');
   return {
     path,
     name,
     layer,
     limitSeconds: stated === null ? options.limitSeconds : Number(stated[1]),
     isAlone: /^\s*(?:\/\/|\*)\s*runs alone\b/m.test(text),
-    isLong: isSoakOnly || (length === undefined ? layersLong.includes(layer) : length === 'long'),
+    isLong: isSoakOnly || name.endsWith('.long.test.ts'),
     isSoakOnly,
     fault: /^\s*[\w.]+\.run\(\);?\s*$/m.test(text) ? null : 'has no `.run()`: uvu runs none of it',
   };

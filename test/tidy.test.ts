@@ -245,7 +245,7 @@ const rules: readonly Rule[] = [
     over: code,
     faults: ({ path }) => {
       const name = path.split('/').at(-1) ?? '';
-      if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:\.test)?\.(?:tsx?|js)$/.test(name))
+      if (!/^[a-z0-9]+(?:-[a-z0-9]+)*(?:(?:\.long|\.soak)?\.test)?\.(?:tsx?|js)$/.test(name))
         return ['not kebab-case'];
       const isVague = /^(?:utils?|helpers?|common|misc|shared|index)\./.test(name);
       return isVague && path !== 'src/index.ts' ? ['names no noun'] : [];

@@ -235,7 +235,7 @@ async function runDeaths(count: number): Promise<number> {
 /** The names of the lab's tests. Each one is a scenario. */
 function testNames(): readonly string[] {
   const files = readdirSync(new URL('.', import.meta.url)).sort();
-  return files.flatMap((file) => /^(.*)\.test\.ts$/.exec(file)?.[1] ?? []);
+  return files.flatMap((file) => /^([^.]*).*\.test\.ts$/.exec(file)?.[1] ?? []);
 }
 
 async function main(): Promise<number> {

@@ -23,7 +23,7 @@ export const backupMutants: readonly Mutant[] = [
     from: '  if (missing !== null) {\n',
     to: '  if (missing === undefined) {\n',
     killer: {
-      file: 'integration/server/backup.test.ts',
+      file: 'integration/server/backup.long.test.ts',
       test: 'a backup without some of its records',
     },
     why: 'a backup that lacks records is saved as complete',
@@ -33,7 +33,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/save-file.ts',
     from: 'randomBytes(4)',
     to: 'randomBytes(0)',
-    killer: { file: 'integration/server/backup.test.ts', test: 'two saves to one name' },
+    killer: { file: 'integration/server/backup.long.test.ts', test: 'two saves to one name' },
     why: 'an incomplete file replaces a good backup',
   },
   {
@@ -41,7 +41,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/shipper.ts',
     from: '      await withBackup(async (file, point) => {\n',
     to: "      await folder.prune(await folder.files('full'), 0);\n      await withBackup(async (file, point) => {\n",
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'the retention keeps' },
+    killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'the retention keeps' },
     why: 'old backups are deleted before the upload of the new one, which can fail',
   },
   {
@@ -49,7 +49,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/retention.ts',
     from: 'Math.min(first, fulls.length - scheduled)',
     to: 'first',
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'the retention keeps' },
+    killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'the retention keeps' },
     why: 'one leader with a wrong date deletes all older backups',
   },
   {
@@ -58,7 +58,7 @@ export const backupMutants: readonly Mutant[] = [
     from: '    if (newest === undefined) {',
     to: '    if (newest === undefined || fulls.length > 0) {',
     killer: {
-      file: 'integration/server/point-in-time.test.ts',
+      file: 'integration/server/point-in-time.long.test.ts',
       test: 'every revision is restored',
     },
     why: 'each change of the leader leaves a gap in the continuous backup',
@@ -68,7 +68,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/shipper.ts',
     from: '      await this.#deps.folder.putLog(',
     to: '      this.#position = { index, revision, entry };\n      await this.#deps.folder.putLog(',
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'after a short outage' },
+    killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'after a short outage' },
     why: 'a failed upload leaves a gap in the continuous backup, and nobody notices',
   },
 
@@ -78,7 +78,10 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/recovery.ts',
     from: 'shared !== undefined && (',
     to: 'shared === null && (',
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'a copy of the cluster' },
+    killer: {
+      file: 'integration/server/point-in-time.long.test.ts',
+      test: 'a copy of the cluster',
+    },
     why: 'a restore mixes the logs of a cluster and of its copy',
   },
   {
@@ -86,7 +89,10 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/recovery.ts',
     from: 'if (index < end) fail(',
     to: 'if (index < 0) fail(',
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'a missing or damaged file' },
+    killer: {
+      file: 'integration/server/point-in-time.long.test.ts',
+      test: 'a missing or damaged file',
+    },
     why: 'a restore stops at a missing file and reports success, so later writes are lost',
   },
   {
@@ -95,7 +101,7 @@ export const backupMutants: readonly Mutant[] = [
     from: ', recorded?.index ?? 0);',
     to: ');',
     killer: {
-      file: 'integration/server/point-in-time.test.ts',
+      file: 'integration/server/point-in-time.long.test.ts',
       test: 'the loss of the last files',
     },
     why: 'a restore reports success although the store has lost or hidden the last files',
@@ -105,7 +111,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/shipper.ts',
     from: ' || this.error !== null) return null;',
     to: ') return null;',
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'nothing counts as' },
+    killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'nothing counts as' },
     why: 'there is no alarm although nothing can be restored',
   },
   {
@@ -113,7 +119,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/write-once.ts',
     from: 'if (!isConditional || (await',
     to: 'if ((await',
-    killer: { file: 'unit/tools/backup/continuous/s3-store.test.ts', test: 'one of several' },
+    killer: { file: 'unit/tools/backup/continuous/s3-store.long.test.ts', test: 'one of several' },
     why: 'several servers carry out one request to restore, if the store ignores conditions',
   },
   {
@@ -121,7 +127,10 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/recovery.ts',
     from: '    if (target.revision !== undefined) machine.stopAt(target.revision);\n',
     to: '',
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'a revision in the middle' },
+    killer: {
+      file: 'integration/server/point-in-time.long.test.ts',
+      test: 'a revision in the middle',
+    },
     why: 'a restore goes past the wanted revision, and repeats the write that it should undo',
   },
   {
@@ -129,7 +138,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/continuous/restore-request.ts',
     from: 'claim.done || claim.server',
     to: 'claim.server',
-    killer: { file: 'integration/server/point-in-time.test.ts', test: 'a request to restore' },
+    killer: { file: 'integration/server/point-in-time.long.test.ts', test: 'a request to restore' },
     why: 'a server restores the backup again after its disk is replaced, with old data',
   },
   {
@@ -165,7 +174,7 @@ export const backupMutants: readonly Mutant[] = [
     from: 'if (this.#directory.identity.restored !== undefined) {',
     to: 'if (this.#directory.identity.restored === null) {',
     killer: {
-      file: 'integration/server/restored-start.test.ts',
+      file: 'integration/server/restored-start.long.test.ts',
       test: 'a directory that has accepted writes',
     },
     why: 'a restored server discards at its next start the writes that it has accepted',
@@ -177,7 +186,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/backup/force-new-cluster.ts',
     from: 'const { restored: _, ...next } =',
     to: 'const next =',
-    killer: { file: 'integration/server/force-new-cluster.test.ts', test: 'a compacted log' },
+    killer: { file: 'integration/server/force-new-cluster.long.test.ts', test: 'a compacted log' },
     why: 'the rebuilt server waits for the lost servers on its old command line',
   },
   {
@@ -186,7 +195,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/server/data-directory/directory-access.ts',
     from: '    await settleSwitch(path);\n',
     to: '',
-    killer: { file: 'integration/server/force-new-cluster.test.ts', test: 'a start finishes' },
+    killer: { file: 'integration/server/force-new-cluster.long.test.ts', test: 'a start finishes' },
     why: 'after a crash during force-new-cluster, the server finds half of each cluster',
   },
   {
@@ -195,7 +204,7 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/storage/offline/directory-switch.ts',
     from: '  await moveParts(disk, restored, directory);\n',
     to: '  await promised((done) => saveIdentity(data, next, done));\n  await moveParts(disk, restored, directory);\n',
-    killer: { file: 'unit/storage/offline/directory-switch.test.ts', test: 'trap 21' },
+    killer: { file: 'unit/storage/offline/directory-switch.long.test.ts', test: 'trap 21' },
     why: 'a power cut during force-new-cluster leaves a new cluster without its log',
   },
   {
@@ -223,7 +232,10 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/migrate/zookeeper/zookeeper-import.ts',
     from: 'zxid !== last + 1 && !beginsEpoch',
     to: 'false',
-    killer: { file: 'integration/migration/zookeeper.test.ts', test: 'nodes and sessions move' },
+    killer: {
+      file: 'integration/migration/zookeeper.long.test.ts',
+      test: 'nodes and sessions move',
+    },
     why: 'an import from ZooKeeper succeeds without the writes of a missing log file',
   },
   {
@@ -231,7 +243,10 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/tools/migrate/etcd/mirror-target.ts',
     from: '      if: batch.map(({ key }) => ({ keys: key, modRevision })),\n',
     to: '',
-    killer: { file: 'integration/migration/mirror.test.ts', test: 'it does not overwrite a key' },
+    killer: {
+      file: 'integration/migration/mirror.long.test.ts',
+      test: 'it does not overwrite a key',
+    },
     why: 'a mirror that still runs overwrites acknowledged writes of clients',
   },
   {
@@ -240,7 +255,7 @@ export const backupMutants: readonly Mutant[] = [
     from: '  const buckets = yield* bucketsOf',
     to: '  keys.done();\n  const buckets = yield* bucketsOf',
     killer: {
-      file: 'integration/migration/etcd-storage.test.ts',
+      file: 'integration/migration/etcd-storage.long.test.ts',
       test: 'do not change a snapshot',
     },
     why: 'a snapshot for etcd has later values under old revisions',

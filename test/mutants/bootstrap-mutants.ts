@@ -12,7 +12,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/bootstrap/rules/bootstrap.ts',
     from: 'return clusterId !== null && clusterId !== this.#held?.id;',
     to: 'return false;',
-    killer: { file: 'unit/cluster/bootstrap/bootstrap.test.ts', test: 'trap 48' },
+    killer: { file: 'unit/cluster/bootstrap/bootstrap.long.test.ts', test: 'trap 48' },
     why: 'new servers create an empty cluster beside the remains of the old one',
   },
   {
@@ -40,7 +40,10 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/bootstrap/rules/first-start.ts',
     from: "other.state === 'searching' && competes",
     to: "other.state === 'waiting' && competes",
-    killer: { file: 'sim/scenarios/discovery.test.ts', test: 'five servers that start together' },
+    killer: {
+      file: 'sim/scenarios/discovery.long.test.ts',
+      test: 'five servers that start together',
+    },
     why: 'five servers that are started together create five clusters',
   },
   {
@@ -60,7 +63,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     from: 'cluster !== undefined && clusters.length === 1',
     to: 'cluster !== undefined',
     killer: {
-      file: 'sim/scenarios/discovery.test.ts',
+      file: 'sim/scenarios/discovery.long.test.ts',
       test: 'between two clusters a server waits',
     },
     why: 'a new server that finds several clusters joins one of them by chance',
@@ -70,7 +73,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/bootstrap/rules/first-start.ts',
     from: '!mayJoin || other.name === self.name',
     to: '!mayJoin',
-    killer: { file: 'sim/scenarios/discovery.test.ts', test: 'of two servers with one name' },
+    killer: { file: 'sim/scenarios/discovery.long.test.ts', test: 'of two servers with one name' },
     why: 'two servers with the same name, of different owners, join one cluster',
   },
   {
@@ -118,7 +121,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/state/cluster/lifecycle.ts',
     from: 'isWrite(command) ? givenUpError : null;',
     to: 'isWrite(command) ? null : null;',
-    killer: { file: 'sim/scenarios/giving-up.test.ts', test: 'no acknowledged write is lost' },
+    killer: { file: 'sim/scenarios/giving-up.long.test.ts', test: 'no acknowledged write is lost' },
     why: 'a write just after giveUp in the log is acknowledged, and then deleted',
   },
   {
@@ -145,7 +148,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/bootstrap/rules/giving-up.ts',
     from: 'return namesOthers && !leader;',
     to: 'return false;',
-    killer: { file: 'sim/scenarios/peer-graphs.test.ts', test: 'that it made alone' },
+    killer: { file: 'sim/scenarios/peer-graphs.long.test.ts', test: 'that it made alone' },
     why: 'a server that was restarted with PEERS accepts writes in a second cluster',
   },
   {
@@ -153,7 +156,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/bootstrap/unused-log.ts',
     from: 'if (machine.appliedIndex >= lastIndex) return end(true);',
     to: 'if (lastIndex > 0) return end(true);',
-    killer: { file: 'sim/scenarios/peer-graphs.test.ts', test: 'that it made alone' },
+    killer: { file: 'sim/scenarios/peer-graphs.long.test.ts', test: 'that it made alone' },
     why: 'an acknowledged write that is only in the log is deleted at the next start',
   },
   {
@@ -161,7 +164,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/bootstrap/rules/named-peers.ts',
     from: 'return set.size === peerIds.length && peerIds.every((each) => set.has(each));',
     to: 'return set.size === peerIds.length;',
-    killer: { file: 'sim/scenarios/peer-graphs.test.ts', test: 'form a ring wait' },
+    killer: { file: 'sim/scenarios/peer-graphs.long.test.ts', test: 'form a ring wait' },
     why: 'servers that name others create a cluster without those, which may have one',
   },
   {
@@ -185,7 +188,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/membership/planner/member-health.ts',
     from: "return mayAnswer ? 'unknown' : 'free';",
     to: "return 'free';",
-    killer: { file: 'sim/scenarios/giving-up.test.ts', test: 'with one name and PEERS' },
+    killer: { file: 'sim/scenarios/giving-up.long.test.ts', test: 'with one name and PEERS' },
     why: 'two servers with one name join at once, and each takes the place of the other',
   },
 
@@ -239,7 +242,7 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/cluster/gossip/record-verifier.ts',
     from: 'if (!signer.verify(record.peerId, signedBytes(payload), signature))',
     to: 'if (signer.self.length === 0)',
-    killer: { file: 'unit/cluster/gossip/gossip.test.ts', test: 'a forged record' },
+    killer: { file: 'unit/cluster/gossip/gossip.long.test.ts', test: 'a forged record' },
     why: 'anyone can forge the address of a member in gossip',
   },
   {
@@ -247,7 +250,10 @@ export const bootstrapMutants: readonly Mutant[] = [
     file: 'src/transport/libp2p/connections/copy-detector.ts',
     from: '    this.#ask(waiting);\n    return false;\n',
     to: '    this.#ask(waiting);\n    return true;\n',
-    killer: { file: 'unit/transport/libp2p/copies.test.ts', test: 'one that waits is not heard' },
+    killer: {
+      file: 'unit/transport/libp2p/copies.long.test.ts',
+      test: 'one that waits is not heard',
+    },
     why: 'a server and a copy of its data directory both vote as the same member',
   },
   {

@@ -196,7 +196,7 @@ export const electionMutants: readonly Mutant[] = [
     file: 'src/raft/timeouts.ts',
     from: 'doublingsMax = 3',
     to: 'doublingsMax = 0',
-    killer: { file: 'sim/scenarios/slow-elections.test.ts', test: 'servers elect a leader' },
+    killer: { file: 'sim/scenarios/slow-elections.long.test.ts', test: 'servers elect a leader' },
     why: 'servers with slow disks never elect a leader',
   },
 ];

@@ -10,7 +10,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/kv-service.ts',
     from: 'putResponse(context.header(result.revision)',
     to: 'putResponse(context.header()',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a client takes the revision of another write for its own (Xline#848)',
   },
   {
@@ -18,7 +18,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/proto/client/session-sender.ts',
     from: '    if (this.#endsFor === null) this.#closeGaps();\n    else this.end(this.#endsFor);',
     to: "    for (const open of this.writes) open.mayBeApplied = open.isApplied;\n    this.end('');",
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a write is applied twice after a failover',
   },
   {
@@ -26,7 +26,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/etcd-errors.ts',
     from: "TIMEOUT: etcd(unavailable, 'request timed out'),",
     to: 'TIMEOUT: etcdErrors.noLeader,',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a timeout is reported as a rejection, so a client repeats an applied write',
   },
   {
@@ -34,7 +34,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/etcd-context.ts',
     from: 'raft_term: term }',
     to: 'raft_term: this.replica.leaderless() === null ? term : 0 }',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'the term in responses goes back without a leader, and Patroni drops the server',
   },
   {
@@ -42,7 +42,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/common/local-state.ts',
     from: '#hasCaughtUp = false',
     to: '#hasCaughtUp = true',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a serializable read at a restarted server misses a write that it had answered',
   },
   {
@@ -58,7 +58,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/kv-service.ts',
     from: 'return serializable && ',
     to: 'return ',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a read misses a write that was acknowledged before',
   },
   {
@@ -98,7 +98,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/watch-service.ts',
     from: 'counter(request.start_revision) || revision + 1',
     to: 'counter(request.start_revision) || revision',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a watch from now on gets a change that its client has read already',
   },
   {
@@ -106,7 +106,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/watch-service.ts',
     from: 'counter(request.start_revision) || revision + 1',
     to: '(counter(request.start_revision) || revision) + 1',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a resumed watch loses an event',
   },
   {
@@ -114,7 +114,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/watch-service.ts',
     from: 'const events = watch.changes;',
     to: 'const events = watch.changes; revision = this.#context.replica.revision;',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a client resumes behind events that it has not received',
   },
   {
@@ -122,7 +122,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/watch-service.ts',
     from: '!behind.has(id) && ',
     to: '',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a progress notification overtakes events, so a cache is taken for complete',
   },
   {
@@ -141,7 +141,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/common/lock-turn.ts',
     from: 'if (farthest === undefined) return',
     to: 'if (farthest !== null) return',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'two clients hold one lock',
   },
   {
@@ -149,7 +149,7 @@ export const etcdMutants: readonly Mutant[] = [
     file: 'src/api/etcd/lease-service.ts',
     from: 'TTL: Math.floor(ttlMillis / 1000) }',
     to: 'TTL: Math.floor(ttlMillis / 1000) * 9 }',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a renewal reports too long a time, so a client relies on a lease that has ended',
   },
 ];

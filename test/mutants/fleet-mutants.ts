@@ -5,7 +5,7 @@
 
 import type { Mutant } from './mutant.js';
 
-const killer = { file: 'sim/scenarios/fleet-worlds.test.ts', test: 'shards have one owner' };
+const killer = { file: 'sim/scenarios/fleet-worlds.long.test.ts', test: 'shards have one owner' };
 
 export const fleetMutants: readonly Mutant[] = [
   {
@@ -53,7 +53,7 @@ export const fleetMutants: readonly Mutant[] = [
     file: 'src/replica/links/probe-topology.ts',
     from: '.filter((peer) => !reached.has(peer))',
     to: '.filter(() => reached.size === 0)',
-    killer: { file: 'sim/scenarios/member-events.test.ts', test: 'each side of a partition' },
+    killer: { file: 'sim/scenarios/member-events.long.test.ts', test: 'each side of a partition' },
     why: 'a program in a minority believes for ever that members are alive',
   },
   {
@@ -61,7 +61,7 @@ export const fleetMutants: readonly Mutant[] = [
     file: 'src/cluster/gossip/roster.ts',
     from: " || (update === 'dead' && was === 'alive')",
     to: " || (update === 'dead' && was === 'left')",
-    killer: { file: 'sim/scenarios/member-events.test.ts', test: 'each side of a partition' },
+    killer: { file: 'sim/scenarios/member-events.long.test.ts', test: 'each side of a partition' },
     why: 'a server that returns from a partition makes all programs see healthy members fail',
   },
   {
@@ -69,7 +69,7 @@ export const fleetMutants: readonly Mutant[] = [
     file: 'src/proto/client/member-events.ts',
     from: 'isSameRun && areEqual(told.tags, now.tags)',
     to: 'isSameRun',
-    killer: { file: 'sim/scenarios/member-events.test.ts', test: 'in a world with faults' },
+    killer: { file: 'sim/scenarios/member-events.long.test.ts', test: 'in a world with faults' },
     why: 'a program keeps the old tags of a member for ever',
   },
 ];

@@ -12,7 +12,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'at.version.position >= position',
     to: 'at.version.position > position',
     killer: {
-      file: 'unit/state/keys/key-values.test.ts',
+      file: 'unit/state/keys/key-values.long.test.ts',
       test: 'thousands of histories go as those of the plain twin',
     },
     why: 'a read at a past revision returns a later value',
@@ -23,7 +23,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'modRevision >= revision) break;',
     to: 'modRevision > revision) break;',
     killer: {
-      file: 'unit/state/keys/key-values.test.ts',
+      file: 'unit/state/keys/key-values.long.test.ts',
       test: 'thousands of histories go as those of the plain twin',
     },
     why: 'a watch from the compacted revision misses a deletion',
@@ -34,7 +34,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'index.find(key)?.version.position === position',
     to: 'index.find(key) !== null',
     killer: {
-      file: 'unit/state/keys/key-values.test.ts',
+      file: 'unit/state/keys/key-values.long.test.ts',
       test: 'thousands of histories go as those of the plain twin',
     },
     why: 'a compaction removes a key that was deleted and then created again',
@@ -45,7 +45,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'if (lease !== null && lease !== 0 && !this.#parts.leases.exists(lease)) {',
     to: 'if (lease !== null && lease === -1) {',
     killer: {
-      file: 'unit/state/keys/key-transactions.test.ts',
+      file: 'unit/state/keys/key-transactions.long.test.ts',
       test: 'a lease that is not there keeps all of a transaction from being done',
     },
     why: 'a transaction with an unknown lease is applied in part',
@@ -56,7 +56,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'list(this.#span, this.#position, direction)',
     to: 'list(this.#span, undefined, direction)',
     killer: {
-      file: 'unit/state/keys/key-values.test.ts',
+      file: 'unit/state/keys/key-values.long.test.ts',
       test: 'a question that is answered in steps sees one moment, whatever is written meanwhile',
     },
     why: 'a long range mixes keys of several revisions',
@@ -66,7 +66,7 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/state/keys/key-sections.ts',
     from: 'position > version.position && ',
     to: '',
-    killer: { file: 'unit/state/keys/key-space.test.ts', test: 'changes few rows' },
+    killer: { file: 'unit/state/keys/key-space.long.test.ts', test: 'changes few rows' },
     why: 'a key that is written after a large deletion does not exist',
   },
   {
@@ -74,7 +74,7 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/state/keys/key-sections.ts',
     from: ' && (lease === 0 || lease === version.lease)',
     to: '',
-    killer: { file: 'unit/state/keys/key-space.test.ts', test: 'changes few rows' },
+    killer: { file: 'unit/state/keys/key-space.long.test.ts', test: 'changes few rows' },
     why: 'the end of a large lease deletes the neighbours of its keys',
   },
   {
@@ -83,7 +83,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'if (lower.tombstones.length + upper.tombstones.length > 0) return;',
     to: '',
     killer: {
-      file: 'unit/state/keys/key-space.test.ts',
+      file: 'unit/state/keys/key-space.long.test.ts',
       test: 'a section that shrinks is not merged',
     },
     why: 'the sweeper deletes live keys, or brings deleted ones back',
@@ -93,7 +93,10 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/state/keys/key-values.ts',
     from: 'revision = Math.min(revision, hold.revision);',
     to: 'void hold;',
-    killer: { file: 'unit/state/keys/key-space.test.ts', test: 'the rows of compacted changes go' },
+    killer: {
+      file: 'unit/state/keys/key-space.long.test.ts',
+      test: 'the rows of compacted changes go',
+    },
     why: 'a backup or a long read loses its values to a compaction',
   },
   {
@@ -163,7 +166,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'if (modRevision < this.next) return false;',
     to: '',
     killer: {
-      file: 'unit/replica/watches/key-watches.test.ts',
+      file: 'unit/replica/watches/key-watches.long.test.ts',
       test: 'trap 54: a watch of the future hears nothing before',
     },
     why: 'a server that is behind sends events from before the start of a watch (etcd #20221)',
@@ -175,7 +178,7 @@ export const keyMutants: readonly Mutant[] = [
     from: '?.hold(this.#live.next)',
     to: '?.hold(Number.POSITIVE_INFINITY)',
     killer: {
-      file: 'unit/replica/watches/key-watches.test.ts',
+      file: 'unit/replica/watches/key-watches.long.test.ts',
       test: 'trap 54: a compaction takes nothing from',
     },
     why: 'a compaction removes changes before current watches get them (etcd #19179)',
@@ -187,7 +190,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'if (group.next >= oldest) return;',
     to: 'if (group.next >= 0) return;',
     killer: {
-      file: 'unit/replica/watches/key-watches.test.ts',
+      file: 'unit/replica/watches/key-watches.long.test.ts',
       test: 'trap 54: a compaction takes nothing from',
     },
     why: 'a watch of a compacted revision skips events without an error',
@@ -199,7 +202,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'rows, !isThrough',
     to: 'rows, false',
     killer: {
-      file: 'unit/replica/watches/key-watches.test.ts',
+      file: 'unit/replica/watches/key-watches.long.test.ts',
       test: 'trap 54: a revision too large for a message',
     },
     why: 'a watch delivers a part of a transaction as a whole revision',
@@ -211,7 +214,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'if (this.#live.next <= beganAnewAt) this.renewed();\n    else if',
     to: 'if',
     killer: {
-      file: 'unit/replica/watches/key-watches.test.ts',
+      file: 'unit/replica/watches/key-watches.long.test.ts',
       test: 'trap 54: who comes from a lost cluster is told so',
     },
     why: 'a watch from before a restore or force-new-cluster misses changes without an error',
@@ -222,7 +225,7 @@ export const keyMutants: readonly Mutant[] = [
     from: 'watch.hasKey(from) || ',
     to: '',
     killer: {
-      file: 'unit/replica/watches/key-watches.test.ts',
+      file: 'unit/replica/watches/key-watches.long.test.ts',
       test: 'a large deletion reaches each watch',
     },
     why: 'the watch of a prefix is not told that a part of it was deleted',
@@ -232,7 +235,10 @@ export const keyMutants: readonly Mutant[] = [
     file: 'src/replica/watches/key-watches.ts',
     from: 'Math.max(store.compactedRevision, store.sweptRevision)',
     to: 'store.compactedRevision',
-    killer: { file: 'unit/replica/watches/key-watches.test.ts', test: 'a large revision outlasts' },
+    killer: {
+      file: 'unit/replica/watches/key-watches.long.test.ts',
+      test: 'a large revision outlasts',
+    },
     why: 'a watch reads a revision whose rows are already removed, and misses deletions',
   },
   {

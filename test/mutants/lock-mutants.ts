@@ -25,7 +25,7 @@ export const lockMutants: readonly Mutant[] = [
     from: 'if (counted !== term) {',
     to: 'if (counted < 0) {',
     killer: {
-      file: 'unit/state/leases/leases.test.ts',
+      file: 'unit/state/leases/leases.long.test.ts',
       test: 'trap 37: what a deposed leader says of the time',
     },
     why: 'the lease time of a deposed leader ends leases under the next one',
@@ -35,7 +35,7 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/replica/leases/lease-manager.ts',
     from: 'if (outageMillis === 0) return 0;',
     to: 'if (outageMillis >= 0) return 0;',
-    killer: { file: 'sim/scenarios/lease-outages.test.ts', test: 'only a follower survives' },
+    killer: { file: 'sim/scenarios/lease-outages.long.test.ts', test: 'only a follower survives' },
     why: 'each failover ends the leases that were about to be renewed',
   },
   {
@@ -44,7 +44,7 @@ export const lockMutants: readonly Mutant[] = [
     from: '(first.endMillis as number) >= nowMillis',
     to: '(first.endMillis as number) > nowMillis',
     killer: {
-      file: 'unit/state/leases/leases.test.ts',
+      file: 'unit/state/leases/leases.long.test.ts',
       test: 'a lease lives its whole life from the next reading on',
     },
     why: 'a lease ends up to a millisecond before its client expects it',
@@ -54,7 +54,7 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/replica/leases/time-counter.ts',
     from: 'this.#isOutage ? 0 : stepMillis',
     to: 'stepMillis',
-    killer: { file: 'sim/scenarios/lease-outages.test.ts', test: 'only the leader survives' },
+    killer: { file: 'sim/scenarios/lease-outages.long.test.ts', test: 'only the leader survives' },
     why: 'an outage of the majority deletes the keys of living owners',
   },
   {
@@ -74,7 +74,7 @@ export const lockMutants: readonly Mutant[] = [
     from: '    this.leaseKeys.remove(old);',
     to: '    if (now.lease !== 0) this.leaseKeys.remove(old);',
     killer: {
-      file: 'unit/state/keys/key-values.test.ts',
+      file: 'unit/state/keys/key-values.long.test.ts',
       test: 'thousands of histories go as those of the plain twin',
     },
     why: 'a key is deleted with a lease to which it is no longer attached',
@@ -84,7 +84,7 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/client/calls/lease.ts',
     from: '!this.#reusable.has(lease)',
     to: 'true',
-    killer: { file: 'unit/client/locks.test.ts', test: 'does not revoke a lost lease' },
+    killer: { file: 'unit/client/locks.long.test.ts', test: 'does not revoke a lost lease' },
     why: 'a client revokes the id of a lost lease, which another client may have by now',
   },
   {
@@ -105,7 +105,10 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/client/calls/lease-calls.ts',
     from: 'if (read.id === undefined) return',
     to: 'return',
-    killer: { file: 'unit/client/locks.test.ts', test: 'it is taken after an election in which' },
+    killer: {
+      file: 'unit/client/locks.long.test.ts',
+      test: 'it is taken after an election in which',
+    },
     why: 'a client holds a lock whose key was deleted, beside the next holder',
   },
   {
@@ -114,7 +117,7 @@ export const lockMutants: readonly Mutant[] = [
     from: 'if (fence === undefined) return op;',
     to: 'if (fence === undefined || fence.createRevision > 0) return op;',
     killer: {
-      file: 'unit/client/locks.test.ts',
+      file: 'unit/client/locks.long.test.ts',
       test: 'an old holder has lost it before another has it',
     },
     why: 'a paused former holder of a lock overwrites what the next holder wrote',
@@ -135,7 +138,10 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/api/common/lock-turn.ts',
     from: 'revision + 1, readQueue);',
     to: 'revision + 1, () => this.#end()?.(null));',
-    killer: { file: 'unit/client/locks.test.ts', test: 'a waiter that gives up leaves its place' },
+    killer: {
+      file: 'unit/client/locks.long.test.ts',
+      test: 'a waiter that gives up leaves its place',
+    },
     why: 'a waiter gets a held lock, because the waiter before it gave up',
   },
   {
@@ -211,7 +217,7 @@ export const lockMutants: readonly Mutant[] = [
     file: 'src/api/common/lock-turn.ts',
     from: 'own?.keys[0]?.createRevision !== createRevision',
     to: 'own?.keys[0]?.createRevision === -createRevision',
-    killer: { file: 'integration/api/quorate-api.test.ts', test: 'whose lease ends' },
+    killer: { file: 'integration/api/quorate-api.long.test.ts', test: 'whose lease ends' },
     why: 'a waiter whose lease has ended is granted the lock, beside the real holder',
   },
 ];

@@ -147,7 +147,7 @@ export const membershipMutants: readonly Mutant[] = [
     from: 'configurations.at(-2)',
     to: 'configurations.at(-1)',
     killer: {
-      file: 'sim/scenarios/abandoned-change.test.ts',
+      file: 'sim/scenarios/abandoned-change.long.test.ts',
       test: 'it follows the member that it removed',
     },
     why: 'a former leader trusts its uncommitted configuration, and ignores the new leader',
@@ -302,7 +302,7 @@ export const membershipMutants: readonly Mutant[] = [
     file: 'src/cluster/membership/planner/placement.ts',
     from: '[Math.min(zones, 1), hosts, servers]',
     to: '[0, hosts, servers]',
-    killer: { file: 'sim/scenarios/zone-worlds.test.ts', test: 'survive a zone' },
+    killer: { file: 'sim/scenarios/zone-worlds.long.test.ts', test: 'survive a zone' },
     why: 'one zone has most of the votes, and its loss stops the cluster',
   },
   {
@@ -318,7 +318,7 @@ export const membershipMutants: readonly Mutant[] = [
     file: 'src/cluster/membership/planner/draining.ts',
     from: 'const left = others.length - drained.length - unwell.length;',
     to: 'const left = others.length - unwell.length;',
-    killer: { file: 'sim/scenarios/zone-worlds.test.ts', test: 'never stop a majority' },
+    killer: { file: 'sim/scenarios/zone-worlds.long.test.ts', test: 'never stop a majority' },
     why: 'two operators each stop one of three voters, and the majority is lost',
   },
   {
@@ -326,7 +326,7 @@ export const membershipMutants: readonly Mutant[] = [
     file: 'src/cluster/membership/membership-runner.ts',
     from: '{ ...status.configuration, votersOutgoing: status.votersOutgoing }',
     to: 'status.configuration',
-    killer: { file: 'sim/scenarios/reported-tolerance.test.ts', test: 'can-stop agrees' },
+    killer: { file: 'sim/scenarios/reported-tolerance.long.test.ts', test: 'can-stop agrees' },
     why: 'an operator stops a server without which no leader can be elected',
   },
   {
@@ -342,7 +342,10 @@ export const membershipMutants: readonly Mutant[] = [
     file: 'src/cluster/membership/planner/member-health.ts',
     from: 'if (isDrained(input, id) || isStopping(input, id)) return false;',
     to: 'if (isDrained(input, id)) return false;',
-    killer: { file: 'sim/scenarios/orderly-stops.test.ts', test: 'still stopping gets no vote' },
+    killer: {
+      file: 'sim/scenarios/orderly-stops.long.test.ts',
+      test: 'still stopping gets no vote',
+    },
     why: 'a vote goes to a server that is about to exit',
   },
   {
@@ -350,7 +353,7 @@ export const membershipMutants: readonly Mutant[] = [
     file: 'src/cluster/membership/planner/stopping.ts',
     from: 'if (request.isBusy) return wait;',
     to: 'if (request.isBusy) return release;',
-    killer: { file: 'sim/scenarios/orderly-stops.test.ts', test: 'all voters stop together' },
+    killer: { file: 'sim/scenarios/orderly-stops.long.test.ts', test: 'all voters stop together' },
     why: 'the old voters exit before the new ones have taken over, and no majority is left',
   },
   {

@@ -82,7 +82,7 @@ test('each trap has a test with its number, and a mutant', () => {
   assert.is(rows.length, 54);
   for (const [row, number] of rows) {
     const trap = Number(number);
-    const files = [...row.matchAll(/`([\w/-]+\.(?:test\.ts|txt))`/g)].map((match) => match[1]!);
+    const files = [...row.matchAll(/`([\w./-]+\.(?:test\.ts|txt))`/g)].map((match) => match[1]!);
     assert.ok(
       files.some((file) => trapsIn(file).includes(trap)),
       `trap ${trap}: ${files}`,
@@ -95,7 +95,7 @@ test('each trap has a test with its number, and a mutant', () => {
 });
 
 test('the tests and scenario files that traps.md names exist', () => {
-  const named = [...page.matchAll(/`([\w/-]+\.(?:test\.ts|txt))`/g)].map((match) => match[1]!);
+  const named = [...page.matchAll(/`([\w./-]+\.(?:test\.ts|txt))`/g)].map((match) => match[1]!);
   assert.ok(named.length > 40, `${named.length} names`);
   for (const name of named) assert.ok(readFileSync(`test/${name}`, 'utf8').length > 0, name);
 });

@@ -27,7 +27,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/server/auth/node-logins.ts',
     from: ' || !timingSafeEqual(given, right)',
     to: '',
-    killer: { file: 'integration/etcd/auth.test.ts', test: 'signature of another' },
+    killer: { file: 'integration/etcd/auth.long.test.ts', test: 'signature of another' },
     why: 'anyone can forge a token for root',
   },
   {
@@ -67,7 +67,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/auth/authorizer.ts',
     from: '(this.#hasCredentials || isUser) &&',
     to: 'isUser &&',
-    killer: { file: 'integration/access/logins.test.ts', test: 'a wrong password fails' },
+    killer: { file: 'integration/access/logins.long.test.ts', test: 'a wrong password fails' },
     why: 'before authentication is on, a token or a wrong password gives all rights',
   },
   {
@@ -91,7 +91,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/common/local-state.ts',
     from: 'this.#replica.longOutages > this.#outagesSeen',
     to: 'false',
-    killer: { file: 'sim/scenarios/cut-off-guest.test.ts', test: 'cut off for long' },
+    killer: { file: 'sim/scenarios/cut-off-guest.long.test.ts', test: 'cut off for long' },
     why: 'a deleted user reads for ever at a server that is cut off',
   },
   {
@@ -99,7 +99,10 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/cli/users/user-commands.ts',
     from: 'given.all ? null',
     to: 'names.name.length === 0 ? null',
-    killer: { file: 'integration/cli/users.test.ts', test: 'an operator with the secret manages' },
+    killer: {
+      file: 'integration/cli/users.long.test.ts',
+      test: 'an operator with the secret manages',
+    },
     why: 'a variable that is not set grants all keys',
   },
   {
@@ -107,7 +110,10 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/server/auth/authority.ts',
     from: 'ExtendedKeyUsage([purpose])',
     to: 'ExtendedKeyUsage([purpose, x509.id_kp_serverAuth])',
-    killer: { file: 'integration/server/own-certificates.test.ts', test: 'only for its purpose' },
+    killer: {
+      file: 'integration/server/own-certificates.long.test.ts',
+      test: 'only for its purpose',
+    },
     why: 'a client certificate can pass for a server, and collect the passwords of others',
   },
   {
@@ -115,7 +121,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/transport/port/http-access.ts',
     from: 'isTrusted && !isRevoked',
     to: 'isTrusted',
-    killer: { file: 'integration/access/revocation.test.ts', test: 'on every protocol' },
+    killer: { file: 'integration/access/revocation.long.test.ts', test: 'on every protocol' },
     why: "a revoked certificate still works with ZooKeeper's protocol",
   },
   {
@@ -123,7 +129,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/server/auth/revoked-clients.ts',
     from: 'if (one.issuerCertificate === one) return ids;',
     to: 'return ids;',
-    killer: { file: 'integration/access/revocation.test.ts', test: 'an expired list' },
+    killer: { file: 'integration/access/revocation.long.test.ts', test: 'an expired list' },
     why: 'the certificates of a revoked intermediate authority still work',
   },
   {
@@ -131,7 +137,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/transport/port/http-access.ts',
     from: 'hasCertificate && socket.authorized;',
     to: 'usesTls && socket.authorized;',
-    killer: { file: 'integration/access/tls-logins.test.ts', test: 'a resumed session' },
+    killer: { file: 'integration/access/tls-logins.long.test.ts', test: 'a resumed session' },
     why: 'a client gets in without a certificate on its second connection',
   },
   {
@@ -139,7 +145,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/transport/port/http-access.ts',
     from: 'constants.SSL_OP_NO_RENEGOTIATION | ',
     to: '',
-    killer: { file: 'integration/access/tls-logins.test.ts', test: 'a client gets no second' },
+    killer: { file: 'integration/access/tls-logins.long.test.ts', test: 'a client gets no second' },
     why: 'any client with a certificate becomes root',
   },
   {
@@ -147,7 +153,10 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/transport/port/http-access.ts',
     from: 'rejectUnauthorized: certificates.isClientCertOptional !== true',
     to: 'rejectUnauthorized: false',
-    killer: { file: 'integration/access/tls-logins.test.ts', test: 'can require a certificate' },
+    killer: {
+      file: 'integration/access/tls-logins.long.test.ts',
+      test: 'can require a certificate',
+    },
     why: 'a password is enough where the operator requires a certificate',
   },
   {
@@ -171,7 +180,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/transport/port/client-acceptor.ts',
     from: 'secret !== null || this.#protectionOf(socket).isAdmitted',
     to: 'true',
-    killer: { file: 'integration/access/strangers.test.ts', test: 'a stranger that dials it' },
+    killer: { file: 'integration/access/strangers.long.test.ts', test: 'a stranger that dials it' },
     why: 'another account starts a server, which joins and gets all data',
   },
   {
@@ -180,7 +189,7 @@ export const permissionMutants: readonly Mutant[] = [
     from: 'await this.#checkAccount(connection);',
     to: '',
     killer: {
-      file: 'integration/access/strangers.test.ts',
+      file: 'integration/access/strangers.long.test.ts',
       test: 'a stranger that it has dialled',
     },
     why: 'a server joins the cluster of another account, and stores its data there',
@@ -190,7 +199,10 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/metrics/http-front.ts',
     from: 'resolve(!isAdmitted)',
     to: 'resolve(false)',
-    killer: { file: 'integration/access/strangers.test.ts', test: 'only the metrics and probes' },
+    killer: {
+      file: 'integration/access/strangers.long.test.ts',
+      test: 'only the metrics and probes',
+    },
     why: 'anyone sees the addresses and settings of all members',
   },
   {
@@ -215,7 +227,7 @@ export const permissionMutants: readonly Mutant[] = [
     from: 'key && { prologueBytes: prologueOf(key) }',
     to: '',
     killer: {
-      file: 'unit/transport/libp2p/guards/private-network.test.ts',
+      file: 'unit/transport/libp2p/guards/private-network.long.test.ts',
       test: 'an opening alone',
     },
     why: 'someone who has recorded an opening joins a closed cluster',
@@ -226,7 +238,7 @@ export const permissionMutants: readonly Mutant[] = [
     from: 'rejectUnauthorized: true,',
     to: '',
     killer: {
-      file: 'unit/transport/port/client-acceptor.test.ts',
+      file: 'unit/transport/port/client-acceptor.long.test.ts',
       test: 'a client does not accept a certificate',
     },
     why: 'an environment variable for other connections makes a client trust any server',
@@ -237,7 +249,7 @@ export const permissionMutants: readonly Mutant[] = [
     from: '{ secureContext, ALPNProtocols',
     to: '{ rejectUnauthorized: false, ALPNProtocols',
     killer: {
-      file: 'unit/transport/port/client-acceptor.test.ts',
+      file: 'unit/transport/port/client-acceptor.long.test.ts',
       test: 'a client does not accept a certificate instead of the key',
     },
     why: 'anyone who has a certificate can pass for a server',
@@ -321,7 +333,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/state/machine.ts',
     from: 'meta, command, caller?.name)',
     to: 'meta, command)',
-    killer: { file: 'integration/access/logins.test.ts', test: 'idempotency key of another' },
+    killer: { file: 'integration/access/logins.long.test.ts', test: 'idempotency key of another' },
     why: 'a user gets the reply to the write of another by using its idempotency key',
   },
   {
@@ -361,7 +373,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/auth/guarded-calls.ts',
     from: "rule === 'root' ? rule : []",
     to: '[]',
-    killer: { file: 'integration/access/table.test.ts', test: 'exactly those' },
+    killer: { file: 'integration/access/table.long.test.ts', test: 'exactly those' },
     why: 'any user takes a snapshot, or removes members',
   },
   {
@@ -377,7 +389,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/transport/port/client-acceptor.ts',
     from: 'const isRoot = this.#withSecret.has(socket);',
     to: 'const isRoot = true;',
-    killer: { file: 'integration/etcd/auth.test.ts', test: 'only gets the status' },
+    killer: { file: 'integration/etcd/auth.long.test.ts', test: 'only gets the status' },
     why: 'a client of the library is root without the secret',
   },
   {
@@ -385,7 +397,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/quorate/sessions.ts',
     from: 'authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ??\n      (owns(this.#backend, principal, session) ? null : foreignSession);',
     to: 'authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ?? null;',
-    killer: { file: 'integration/access/logins.test.ts', test: 'idempotency key of another' },
+    killer: { file: 'integration/access/logins.long.test.ts', test: 'idempotency key of another' },
     why: 'a user writes as root, in a session whose number it has guessed',
   },
   {
@@ -402,7 +414,7 @@ export const permissionMutants: readonly Mutant[] = [
     from: 'onAuthChanged(() => this.#mayAnswer());',
     to: 'onAuthChanged(() => void (this.#checked = this.#auth));',
     killer: {
-      file: 'integration/access/logins.test.ts',
+      file: 'integration/access/logins.long.test.ts',
       test: 'a watch and a follow end with their permission',
     },
     why: 'a watch or a follow of the library goes on without its permission',
@@ -412,7 +424,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/state/machine.ts',
     from: 'if (denial !== null) return denial;',
     to: '',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a user writes through a server that has not applied the revocation yet',
   },
   {
@@ -420,7 +432,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/auth/guarded-calls.ts',
     from: 'if (this.#mayAnswer()) this.#call.reply',
     to: 'this.#call.reply',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a read waits for the leader, and then shows what its user may no longer see',
   },
   {
@@ -428,7 +440,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/etcd/watch-service.ts',
     from: 'onAuthChanged(() => this.#recheckPermissions())',
     to: 'onAuthChanged(() => undefined)',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a watch of etcd goes on after its permission was revoked',
   },
   {
@@ -436,7 +448,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/etcd/files/etcd-users.ts',
     from: 'tokenKey === null ? 0 : 1',
     to: '0',
-    killer: { file: 'integration/migration/users.test.ts', test: 'there, and back' },
+    killer: { file: 'integration/migration/users.long.test.ts', test: 'there, and back' },
     why: 'an etcd that starts from our snapshot serves everyone',
   },
 
@@ -446,7 +458,10 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/transport/port/zookeeper-access.ts',
     from: "if (isClosed && !client.isOnThisHost) return error('secret');",
     to: '',
-    killer: { file: 'integration/zookeeper/server.test.ts', test: 'a server that is not open' },
+    killer: {
+      file: 'integration/zookeeper/server.long.test.ts',
+      test: 'a server that is not open',
+    },
     why: 'anyone in the network can fill a cluster that has a secret',
   },
   {
@@ -454,7 +469,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/zookeeper/access.ts',
     from: 'this.#needsLogin && !beforeLogin.has(operation)',
     to: 'false',
-    killer: { file: 'integration/access/tls-logins.test.ts', test: 'nothing else does' },
+    killer: { file: 'integration/access/tls-logins.long.test.ts', test: 'nothing else does' },
     why: 'a client with neither a certificate nor a password gets answers',
   },
   {
@@ -462,7 +477,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/auth/authorizer.ts',
     from: 'if (outcome.value) this.#authenticated',
     to: 'this.#authenticated',
-    killer: { file: 'integration/access/logins.test.ts', test: 'only with its password' },
+    killer: { file: 'integration/access/logins.long.test.ts', test: 'only with its password' },
     why: 'a client of ZooKeeper is root with any password',
   },
   {
@@ -510,7 +525,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/zookeeper/watches.ts',
     from: 'isInAcl && watcher.access.mayRead(path)',
     to: 'isInAcl',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a watch of ZooKeeper goes on without its permission',
   },
   {
@@ -518,7 +533,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/zookeeper/connections.ts',
     from: 'znodes.isRevoked(one.session)',
     to: 'false',
-    killer: { file: 'sim/scenarios/etcd-worlds.test.ts', test: 'get what they are promised' },
+    killer: { file: 'sim/scenarios/etcd-worlds.long.test.ts', test: 'get what they are promised' },
     why: 'a user keeps its ephemeral nodes, and so its locks, without the permission',
   },
   {
@@ -556,7 +571,7 @@ export const permissionMutants: readonly Mutant[] = [
     from: "if (error !== null) reject('PERMISSION_DENIED', error);",
     to: '',
     killer: {
-      file: 'integration/console/access.test.ts',
+      file: 'integration/console/access.long.test.ts',
       test: 'other pages and other host names',
     },
     why: 'by DNS rebinding, a web page gets the console and its downloads',
@@ -566,7 +581,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/console/backend/console-front.ts',
     from: 'if (this.#deps.hasSecret && !hasUsers)',
     to: 'if (false)',
-    killer: { file: 'integration/console/access.test.ts', test: 'which works once' },
+    killer: { file: 'integration/console/access.long.test.ts', test: 'which works once' },
     why: 'the console of a closed cluster needs no link',
   },
   {
@@ -574,7 +589,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/console/backend/console-front.ts',
     from: 'const token = hasSecret && hasToken ?',
     to: 'const token = true ?',
-    killer: { file: 'integration/console/access.test.ts', test: 'only root gets in' },
+    killer: { file: 'integration/console/access.long.test.ts', test: 'only root gets in' },
     why: 'anyone gets a session that needs no login',
   },
   {
@@ -582,7 +597,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/console/backend/console-front.ts',
     from: "if (mode !== 'write') reject(",
     to: 'if (false) reject(',
-    killer: { file: 'integration/console/access.test.ts', test: 'is read-only unless' },
+    killer: { file: 'integration/console/access.long.test.ts', test: 'is read-only unless' },
     why: 'a read-only console changes keys and members',
   },
   {
@@ -590,7 +605,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/console/backend/console-front.ts',
     from: "principal.denial(() => 'root')",
     to: 'principal.denial(() => [])',
-    killer: { file: 'integration/console/access.test.ts', test: 'only root gets in' },
+    killer: { file: 'integration/console/access.long.test.ts', test: 'only root gets in' },
     why: 'any user can open the console, and sees the keys of all others',
   },
   {
@@ -598,7 +613,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/console/backend/console-front.ts',
     from: 'this.#sessions.redeem((call.client as ConsoleClient).ticket);',
     to: '',
-    killer: { file: 'integration/console/access.test.ts', test: 'the session of a password' },
+    killer: { file: 'integration/console/access.long.test.ts', test: 'the session of a password' },
     why: 'after a second sign-in, no sign-out ends the first session',
   },
   {
@@ -606,7 +621,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/api/quorate/znode-methods.ts',
     from: 'return isAuthenticated || allows(',
     to: 'return true || allows(',
-    killer: { file: 'integration/console/access.test.ts', test: 'the ACL of a znode' },
+    killer: { file: 'integration/console/access.long.test.ts', test: 'the ACL of a znode' },
     why: 'the console shows znodes that their ACL protects',
   },
   {
@@ -614,7 +629,7 @@ export const permissionMutants: readonly Mutant[] = [
     file: 'src/console/backend/console-front.ts',
     from: 'hasSecret && hasToken',
     to: 'hasSecret',
-    killer: { file: 'integration/access/logins.test.ts', test: 'only its user' },
+    killer: { file: 'integration/access/logins.long.test.ts', test: 'only its user' },
     why: 'any user gets a link that signs it in as root',
   },
 ];

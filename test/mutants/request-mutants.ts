@@ -124,7 +124,10 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/client/connection/requests.ts',
     from: 'isFresh && doubts.size > 0 ? Math.max(...doubts) : null',
     to: 'null',
-    killer: { file: 'unit/client/session-property.test.ts', test: 'after a read that missed it' },
+    killer: {
+      file: 'unit/client/session-property.long.test.ts',
+      test: 'after a read that missed it',
+    },
     why: 'a program reads after a time-out, misses its write and repeats it, and both take effect',
   },
 
@@ -169,7 +172,7 @@ export const requestMutants: readonly Mutant[] = [
     from: 'const writes = this.writes.drain();\n    for (const write of writes) if',
     to: 'const writes = this.writes.drain();\n    for (const write of writes) write.mayBeApplied = write.isApplied;\n    for (const write of writes) if',
     killer: {
-      file: 'unit/client/expired-session.test.ts',
+      file: 'unit/client/expired-session.long.test.ts',
       test: 'a closed session fails what may',
     },
     why: 'a write is applied again after its session was closed',
@@ -179,7 +182,7 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/state/machine.ts',
     from: '    sessions.store(tag, reply);\n',
     to: "    if (reply.kind !== 'rejected') sessions.store(tag, reply);\n",
-    killer: { file: 'unit/state/machine.test.ts', test: 'a rejected command uses its place' },
+    killer: { file: 'unit/state/machine.long.test.ts', test: 'a rejected command uses its place' },
     why: 'a write that was reported as rejected is applied when it is repeated',
   },
   {
@@ -272,7 +275,7 @@ export const requestMutants: readonly Mutant[] = [
     from: 'record: record === data ? copied(record) : record',
     to: 'record',
     killer: {
-      file: 'unit/client/reused-buffers.test.ts',
+      file: 'unit/client/reused-buffers.long.test.ts',
       test: 'whatever is called wrongly in between',
     },
     why: 'a loop that fills one buffer for each append stores the last value every time',
@@ -284,7 +287,7 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/client/connection/window.ts',
     from: 'if (calls === 0) return;',
     to: 'if (calls >= 0) return;',
-    killer: { file: 'sim/scenarios/overload.test.ts', test: 'recovers by itself' },
+    killer: { file: 'sim/scenarios/overload.long.test.ts', test: 'recovers by itself' },
     why: 'an overloaded cluster works only on calls whose callers have given up',
   },
   {
@@ -292,7 +295,7 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/client/connection/progress.ts',
     from: 'Math.min(this.sinceDataMillis, sinceQuietMillis)',
     to: 'sinceQuietMillis',
-    killer: { file: 'sim/scenarios/overload.test.ts', test: 'a thin line' },
+    killer: { file: 'sim/scenarios/overload.long.test.ts', test: 'a thin line' },
     why: 'a client on a thin line sends its data again and again',
   },
   {
@@ -300,7 +303,7 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/client/calls/renewals.ts',
     from: 'core.carriesData || ',
     to: '',
-    killer: { file: 'sim/scenarios/overload.test.ts', test: 'a thin line' },
+    killer: { file: 'sim/scenarios/overload.long.test.ts', test: 'a thin line' },
     why: 'a program loses its lock to its own data',
   },
   {
@@ -308,7 +311,7 @@ export const requestMutants: readonly Mutant[] = [
     file: 'src/api/quorate/multiplexer.ts',
     from: 'this.#beginPriorities(nowMillis);',
     to: '{}',
-    killer: { file: 'sim/scenarios/overload.test.ts', test: 'write at once' },
+    killer: { file: 'sim/scenarios/overload.long.test.ts', test: 'write at once' },
     why: 'clients of an overloaded server lose their locks',
   },
 ];

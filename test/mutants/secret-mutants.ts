@@ -4,7 +4,7 @@
 
 import type { Mutant } from './mutant.js';
 
-const servers = 'integration/server/own-secret.test.ts';
+const servers = 'integration/server/own-secret.long.test.ts';
 const neighbours = 'unit/server/neighbours.test.ts';
 
 export const secretMutants: readonly Mutant[] = [

@@ -12,7 +12,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: 'return { rows: rowsOf([...this.#byId.values()]) };',
     to: 'return { rows: [] };',
     killer: {
-      file: 'unit/state/snapshots/snapshot.test.ts',
+      file: 'unit/state/snapshots/snapshot.long.test.ts',
       test: 'trap 45: a request that was repeated',
     },
     why: 'a snapshot lacks the sessions, so a write that is retried is applied twice',
@@ -24,7 +24,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: 'rowsOf(this.#tombstones, this.#tombstones.length, [...this.#history])',
     to: 'rowsOf(this.#tombstones, 0, this.#history.slice(-1))',
     killer: {
-      file: 'unit/state/snapshots/snapshot.test.ts',
+      file: 'unit/state/snapshots/snapshot.long.test.ts',
       test: 'trap 45: configuration, tombstones',
     },
     why: 'a snapshot lacks the removed members, so the cluster forgets their removal',
@@ -47,7 +47,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: '    const index = this.#appliedIndex;\n    const term',
     to: '    const index = this.#appliedIndex + 1;\n    const term',
     killer: {
-      file: 'unit/state/snapshots/snapshot.test.ts',
+      file: 'unit/state/snapshots/snapshot.long.test.ts',
       test: 'a machine restored while the frozen one went on',
     },
     why: 'the first entry after a snapshot is never applied',
@@ -59,7 +59,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: '    if (found.epoch === this.#epoch) return found;\n',
     to: '    if (found.epoch <= this.#epoch) return found;\n',
     killer: {
-      file: 'unit/state/snapshots/snapshot.test.ts',
+      file: 'unit/state/snapshots/snapshot.long.test.ts',
       test: 'a machine restored while the frozen one went on',
     },
     why: 'a snapshot contains records that come after it, and they are counted twice',
@@ -79,7 +79,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: '  yield (next) => file.sync(next);\n',
     to: '',
     killer: {
-      file: 'unit/storage/snapshots/snapshot-files.test.ts',
+      file: 'unit/storage/snapshots/snapshot-files.long.test.ts',
       test: 'a crash at every operation',
     },
     why: 'a power cut leaves zeros under the name of a snapshot',
@@ -91,7 +91,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: 'return this.#crc === new ByteReader(payloadAndCrc, at).u32();',
     to: 'return at > 0;',
     killer: {
-      file: 'unit/storage/snapshots/snapshot-files.test.ts',
+      file: 'unit/storage/snapshots/snapshot-files.long.test.ts',
       test: 'goes on as another one',
     },
     why: 'a snapshot file with chunks of two different states is loaded',
@@ -113,7 +113,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: 'this.#isCutOff = true;',
     to: '',
     killer: {
-      file: 'unit/replica/compaction/segment-cleaner.test.ts',
+      file: 'unit/replica/compaction/segment-cleaner.long.test.ts',
       test: 'ends the view of the records',
     },
     why: 'the cleaner or a snapshot drops all records after the point where its view was ended',
@@ -214,7 +214,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/member-snapshots.ts',
     from: 'if (isLeader) this.orders.keep(message.index);',
     to: '',
-    killer: { file: 'sim/scenarios/snapshot-senders.test.ts', test: 'one snapshot is enough' },
+    killer: { file: 'sim/scenarios/snapshot-senders.long.test.ts', test: 'one snapshot is enough' },
     why: 'the next leader lacks the entries after a snapshot, so the follower needs another one',
   },
   {
@@ -243,7 +243,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/storage/snapshots/incoming-files.ts',
     from: '    (next) => file.write([last], from, next),\n',
     to: '',
-    killer: { file: 'unit/storage/snapshots/installing.test.ts', test: 'trap 41' },
+    killer: { file: 'unit/storage/snapshots/installing.long.test.ts', test: 'trap 41' },
     why: 'a received snapshot has holes after the next power cut',
   },
   {
@@ -272,7 +272,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/storage/snapshots/installing.ts',
     from: 'wanted <= index.lastIndex && run?.term === term;',
     to: 'wanted <= index.lastIndex && run !== undefined && term > 0;',
-    killer: { file: 'unit/storage/snapshots/installing.test.ts', test: 'trap 12' },
+    killer: { file: 'unit/storage/snapshots/installing.long.test.ts', test: 'trap 12' },
     why: 'a conflicting log outlasts a snapshot, with a configuration that was never committed',
   },
   {
@@ -281,7 +281,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/storage/snapshots/installing.ts',
     from: '  return hardState.term >= term ? hardState : { term, vote: 0 };\n',
     to: '  return { term: Math.max(hardState.term, term), vote: 0 };\n',
-    killer: { file: 'unit/storage/snapshots/installing.test.ts', test: 'the vote stays' },
+    killer: { file: 'unit/storage/snapshots/installing.long.test.ts', test: 'the vote stays' },
     why: 'installing a snapshot loses the vote, so a server votes twice in a term',
   },
   {
@@ -290,7 +290,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/storage/snapshots/installing.ts',
     from: '      if (has(files.image, base)) return done(null);\n',
     to: '',
-    killer: { file: 'unit/storage/snapshots/installing.test.ts', test: 'keeps what is behind it' },
+    killer: {
+      file: 'unit/storage/snapshots/installing.long.test.ts',
+      test: 'keeps what is behind it',
+    },
     why: 'installing a snapshot drops later entries that the follower has acknowledged',
   },
   {
@@ -298,7 +301,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/checkpoints/open-state.ts',
     from: '  directory.remove((error) => {',
     to: '  ((then: Done) => then(null))((error) => {',
-    killer: { file: 'sim/scenarios/store-worlds.test.ts', test: 'whatever happens to the stores' },
+    killer: {
+      file: 'sim/scenarios/store-worlds.long.test.ts',
+      test: 'whatever happens to the stores',
+    },
     why: 'deleted keys come back, because a snapshot is loaded over the old store',
   },
   {
@@ -322,7 +328,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/storage/snapshots/snapshot-files.ts',
     from: "next({ code: 'STORE_DAMAGED', message: error.message })",
     to: 'next(null)',
-    killer: { file: 'integration/server/backup.test.ts', test: 'damaged after the load' },
+    killer: { file: 'integration/server/backup.long.test.ts', test: 'damaged after the load' },
     why: 'a restore reports success, although its snapshot ends at the damaged row',
   },
   {
@@ -330,7 +336,10 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/data-directory.ts',
     from: 'store.close(() => done(error, null));',
     to: 'done(error, null);',
-    killer: { file: 'sim/scenarios/interrupted-installation.test.ts', test: 'writes in place' },
+    killer: {
+      file: 'sim/scenarios/interrupted-installation.long.test.ts',
+      test: 'writes in place',
+    },
     why: 'the log of a failed installation overwrites a segment of the next one with zeros',
   },
   {
@@ -338,7 +347,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/server/migrations/migrate-directory.ts',
     from: 'isCommitted ? fs.readdirSync(work) : []',
     to: 'fs.readdirSync(work)',
-    killer: { file: 'unit/server/migrations/migrations.test.ts', test: 'after a crash' },
+    killer: { file: 'unit/server/migrations/migrations.long.test.ts', test: 'after a crash' },
     why: 'after a crash, half a copy replaces the old store',
   },
   {
@@ -346,7 +355,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/server/migrations/format-9/store.ts',
     from: ' && checksumOf(this.hash, this.kind, value) === checksum',
     to: '',
-    killer: { file: 'unit/server/migrations/migrations.test.ts', test: 'a damaged store' },
+    killer: { file: 'unit/server/migrations/migrations.long.test.ts', test: 'a damaged store' },
     why: 'a damaged value gets a good checksum in the new store',
   },
   {

@@ -21,7 +21,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/segments/segment-scan.ts',
     from: "const tail = isDamaged ? 'damaged' : 'torn';",
     to: "const tail = isDamaged ? 'damaged' : 'damaged';",
-    killer: { file: 'unit/storage/log/wal-crash.test.ts', test: 'a crash at every operation' },
+    killer: { file: 'unit/storage/log/wal-crash.long.test.ts', test: 'a crash at every operation' },
     why: 'a torn write counts as damage, so a server cannot start after a power cut',
   },
   {
@@ -39,7 +39,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/log/wal-reader.ts',
     from: '  if (isWhole) return entriesOfBatch(batch);\n',
     to: '  return entriesOfBatch(batch);\n',
-    killer: { file: 'unit/storage/log/wal-damage.test.ts', test: 'rots while the log is open' },
+    killer: {
+      file: 'unit/storage/log/wal-damage.long.test.ts',
+      test: 'rots while the log is open',
+    },
     why: 'a damaged entry is sent to followers and readers',
   },
   {
@@ -66,7 +69,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/log/wal.ts',
     from: '      if (hardState !== null) builder.setHardState(hardState);\n',
     to: '',
-    killer: { file: 'unit/storage/log/wal-crash.test.ts', test: 'a crash at every operation' },
+    killer: { file: 'unit/storage/log/wal-crash.long.test.ts', test: 'a crash at every operation' },
     why: 'a restarted server votes again in the same term',
   },
   {
@@ -75,7 +78,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/log/wal.ts',
     from: '    this.#file.write(this.#builder.parts, this.#end, (error) => {',
     to: '    for (const each of finished.splice(0)) each.done();\n    this.#file.write(this.#builder.parts, this.#end, (error) => {',
-    killer: { file: 'unit/storage/log/wal-crash.test.ts', test: 'a crash at every operation' },
+    killer: { file: 'unit/storage/log/wal-crash.long.test.ts', test: 'a crash at every operation' },
     why: 'entries are reported as durable before they are written, and a power cut loses them',
   },
   {
@@ -105,7 +108,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/log/wal.ts',
     from: 'if (error === null) this.#written(finished);',
     to: "if (error === null || error.code === 'ENOSPC') this.#written(finished);",
-    killer: { file: 'unit/storage/log/full-disk.test.ts', test: 'cut at each byte' },
+    killer: { file: 'unit/storage/log/full-disk.long.test.ts', test: 'cut at each byte' },
     why: 'half of a batch is acknowledged, and a restart cuts it off',
   },
   {
@@ -114,7 +117,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/log/disk-space-guard.ts',
     from: 'return this.#options.waitsForDiskSpace && isOutOfSpace(error);',
     to: 'return this.#options.waitsForDiskSpace && error.code !== null;',
-    killer: { file: 'unit/storage/log/full-disk.test.ts', test: 'any other fault is the end' },
+    killer: { file: 'unit/storage/log/full-disk.long.test.ts', test: 'any other fault is the end' },
     why: 'a server goes on after a failed sync, although the content of its log is unknown',
   },
   {
@@ -138,7 +141,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/log/log-walk.ts',
     from: 'isEmpty && durableEnd === offset ? offset : null',
     to: 'offset',
-    killer: { file: 'unit/storage/log/full-disk.test.ts', test: 'no reason not to open' },
+    killer: { file: 'unit/storage/log/full-disk.long.test.ts', test: 'no reason not to open' },
     why: 'a power cut during a start on a full disk tears a vote or an acknowledged entry',
   },
   {
@@ -171,7 +174,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/log/wal.ts',
     from: 'if (!this.#hasBatch) this.#builder',
     to: 'if (isFresh) this.#builder',
-    killer: { file: 'unit/storage/log/compaction.test.ts', test: 'trap 30' },
+    killer: { file: 'unit/storage/log/compaction.long.test.ts', test: 'trap 30' },
     why: 'a torn write and a compaction lose the stored vote, so a server votes twice',
   },
   {
@@ -187,7 +190,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/replica/compaction/segment-cleaner.ts',
     from: 'status().persisted >= index) then();',
     to: 'status().persisted >= 0) then();',
-    killer: { file: 'unit/replica/compaction/segment-cleaner.test.ts', test: 'ahead of the disk' },
+    killer: {
+      file: 'unit/replica/compaction/segment-cleaner.long.test.ts',
+      test: 'ahead of the disk',
+    },
     why: 'the cleaner drops records before their trim is durable, and a crash undoes it',
   },
   {
@@ -196,7 +202,7 @@ export const storageMutants: readonly Mutant[] = [
     from: '      if (failure !== null) return this.#readFailed(job, failure);\n',
     to: '',
     killer: {
-      file: 'unit/replica/compaction/segment-cleaner.test.ts',
+      file: 'unit/replica/compaction/segment-cleaner.long.test.ts',
       test: 'a damaged record stays',
     },
     why: 'a damaged file is replaced by one that looks intact, and nobody learns of the loss',
@@ -207,7 +213,7 @@ export const storageMutants: readonly Mutant[] = [
     from: 'if (isNamed === false) return',
     to: 'if (isNamed !== undefined) return',
     killer: {
-      file: 'unit/replica/compaction/segment-cleaner.test.ts',
+      file: 'unit/replica/compaction/segment-cleaner.long.test.ts',
       test: 'an error at every step',
     },
     why: 'after a failed sync, the manifest on disk names a file that is gone',
@@ -225,7 +231,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/replica/compaction/segment-cleaner.ts',
     from: '(sources[0] as Source).first);',
     to: '(sources[0] as Source).first + 1);',
-    killer: { file: 'sim/scenarios/cleaning.test.ts', test: 'lose power while they clean' },
+    killer: { file: 'sim/scenarios/cleaning.long.test.ts', test: 'lose power while they clean' },
     why: 'the cleaner loses the first record of the files that it copies',
   },
 
@@ -265,7 +271,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/replica/checkpoints/checkpointer.ts',
     from: "    this.#phase = 'waiting';\n    this.#retryAt",
     to: '    this.#pending?.written();\n    this.#pending = null;\n    this.#retryAt',
-    killer: { file: 'sim/scenarios/store-worlds.test.ts', test: 'whatever happens to the stores' },
+    killer: {
+      file: 'sim/scenarios/store-worlds.long.test.ts',
+      test: 'whatever happens to the stores',
+    },
     why: 'the rows of a checkpoint that met a full disk are never written',
   },
   {
@@ -296,7 +305,10 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/replica/checkpoints/open-state.ts',
     from: 'recovered.base.index === recovered.origin.index',
     to: 'true',
-    killer: { file: 'sim/scenarios/store-worlds.test.ts', test: 'whatever happens to the stores' },
+    killer: {
+      file: 'sim/scenarios/store-worlds.long.test.ts',
+      test: 'whatever happens to the stores',
+    },
     why: 'a member that has lost its store and compacted its log goes on without its keys',
   },
   {
@@ -305,7 +317,7 @@ export const storageMutants: readonly Mutant[] = [
     from: "found.code !== 'LOG_TRUNCATED'",
     to: 'true',
     killer: {
-      file: 'integration/server/truncated-log.test.ts',
+      file: 'integration/server/truncated-log.long.test.ts',
       test: 'a log that ends before the checkpoint is damaged, and the store is kept',
     },
     why: 'the store is rebuilt from a truncated log, and acknowledged writes are lost',
@@ -315,7 +327,7 @@ export const storageMutants: readonly Mutant[] = [
     file: 'src/storage/store/record-cursor.ts',
     from: 'checksumOf(this.hash, this.kind, this.payload) !== this.checksum',
     to: 'false',
-    killer: { file: 'integration/storage/store-damage.test.ts', test: 'a changed value' },
+    killer: { file: 'integration/storage/store-damage.long.test.ts', test: 'a changed value' },
     why: 'a flipped bit is served as a value',
   },
   {
@@ -324,7 +336,7 @@ export const storageMutants: readonly Mutant[] = [
     from: 'if (!isInGap || keyHash(below) !== this.link) throw this.#lost();',
     to: '',
     killer: {
-      file: 'integration/storage/store-damage.test.ts',
+      file: 'integration/storage/store-damage.long.test.ts',
       test: 'a page that has lost its rows',
     },
     why: 'a key on a damaged page seems not to exist',
@@ -383,7 +395,7 @@ export const storageMutants: readonly Mutant[] = [
     from: 'return (await this.#isRenewed(path, text)) ? name : null;',
     to: 'return null;',
     killer: {
-      file: 'integration/storage/directory-lock.test.ts',
+      file: 'integration/storage/directory-lock.long.test.ts',
       test: 'another machine holds the directory',
     },
     why: 'on a shared disk two servers write to one log',
@@ -394,7 +406,7 @@ export const storageMutants: readonly Mutant[] = [
     from: 'if (name === undefined) return;',
     to: 'return;',
     killer: {
-      file: 'integration/server/foreign-files.test.ts',
+      file: 'integration/server/foreign-files.long.test.ts',
       test: 'a first start deletes no file',
     },
     why: 'a first start deletes foreign files in the data directory',

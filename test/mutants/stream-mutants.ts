@@ -67,7 +67,7 @@ export const streamMutants: readonly Mutant[] = [
     from: 'if (expected === conditions.lastOfKey) return null;',
     to: 'if (expected >= conditions.lastOfKey) return null;',
     killer: {
-      file: 'unit/client/entities.test.ts',
+      file: 'unit/client/entities.long.test.ts',
       test: 'writers of different keys do not conflict',
     },
     why: 'an append succeeds although its key has a newer record than it expects',
@@ -78,7 +78,7 @@ export const streamMutants: readonly Mutant[] = [
     from: 'appends.length > 0 ? this.#parts.streams.validateAppends(appends) : null',
     to: 'null',
     killer: {
-      file: 'unit/client/entities.test.ts',
+      file: 'unit/client/entities.long.test.ts',
       test: 'a transaction appends to several streams',
     },
     why: 'a transaction appends although the condition of the append does not hold',
@@ -129,7 +129,10 @@ export const streamMutants: readonly Mutant[] = [
     file: 'src/replica/reads/prefix-reader.ts',
     from: 'trim.index > beganAt && trim.recordIndex >= index',
     to: 'trim.index < 0',
-    killer: { file: 'unit/client/entities.test.ts', test: 'a follow of a prefix fails if records' },
+    killer: {
+      file: 'unit/client/entities.long.test.ts',
+      test: 'a follow of a prefix fails if records',
+    },
     why: 'a follow of a prefix skips trimmed records without an error',
   },
   {
@@ -138,7 +141,7 @@ export const streamMutants: readonly Mutant[] = [
     from: 'stream < last.stream ? last.index + 1 : last.index',
     to: 'last.index',
     killer: {
-      file: 'unit/client/entities.test.ts',
+      file: 'unit/client/entities.long.test.ts',
       test: 'a follow of a prefix gives the log order',
     },
     why: 'a reader gets a part of a transaction twice after a lost connection',

@@ -29,7 +29,7 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/state/zookeeper/znode-tree.ts',
     from: 'else names.splice(position, 1);',
     to: '',
-    killer: { file: 'unit/state/zookeeper/znode-tree.test.ts', test: 'no result depends' },
+    killer: { file: 'unit/state/zookeeper/znode-tree.long.test.ts', test: 'no result depends' },
     why: 'a server lists a node that is deleted, and a lock is never taken',
   },
   {
@@ -99,7 +99,7 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/state/zookeeper/znodes.ts',
     from: '?.czxid === czxid) return null;',
     to: ') return null;',
-    killer: { file: 'integration/cli/zk.test.ts', test: 'a znode fences appends' },
+    killer: { file: 'integration/cli/zk.long.test.ts', test: 'a znode fences appends' },
     why: 'a former holder of a lock can append while the next one holds it',
   },
   {
@@ -107,7 +107,10 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/api/zookeeper/connections.ts',
     from: 'this.watches.trigger(event);',
     to: 'this.deps.clock.afterTurn(() => this.watches.trigger(event));',
-    killer: { file: 'sim/scenarios/zookeeper-worlds.test.ts', test: 'get what they are promised' },
+    killer: {
+      file: 'sim/scenarios/zookeeper-worlds.long.test.ts',
+      test: 'get what they are promised',
+    },
     why: 'a client reads a change before it gets the watch event for it',
   },
   {
@@ -115,7 +118,10 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/api/zookeeper/connections.ts',
     from: "if (now >= connection.aliveUntil) connection.close('its session may have expired');",
     to: 'if (connection.timeoutMillis > 0) connection.aliveUntil = now + connection.timeoutMillis;',
-    killer: { file: 'sim/scenarios/zookeeper-worlds.test.ts', test: 'a server that is cut off' },
+    killer: {
+      file: 'sim/scenarios/zookeeper-worlds.long.test.ts',
+      test: 'a server that is cut off',
+    },
     why: 'a server that is cut off keeps an expired session, so two clients hold one lock',
   },
   {
@@ -123,7 +129,10 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/api/zookeeper/connection.ts',
     from: "else if (this.#phase === 'serving') this.host.renewals",
     to: "else if (this.#phase === 'serving' && (this.#in.remaining === 8 || this.#open.writes > 0)) this.host.renewals",
-    killer: { file: 'sim/scenarios/zookeeper-worlds.test.ts', test: 'only a silent client loses' },
+    killer: {
+      file: 'sim/scenarios/zookeeper-worlds.long.test.ts',
+      test: 'only a silent client loses',
+    },
     why: 'a client that only reads sends no pings, and loses its session',
   },
   {
@@ -131,7 +140,10 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/state/zookeeper/znodes.ts',
     from: 'if (isMoved || hasGap)',
     to: 'if (!isMoved && hasGap)',
-    killer: { file: 'sim/scenarios/zookeeper-worlds.test.ts', test: 'get what they are promised' },
+    killer: {
+      file: 'sim/scenarios/zookeeper-worlds.long.test.ts',
+      test: 'get what they are promised',
+    },
     why: 'a write of an old connection is applied after newer ones',
   },
   {
@@ -139,7 +151,10 @@ export const zooKeeperMutants: readonly Mutant[] = [
     file: 'src/api/zookeeper/reads.ts',
     from: 'node[field] > request.zxid ? type : null',
     to: 'node[field] > request.zxid + 1 ? type : null',
-    killer: { file: 'sim/scenarios/zookeeper-worlds.test.ts', test: 'get what they are promised' },
+    killer: {
+      file: 'sim/scenarios/zookeeper-worlds.long.test.ts',
+      test: 'get what they are promised',
+    },
     why: 'a client that changes servers waits for ever for a lock that is free',
   },
 ];

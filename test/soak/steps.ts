@@ -124,7 +124,7 @@ export function stepsOf(commit: string, size: Size = 'full'): readonly Step[] {
     { name: 'lab-steady', command: `make lab SCENARIO=steady SECONDS=${steadySeconds}` },
     ...['etcd', 'zookeeper'].map((system) => ({
       name: `like-${system}`,
-      command: `COUNT=${comparedCalls} ${node} test/integration/${system}/reference.test.ts`,
+      command: `COUNT=${comparedCalls} ${node} test/integration/${system}/reference.long.test.ts`,
       counts: ofOneFile,
     })),
     { name: 'packages', command: 'make check-package release' },

@@ -2,8 +2,8 @@
  * Turns an event of the server's log into sentences for the console's timeline. Most log messages
  * are sentences already, and some of their fields are prose. The tables here have the rest.
  *
- * Invariant: no field is shown with its name. test/integration/console/timeline.test.ts finds each
- * event that the source logs, and fails if the event has no sentence.
+ * Invariant: no field is shown with its name. test/integration/console/timeline.long.test.ts finds
+ * each event that the source logs, and fails if the event has no sentence.
  */
 
 import type { LogFields } from '../../base/log.js';

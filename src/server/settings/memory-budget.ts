@@ -3,7 +3,7 @@
  * anonymous memory. The pages of the store are not part of it: the kernel takes them back.
  *
  * The shares add up to more than the whole, because the parts are not all full at once.
- * test/integration/process/small-memory.test.ts checks them. Source: docs/adr/0030.
+ * test/integration/process/load/small-memory.soak.test.ts checks them. Source: docs/adr/0030.
  */
 
 import { existsSync, readFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * A plain client for each protocol, all with the same calls. For admission.test.ts.
+ * A plain client for each protocol, all with the same calls. For admission.long.test.ts.
  */
 
 import { connect as connectHttp2 } from 'node:http2';

@@ -1,9 +1,7 @@
 /**
  * ZooKeeper's transactions give one result, whichever of them a snapshot already had. With the real
- * ZooKeeper (zookeeper.test.ts), timing decides what a snapshot has.
+ * ZooKeeper (zookeeper.long.test.ts), timing decides what a snapshot has.
  */
-
-// short: it needs no other system
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

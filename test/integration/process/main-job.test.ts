@@ -1,9 +1,7 @@
 /**
- * The main job with real processes, in its shortest form. cluster.test.ts does this under more load
- * and with more servers, and lab/main-job.test.ts on separate hosts.
+ * The main job with real processes, in its shortest form. failover/growth-and-kills.long.test.ts
+ * does this under more load and with more servers, and lab/main-job.long.test.ts on separate hosts.
  */
-
-// short: `make test` must start real servers
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';

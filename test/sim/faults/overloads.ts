@@ -1,7 +1,7 @@
 /**
  * Limited rates: for a time, a server gets a slow CPU, or a client a thin line. Calls then queue at
  * the server, are dropped for their deadlines, and wait in the windows of clients.
- * scenarios/overload.test.ts checks the rates under a real load.
+ * scenarios/overload.long.test.ts checks the rates under a real load.
  *
  * It has its own random stream. A world without this kind is unaffected.
  */

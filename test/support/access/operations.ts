@@ -1,6 +1,6 @@
 /**
  * Every operation of every interface: what it needs, and a request for it. The requests use the
- * names in `namesOf`, and the state that `table.test.ts` prepares. Those that would change the
+ * names in `namesOf`, and the state that `table.long.test.ts` prepares. Those that would change the
  * members name none, so they fail after their check.
  */
 

@@ -1,6 +1,6 @@
 /**
- * The version from which upgrade.test.ts upgrades. It is built from the history of this repository,
- * with its own packages, and kept in the user's cache.
+ * The version from which upgrade.soak.test.ts upgrades. It is built from the history of this
+ * repository, with its own packages, and kept in the user's cache.
  */
 
 import { execFileSync } from 'node:child_process';

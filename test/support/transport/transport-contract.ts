@@ -1,6 +1,6 @@
 /**
  * What every implementation of the port `Transport` must do: one suite, run by
- * the real one (libp2p-transport.test.ts) and by the simulator's (sim-transport.test.ts).
+ * the real one (libp2p-transport.long.test.ts) and by the simulator's (sim-transport.long.test.ts).
  * Frames are in frames-contract.ts, gossip is in gossip-contract.ts.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Writes in doubt: after a time-out or an abort, a fresh read shows for good whether the write was
- * done. session-property.test.ts checks the same with random faults.
+ * done. session-property.long.test.ts checks the same with random faults.
  */
 
 import { test } from 'uvu';

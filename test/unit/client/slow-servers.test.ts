@@ -1,6 +1,6 @@
 /**
  * Slow is not dead: when a client keeps its connection, and how it paces itself (docs/adr/0039).
- * Thin lines and overloaded servers are in sim/scenarios/overload.test.ts.
+ * Thin lines and overloaded servers are in sim/scenarios/overload.long.test.ts.
  */
 
 import { test } from 'uvu';

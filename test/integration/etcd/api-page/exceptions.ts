@@ -1,5 +1,5 @@
 /**
- * The fields for which the comparison in `api-page.test.ts` does not decide alone. Names are
+ * The fields for which the comparison in `api-page.long.test.ts` does not decide alone. Names are
  * `Message.field`, as in `fields.ts`.
  */
 
@@ -34,12 +34,12 @@ export const neverSet: readonly string[] = [
 
 const front = 'test/integration/etcd/etcd-front.test.ts';
 const cluster = [
-  'test/integration/process/etcd-cluster.test.ts',
+  'test/integration/process/clients/etcd-cluster.long.test.ts',
   'remove, add, start, promote',
 ] as const;
 const cancel = [front, 'a watch sends each revision as a whole'] as const;
 const fragments = [
-  'test/integration/etcd/reference.test.ts',
+  'test/integration/etcd/reference.long.test.ts',
   'revisions that need fragments',
 ] as const;
 const merged = [front, 'the messages of RangeStream together'] as const;

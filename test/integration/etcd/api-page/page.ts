@@ -10,7 +10,7 @@ const head = `# etcd's API, field by field
 These are all RPCs of etcd 3.7. Each of their fields works as in etcd, unless it is listed.
 [Use etcd's clients](etcd.md#differences) has the differences that concern no single field.
 
-<!-- test/integration/etcd/api-page/api-page.test.ts writes this page, with REWRITE=1. -->
+<!-- test/integration/etcd/api-page/api-page.long.test.ts writes this page, with REWRITE=1. -->
 
 Tests use every field that works, and compare many calls with a running etcd 3.5. What
 [came with etcd 3.6 and 3.7](etcd.md#etcd-36-and-37) follows etcd's source, and was not compared

@@ -1,6 +1,6 @@
 /**
  * The repair of `:authority` changes only invalid values, wherever the reads end, and survives any
- * bytes. test/integration/etcd/old-clients.test.ts has the real clients.
+ * bytes. test/integration/etcd/old-clients.long.test.ts has the real clients.
  */
 
 import { test } from 'uvu';

@@ -1,6 +1,6 @@
 /**
  * Creating a cluster together, step by step: one server's answers to what may reach it, and its
- * words to people. Whole runs of several servers are in bootstrap.test.ts.
+ * words to people. Whole runs of several servers are in bootstrap.long.test.ts.
  */
 
 import { test } from 'uvu';

@@ -1,7 +1,7 @@
 /**
  * The second in which a server without PEERS and EXPECT looks for a cluster, over a network in
  * memory and virtual time. Other servers are puppets here: what members answer is in
- * lost-members.test.ts, and how real servers get along is in sim/scenarios/discovery.test.ts.
+ * lost-members.test.ts, and how real servers get along is in sim/scenarios/discovery.long.test.ts.
  */
 
 import { test } from 'uvu';

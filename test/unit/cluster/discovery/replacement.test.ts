@@ -1,6 +1,6 @@
 /**
  * Which server counts as the replacement of a cluster. Real servers:
- * test/integration/process/halting.test.ts.
+ * test/integration/process/members/diverged-members.long.test.ts.
  */
 
 import { test } from 'uvu';

@@ -1,6 +1,6 @@
 /**
  * Traps of test/mutants/traps.md that the planner must not fall into. Those of trap 50 that take
- * time are in healing-model.test.ts.
+ * time are in healing-model.long.test.ts.
  */
 
 import { test } from 'uvu';

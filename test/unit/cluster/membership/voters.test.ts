@@ -1,6 +1,6 @@
 /**
  * Who gets and who loses a vote, as tables: zones and hosts, unhealthy servers, read replicas and
- * drained servers. placement.test.ts searches all clusters, and healing.test.ts has the dead.
+ * drained servers. placement.long.test.ts searches all clusters, and healing.test.ts has the dead.
  */
 
 import { test } from 'uvu';

@@ -1,6 +1,6 @@
 /**
  * What a member remembers of its committed entries over a restart, and which leader it trusts. Real
- * servers: test/integration/process/halting.test.ts.
+ * servers: test/integration/process/members/diverged-members.long.test.ts.
  */
 
 import { test } from 'uvu';

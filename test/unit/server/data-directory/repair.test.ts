@@ -1,6 +1,7 @@
 /**
  * A damaged member asks whether its cluster lives, and whom it believes. The other servers are
- * puppets: a test says what they answer. Real ones: test/integration/process/repair.test.ts.
+ * puppets: a test says what they answer. Real ones:
+ * test/integration/process/disks/log-repair.long.test.ts.
  */
 
 import { test } from 'uvu';

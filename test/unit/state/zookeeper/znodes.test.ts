@@ -1,6 +1,6 @@
 /**
  * ZooKeeper's tree in the machine: what the comparison with ZooKeeper itself cannot reach
- * (integration/zookeeper/reference.test.ts), such as time, late writes, snapshots and limits.
+ * (integration/zookeeper/reference.long.test.ts), such as time, late writes, snapshots and limits.
  */
 
 import { test } from 'uvu';

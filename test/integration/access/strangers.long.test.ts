@@ -1,0 +1,120 @@
+/**
+ * What a client gets whose account a server does not admit. With `local-accounts: none` this
+ * process is such a client, so the tests need no root. process/security/accounts.long.test.ts has
+ * real accounts.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { connect } from '../../../src/client/connect.js';
+import type { ServerOptions } from '../../../src/server/embed.js';
+import {
+  clientDoors,
+  consoleServes,
+  libraryResult,
+  openDoors,
+  pageStatus,
+  sendWord,
+} from '../../support/access/doors.js';
+import { password, Stage, secret } from '../../support/access/stage.js';
+import { ConsoleStage } from '../../support/console/console-stage.js';
+import { eventually } from '../../support/process/eventually.js';
+import { freePort } from '../../support/process/free-port.js';
+import { rejection } from '../../support/transport/contract-world.js';
+import { ZkClient } from '../../support/zookeeper/zk-client.js';
+
+const nobody = { localAccounts: ['none'] };
+
+/** Starts a server with all its ports, and lists what they serve. */
+async function served(options: ServerOptions) {
+  const next = async () => `127.0.0.1:${await freePort()}`;
+  const [etcd, zooKeeper, metricsListen] = [await next(), await next(), await next()];
+  const ports = { etcdListen: [etcd], zookeeperListen: [zooKeeper], metricsListen };
+  await using stage = await ConsoleStage.start({ ...ports, ...options });
+  await eventually('it is ready', async () => (await pageStatus(metricsListen, '/ready')) === 200);
+  const pages = ['/metrics', '/livez', '/health', '/ready', '/status'];
+  return {
+    doors: await Promise.all([stage.address, etcd, zooKeeper].map(openDoors)),
+    console: await consoleServes(stage.address),
+    library: await libraryResult(stage.address),
+    pages: await Promise.all(pages.map((path) => pageStatus(metricsListen, path))),
+  };
+}
+
+test('the own account gets in at every door', async () => {
+  const doors = [clientDoors, clientDoors, clientDoors];
+  const pages = [200, 200, 200, 200, 200];
+  assert.equal(await served({}), { doors, console: true, library: 'served', pages });
+  const closed = await served({ secret });
+  assert.equal([closed.doors, closed.pages], [doors, pages]);
+});
+
+test('a stranger gets only the metrics and probes of metrics-listen', async () => {
+  for (const [options, advice] of [
+    [nobody, /does not serve your account .* local-accounts/],
+    [{ ...nobody, secret }, /needs its secret/],
+  ] as const) {
+    const { library, ...rest } = await served(options);
+    assert.equal(rest, { doors: [[], [], []], console: false, pages: [200, 200, 200, 200, 403] });
+    assert.match(library, advice);
+  }
+});
+
+test('a stranger gets in with the secret, or with a link to the console', async () => {
+  await using stage = await ConsoleStage.start({ ...nobody, secret });
+  await using client = await connect({ targets: [stage.address], secret });
+  const [, token = ''] = (await client.consoleLink()).split('#token=');
+  assert.is(await stage.status('/'), 200);
+  await stage.signIn(token);
+  assert.is(await stage.status('/console/Search', {}), 200);
+  assert.is(await stage.status('/v1/get', { key: 'YQ==' }), 403);
+});
+
+test('a stranger gets in with a login, and gets no data and no status before it', async () => {
+  for (const options of [nobody, { ...nobody, secret }]) {
+    await using stage = await ConsoleStage.start({ ...options });
+    const { address } = stage;
+    const login = { user: 'root', password };
+    const users = new Stage(address, stage.client);
+    await users.addUser('root', 'root');
+    const harmless = ['health', 'reflection', 'version'];
+    assert.equal(
+      (await openDoors(address)).filter((door) => !harmless.includes(door)),
+      [],
+    );
+    await users.change({ kind: 'enable' });
+    assert.equal(await openDoors(address), harmless);
+    assert.is(await consoleServes(address), false);
+    assert.is(await libraryResult(address, login), 'served');
+    const status = connect({ targets: [address] }).then((client) =>
+      client.status().finally(() => client.close()),
+    );
+    assert.match((await rejection(status)).message, /log in/);
+    const zk = await ZkClient.connect(address);
+    await zk.call({ op: 'auth', scheme: 'digest', data: `root:${login.password}` });
+    assert.is((await zk.call({ op: 'exists', path: '/', watch: false })).error, 0);
+    zk.close();
+  }
+});
+
+test('zookeeper-open serves a stranger, but shows no paths that ACLs may protect', async () => {
+  await using stage = await ConsoleStage.start({ ...nobody, zookeeperOpen: true });
+  assert.equal(await openDoors(stage.address), ['zookeeper']);
+  assert.is(await sendWord(stage.address, 'ruok'), 'imok');
+});
+
+for (const [side, ofFirst, ofSecond, reason] of [
+  ['a stranger that dials it', nobody, {}, 'the server does not admit this account'],
+  ['a stranger that it has dialled', {}, nobody, 'an account that this server does not admit'],
+] as const) {
+  test(`a server without a secret does not talk to ${side}`, async () => {
+    await using first = await ConsoleStage.start(ofFirst);
+    await using second = await ConsoleStage.start({ ...ofSecond, peers: [first.address] });
+    const saysWhy = () => String(second.server.status().self.waitingFor).includes(reason);
+    const members = () => first.server.status().members.length;
+    await eventually('it joins, or says why not', () => saysWhy() || members() > 1);
+    assert.is(members(), 1);
+  });
+}
+
+test.run();

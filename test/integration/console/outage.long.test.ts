@@ -1,0 +1,155 @@
+/**
+ * The console in a real Chromium while its servers hang, restart and lose their majority. It must
+ * stay usable, and say only what is true. The tests build on each other.
+ */
+
+// time limit: 500 s
+
+import type { Browser, Page } from 'playwright-core';
+import * as assert from 'uvu/assert';
+import type { Client } from '../../../src/client/client.js';
+import { newSecretText } from '../../../src/transport/network/network-secret.js';
+import { testWith } from '../../requirements.js';
+import { Servers } from '../../support/process/servers.js';
+import { browserProgram, findingsOf, handsOn, openPage, startBrowser } from './browser.js';
+
+const test = testWith(browserProgram);
+
+const servers = new Servers(['--console', 'write', '--stabilisation', '300'], newSecretText());
+const faults: string[] = [];
+let browser: Browser | undefined;
+let client: Client;
+let page: Page;
+let hands: ReturnType<typeof handsOn>;
+
+/** The server of the page. */
+const own = () => servers.byName('server2');
+
+async function link(): Promise<string> {
+  await using here = await servers.client({ only: own() });
+  return await here.consoleLink();
+}
+
+test.before(async () => {
+  browser = await startBrowser();
+  for (let n = 1; n <= 4; n++) {
+    await servers.add(`server${n}`, { flags: ['--tags', 'rack=r7'] });
+    if (n === 3) await servers.untilVoters(3);
+  }
+  await servers.untilStandby();
+  client = await servers.client({ timeoutMillis: 60_000 });
+  await client.setPolicy('dead-after=5m');
+  await client.put('old', 'hidden value');
+  page = await openPage(browser, await link(), faults);
+  hands = handsOn(page);
+});
+
+test.after.each(() => assert.equal(faults.splice(0), []));
+
+test.after(async () => {
+  await browser?.close();
+  await servers.stopAll();
+});
+
+test('a server without the secret is shown as waiting', async () => {
+  const stranger = await servers.place('newcomer');
+  const environment = { XDG_CONFIG_HOME: servers.directory, XDG_STATE_HOME: servers.directory };
+  await stranger.start({ peers: [servers.byName('server3').address], environment });
+  await hands.row('newcomer').getByText(stranger.address).waitFor();
+  await hands.sees('rack=r7');
+  assert.equal(await findingsOf(page), []);
+  await stranger.kill();
+  servers.all.pop();
+});
+
+test('a removal is predicted by the planner, also just after an election', async () => {
+  const { button, open, sees } = hands;
+  await client.transferLeader('server1');
+  await client.setPolicy('stabilisation=5m');
+  await client.transferLeader('server3');
+  await open('actions');
+  await button('Replace server1').click();
+  await sees('server4 takes its vote in the same step. Afterwards the cluster has 3 voters');
+  await client.drain('server4');
+  await sees('The leader would reject this: 2 of 3 voters would remain');
+  await hands.agree('server1 cannot be removed now: 2 of 3 voters would remain');
+  await button('Cancel').click();
+  await open('cluster');
+  await sees('leads, and does not count on server4.');
+  await sees('The leader reports: server4 is drained.');
+});
+
+test('the timeline tells a transfer from a leader that froze', async () => {
+  await hands.open('timeline');
+  await hands.sees('The former leader server1 handed over.');
+  servers.byName('server3').signal('SIGSTOP');
+  try {
+    await hands.sees(/server3 fell silent|former leader server3 was lost/);
+  } finally {
+    servers.byName('server3').signal('SIGCONT');
+  }
+  assert.is(await page.getByText('server3 handed over').count(), 0);
+});
+
+test('after a restart, old writes have no time, and the load has a gap', async () => {
+  await own().kill();
+  await servers.start(own());
+  await page.goto(await link());
+  await hands.open('load');
+  await hands.sees(/more load than is shown.*server2/);
+  await hands.open('keys?key=old');
+  await hands.sees('time unknown');
+});
+
+test('a reload during a backup does not block the next, which needs no majority', async () => {
+  const { agree, button, open, sees } = hands;
+  await open('actions');
+  await button('Download a backup…').click();
+  await agree('Working…');
+  await page.reload();
+  for (const name of ['server1', 'server3']) await servers.byName(name).kill();
+  await button('Download a backup…').click();
+  await sees('only this server’s copy can be saved');
+  await page.getByLabel('Take this server’s copy').uncheck();
+  await agree('This server’s copy needs no leader');
+  await page.getByLabel('Take this server’s copy').check();
+  const saving = page.waitForEvent('download');
+  await agree('The backup is verified');
+  assert.is(await (await saving).failure(), null);
+});
+
+test('when the server hangs, an action ends, and a sign-out clears every window', async () => {
+  const { agree, button, dialog, open, sees } = hands;
+  const second = await page.context().newPage();
+  const used = await link();
+  await second.goto(used);
+  await handsOn(second).button('Sign out').waitFor();
+  const ticket = await second.evaluate<string>('localStorage.getItem("session")');
+  await open('keys?key=old');
+  await sees('hidden value');
+  own().signal('SIGSTOP');
+  try {
+    await button('Delete').click();
+    await agree('did not answer in time. The change may have been made');
+    await agree('Working…');
+    await button('Cancel').click();
+    await dialog.waitFor({ state: 'detached' });
+    await sees('It was cancelled. The change may have been made');
+    await handsOn(second).button('Sign out').click();
+    for (const one of [page, second]) {
+      await handsOn(one).sees('You are signed out.');
+      assert.not.match(String(await one.locator('body').textContent()), /hidden value|server2/);
+    }
+    assert.is(await page.evaluate('localStorage.getItem("session")'), null);
+  } finally {
+    own().signal('SIGCONT');
+  }
+  await sees('This cluster has a secret');
+  await page.goto(used);
+  await sees('This link was used already');
+  const headers = { 'content-type': 'application/json', 'x-console-session': ticket };
+  const request = { method: 'POST', headers, body: '{"stale":true}' };
+  assert.is((await fetch(`http://${own().address}/console/Search`, request)).status, 401);
+});
+
+test.run();

@@ -1,0 +1,215 @@
+/**
+ * The page in a real Chromium, with one server: its size, and what must never happen in a browser.
+ * failures.soak.test.ts uses all views on a cluster.
+ */
+
+import { once } from 'node:events';
+import type { ServerResponse } from 'node:http';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { hostname } from 'node:os';
+import { gzipSync } from 'node:zlib';
+import type { Browser } from 'playwright-core';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { connect } from '../../../src/client/connect.js';
+import { sendFile } from '../../../src/console/backend/responses.js';
+import { consoleFiles } from '../../../src/server/console-files.js';
+import { newSecretText } from '../../../src/transport/network/network-secret.js';
+import { testWith } from '../../requirements.js';
+import { soakWith } from '../../soak.js';
+import { runWith } from '../../support/cli/command-stage.js';
+import { ConsoleStage } from '../../support/console/console-stage.js';
+import { AuthClient } from '../../support/etcd/auth-client.js';
+import { browserProgram, findingsOf, openPage, startBrowser } from './browser.js';
+
+const testWithBrowser = testWith(browserProgram);
+const soak = soakWith(browserProgram);
+
+let browser: Browser;
+testWithBrowser.before(async () => {
+  browser = await startBrowser(['--host-resolver-rules=MAP evil.example 127.0.0.1']);
+});
+test.after(() => browser?.close());
+
+test('all files of the page together have less than 200 KB', () => {
+  const sizes = Object.values(consoleFiles()).map(({ gzip }) => Buffer.from(gzip, 'base64').length);
+  assert.ok(sizes.length > 0 && sizes.reduce((sum, size) => sum + size) < 200_000, String(sizes));
+});
+
+testWithBrowser('stored markup stays text, and changes arrive by one stream', async () => {
+  await using stage = await ConsoleStage.start();
+  const markup = '<img src=x onerror=alert(1)>';
+  await stage.client.put(markup, `{"a":"<script>alert(1)</script>\u202e"}`);
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/`, faults);
+  await page.getByRole('heading', { name: 'The next failure of a voter stops' }).waitFor();
+  await page.keyboard.press('3');
+  await page.getByRole('link', { name: markup }).click();
+  await page.getByText('"<script>alert(1)</script>\\u{202e}"').waitFor();
+  assert.equal(await findingsOf(page), []);
+  const requests: string[] = [];
+  page.on('request', (request) => requests.push(request.url()));
+  await stage.client.put('another', '');
+  await page.getByRole('link', { name: 'another' }).waitFor();
+  assert.equal(
+    [requests, faults, await page.locator('main :is(img, script)').count()],
+    [[], [], 0],
+  );
+  // Even a mistake in the page could neither insert markup nor send data away.
+  const attempts = await page.evaluate(`Promise.allSettled([
+    (async () => { document.body.innerHTML = '<b>'; })(),
+    fetch('http://localhost:${stage.address.split(':')[1]}/', { mode: 'no-cors' }),
+  ]).then((all) => all.map(({ status }) => status))`);
+  assert.equal(attempts, ['rejected', 'rejected']);
+});
+
+testWithBrowser('a stream is deleted after a query', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  const { client } = stage;
+  await client.append('tea', { stream: 'orders' });
+  const page = await openPage(browser, `http://${stage.address}/#/streams?stream=orders`, []);
+  await page.getByRole('button', { name: 'Delete stream' }).click();
+  await page.getByRole('dialog').locator('[type=submit]').click();
+  await page.getByText('There are no such streams').waitFor();
+  assert.is(await client.deleteStream('orders').catch(({ code }) => code), 'NOT_FOUND');
+});
+
+testWithBrowser('a group is paused and resumed, and a lock is taken from its process', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  const { client } = stage;
+  const stream = 'orders';
+  await client.append('tea', { stream });
+  const stop = new AbortController();
+  await client.consume({ stream, signal: stop.signal }, () => stop.abort());
+  const lock = await client.lock('bäckup');
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/#/streams?stream=orders`, faults);
+  const confirm = async (name: string, then: string): Promise<void> => {
+    await page.getByRole('main').getByRole('button', { name }).click();
+    await page.getByRole('dialog').locator('[type=submit]').click();
+    await page.getByRole('main').getByText(then, { exact: true }).waitFor();
+  };
+  await confirm('Pause', 'paused');
+  assert.is((await client.groups({ stream }))[0]?.isPaused, true);
+  await confirm('Resume', 'Pause');
+  await page.getByRole('link', { name: 'Locks' }).first().click();
+  await page.getByRole('link', { name: `${hostname()}:${process.pid}` }).waitFor();
+  const told = once(lock.signal, 'abort');
+  await confirm('Release', 'No lock is held, and nobody campaigns.');
+  await told;
+  await page.getByRole('link', { name: 'Timeline' }).first().click();
+  await page.getByText('An operator asked to release the lock').waitFor();
+  assert.equal(faults, []);
+});
+
+soak('another page can neither read, write, frame nor rebind the console', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  const own = `http://${stage.address}`;
+  const other = createServer((_, response) => {
+    response.setHeader('content-type', 'text/html').end(`<iframe src="${own}/"></iframe>`);
+  }).listen(0, '127.0.0.1');
+  await new Promise((listening) => other.once('listening', listening));
+  const faults: string[] = [];
+  const { port } = other.address() as AddressInfo;
+  const page = await openPage(browser, `http://evil.example:${port}/`, faults);
+  other.close().closeAllConnections();
+  assert.match(faults.join(), /frame-ancestors/);
+  const body = JSON.stringify({ success: [{ put: { key: 'YQ==' } }] });
+  const attempts = await page.evaluate(`Promise.allSettled([
+    fetch('${own}/console/Subscribe'),
+    fetch('${own}/console/Txn', { method: 'POST', body: '${body}', mode: 'no-cors' }),
+    fetch('${own}/console/Txn', {
+      method: 'POST', body: '${body}', headers: { 'content-type': 'application/json' } }),
+  ]).then((all) => all.map(({ status }) => status))`);
+  assert.equal(attempts, ['rejected', 'rejected', 'rejected']);
+  assert.is((await stage.client.range({ prefix: '' })).count, 0);
+  const rebound = await page.goto(`http://evil.example:${stage.address.split(':')[1]}/`);
+  assert.is(rebound?.status(), 403);
+});
+
+soak('a link signs in once, and leaves no token in the address', async () => {
+  const secret = newSecretText();
+  await using stage = await ConsoleStage.start({ secret });
+  await using client = await connect({ targets: [stage.address], secret });
+  const link = await client.consoleLink();
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/`, faults);
+  await page.getByText('This cluster has a secret').waitFor();
+  assert.equal(await findingsOf(page), []);
+  await page.goto(link);
+  await page.getByText('server1 leads').waitFor();
+  assert.is(page.url(), `http://${stage.address}/`);
+  await page.reload();
+  await page.getByRole('link', { name: 'Actions' }).click();
+  await page.getByText('This console is read-only').waitFor();
+  const thief = await openPage(browser, link, faults);
+  await thief.getByText('This cluster has a secret').waitFor();
+  await page.getByRole('button', { name: 'Sign out' }).click();
+  await page.getByText('This cluster has a secret').waitFor();
+  assert.equal(faults, []);
+});
+
+soak('an open page asks for a login when authentication is turned on', async () => {
+  await using stage = await ConsoleStage.start();
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/`, faults);
+  await page.getByText('server1 leads').waitFor();
+  using _admin = await new AuthClient(stage.address).enable('ann');
+  for (const [name, password, result] of [
+    ['root', 'guess', 'wrong name or password'],
+    ['ann', "ann's", 'does not have the role root'],
+    ['root', "root's", 'server1 leads'],
+  ] as const) {
+    await page.getByLabel('User').fill(name);
+    await page.getByLabel('Password').fill(password);
+    await page.keyboard.press('Enter');
+    await page.getByText(result).waitFor();
+    assert.equal(await findingsOf(page), []);
+  }
+  assert.equal(faults, []);
+});
+
+soak('the console and the command read the exports of each other', async () => {
+  await using stage = await ConsoleStage.start({ console: 'write' });
+  const { client } = stage;
+  const bytes = Uint8Array.of(0x61, 0x2f, 0xff, 0);
+  const stored = async () => {
+    const { keys } = await client.range({ prefix: 'a/' });
+    return keys.map(({ key, value }) => [[...key], [...value]]);
+  };
+  await client.put(bytes, bytes);
+  await client.put('a/ä', '\ufeff\n😀');
+  const before = await stored();
+  const faults: string[] = [];
+  const page = await openPage(browser, `http://${stage.address}/#/keys`, faults);
+  const submit = page.getByRole('dialog').locator('[type=submit]');
+  await page.getByLabel('Select a/', { exact: true }).check();
+  await page.getByRole('button', { name: 'Export…' }).click();
+  const saving = page.waitForEvent('download');
+  await submit.click();
+  const file = await (await saving).path();
+  await client.delete({ prefix: 'a/' });
+  await runWith(client, ['import', file]);
+  assert.equal(await stored(), before);
+  await client.put('a/leased', '', { ttlMillis: 600_000 });
+  await runWith(client, ['export', '-o', file, '--force']);
+  await client.delete({ prefix: 'a/' });
+  await page.locator('[type=file]').setInputFiles(file);
+  await submit.click();
+  await page.getByText('2 keys imported').first().waitFor();
+  assert.equal([await stored(), faults], [before, []]);
+  const buffer = Buffer.from('{"header":{},"kvs":[{"key":"YS9i"}],"count":1}');
+  await page.locator('[type=file]').setInputFiles({ name: 'keys', mimeType: 'text/plain', buffer });
+  await page.getByText('without --keys-only').waitFor();
+});
+
+test('responses without gzip share one copy of a file', () => {
+  const file = { type: 'text/plain', gzip: gzipSync('content'), hash: '' };
+  const sent = new Set<Uint8Array>();
+  const response = { req: { headers: {} }, writeHead: () => {}, end: sent.add.bind(sent) };
+  for (const _ of [1, 2]) sendFile(response as unknown as ServerResponse, file);
+  assert.equal([...sent].map(String), ['content']);
+});
+
+test.run();

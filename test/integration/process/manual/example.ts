@@ -1,0 +1,106 @@
+/**
+ * Runs the programs of docs/examples against three real servers.
+ */
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { transformSync } from 'esbuild';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { findPython } from '../../../requirements.js';
+import { type ServerProcess, Servers, within } from '../../../support/process/servers.js';
+
+/** The limit of each wait, milliseconds. */
+export const waitMillisMax = 60_000;
+
+/** One that has kazoo; empty: there is none. */
+export const python = findPython('kazoo') ?? '';
+
+/** They run during all tests of the file that imports this one. */
+export const servers = new Servers(['--expect', '3']);
+const programs = new Set<ChildProcess>();
+test.before(async () => {
+  for (const name of ['server1', 'server2', 'server3']) await servers.place(name);
+  await Promise.all(servers.all.map((server) => servers.start(server)));
+  await servers.untilVoters(3);
+});
+test.after.each(killPrograms);
+test.after(async () => {
+  killPrograms();
+  await servers.stopAll();
+});
+
+function killPrograms(): void {
+  for (const program of programs) program.kill('SIGKILL');
+}
+
+/** Kills the leader, and starts it again after `meanwhile`. */
+export async function withoutLeader<T>(
+  meanwhile: () => Promise<T>,
+  known?: ServerProcess,
+): Promise<T> {
+  const leader = known ?? (await servers.leader());
+  await leader.kill();
+  const result = await meanwhile();
+  await servers.start(leader);
+  await servers.untilVoters(3);
+  return result;
+}
+
+/** Runs the first program as the page of the examples says. The others are compiled here, because
+ * tsx needs half a second for each of their many processes. */
+function nodeArguments(file: string): readonly string[] {
+  const path = `docs/examples/${file}`;
+  if (file.endsWith('.mjs')) return [path];
+  if (file === 'job-queue.ts') return ['--import', 'tsx', path];
+  const { code } = transformSync(readFileSync(path, 'utf8'), { loader: 'ts' });
+  return ['--input-type=module', '--eval', code, path];
+}
+
+/** An example at work, and what it prints. */
+export class Example {
+  readonly process: ChildProcess;
+  readonly ended: Promise<number | null>;
+  out = '';
+  #changed = (): void => {};
+
+  constructor(file: string, ...words: readonly string[]) {
+    const targets = servers.all.map(({ address }) => address).join(',');
+    const isPython = file.endsWith('.py');
+    const start = isPython ? [`docs/examples/${file}`] : nodeArguments(file);
+    this.process = spawn(isPython ? python : process.execPath, [...start, ...words], {
+      env: { ...process.env, QUORATE_TARGETS: targets },
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    programs.add(this.process);
+    this.process.stdout?.setEncoding('utf8').on('data', (text: string) => {
+      this.out += text;
+      this.#changed();
+    });
+    this.ended = new Promise((done) => this.process.once('close', done));
+  }
+
+  /** Waits until it has printed something like this. */
+  async says(pattern: RegExp): Promise<void> {
+    const late = setTimeout(() => this.process.kill('SIGKILL'), waitMillisMax);
+    const found = new Promise<void>((resolve) => {
+      this.#changed = () => {
+        if (pattern.test(this.out)) resolve();
+      };
+      this.#changed();
+    });
+    await Promise.race([found, this.ended]);
+    clearTimeout(late);
+    assert.match(this.out, pattern);
+  }
+
+  async kill(): Promise<void> {
+    this.process.kill('SIGKILL');
+    await this.ended;
+  }
+
+  async end(): Promise<string> {
+    assert.is(await within(waitMillisMax, 'the end', this.ended), 0, this.out);
+    return this.out;
+  }
+}

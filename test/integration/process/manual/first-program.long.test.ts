@@ -1,0 +1,31 @@
+/**
+ * The tutorial for programmers: its pieces of JavaScript, as one program against three real
+ * servers, print what the page shows.
+ */
+
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import { blocksOf } from '../code-blocks.js';
+import { servers, waitMillisMax } from './example.js';
+
+const blocks = blocksOf('docs/tutorials/first-program.md');
+const textOf = (wanted: string): string =>
+  blocks.flatMap(({ language, text }) => (language === wanted ? [text] : [])).join('');
+
+async function node(...words: readonly string[]): Promise<string> {
+  const env = { QUORATE_TARGETS: servers.all.map(({ address }) => address).join(',') };
+  const options = { env: { ...process.env, ...env }, timeout: waitMillisMax };
+  return (await promisify(execFile)(process.execPath, words, options)).stdout;
+}
+
+test('the program prints what the page shows, and its dead letter can be retried', async () => {
+  assert.is(await node('--input-type=module', '--eval', textOf('js')), textOf('text'));
+  const group = (verb: string) => node('bin/quorate.js', 'group', verb, 'todo', 'workers');
+  assert.match(await group('dead'), /^1 +\S+ +2 +2 +Error: the warehouse is offline$/m);
+  assert.is(await group('retry'), 'dead letters that are back in the queue: 1\n');
+  assert.is(await group('dead'), 'no dead letters\n');
+});
+
+test.run();

@@ -1,0 +1,150 @@
+/**
+ * This build opens the data directories and the backups of every format, and reads back each item
+ * as the program of that format has read it. format-writer.ts describes the samples.
+ */
+
+// time limit: 600 s
+
+import * as fs from 'node:fs';
+import { join } from 'node:path';
+import * as assert from 'uvu/assert';
+import { migrations } from '../../src/server/migrations/steps.js';
+import { identityFormat } from '../../src/storage/directory/directory-files.js';
+import { testWith, tool } from '../requirements.js';
+import { quorate } from '../support/process/commands.js';
+import { eventually } from '../support/process/eventually.js';
+import { type ServerProcess, Servers } from '../support/process/servers.js';
+import { filesIn, formatSample, unpack } from './format-samples.js';
+import { writeFormatSample } from './format-writer.js';
+import { Build, type Contents, password, readItems } from './items.js';
+import { isAddingSamples } from './releases.js';
+
+const test = testWith(tool('tar', 'system'));
+
+const build = new Build('.');
+
+if (isAddingSamples && !fs.existsSync(formatSample(identityFormat))) {
+  await writeFormatSample(build, formatSample(identityFormat));
+}
+
+/** One situation of a sample, unpacked into the directory of some servers. */
+interface Situation {
+  readonly servers: Servers;
+  readonly expected: Contents;
+  at(name: string): string;
+}
+
+async function assertSame({ address }: ServerProcess, expected: Contents): Promise<void> {
+  assert.equal(await readItems(build, address, expected.revision), expected);
+}
+
+/** Starts a restored server, whose history begins anew. */
+async function assertRestored({ servers, expected }: Situation, name: string): Promise<void> {
+  const server = await servers.start(await servers.place(name), { peers: [] });
+  assert.equal((await readItems(build, server.address)).items, expected.items);
+}
+
+const restore = ({ at }: Situation, source: string, ...flags: readonly string[]) =>
+  build.run(['snapshot', 'restore', at(source), '--id', 'new', '--data', at('new'), ...flags]);
+
+for (const format of [...migrations.map(({ from }) => from), identityFormat]) {
+  const given = (folder: string, name: string, run: (situation: Situation) => Promise<void>) => {
+    test(`format ${format}: ${name}`, async () => {
+      const servers = new Servers();
+      const at = (file: string): string => join(servers.directory, file);
+      try {
+        unpack(format, folder, servers.directory);
+        const expected = JSON.parse(fs.readFileSync(at('contents.json'), 'utf8'));
+        await run({ servers, expected, at });
+      } finally {
+        await servers.stopAll();
+      }
+    });
+  };
+
+  given('killed', 'a killed server has all items, and its users log in', async (situation) => {
+    const { servers, expected, at } = situation;
+    const before = filesIn(at('a'));
+    await build.run(['verify', at('a')]);
+    assert.equal(filesIn(at('a')), before, 'verify changes nothing');
+    const server = await servers.start(await servers.place('a'));
+    await assertSame(server, expected);
+    const run = (...words: string[]) => build.run([...words, '-t', server.address]);
+    await run('user', 'add', 'root');
+    await run('user', 'grant', 'root', 'root');
+    await run('auth', 'enable');
+    const words = ['get', 'items/store/colour', '--user', 'store', '-t', server.address];
+    const { out, err } = await quorate(words, { environment: { QUORATE_PASSWORD: password } });
+    assert.is(out.trim(), 'grün', err);
+    await server.stop();
+    await build.run(['verify', at('a')]);
+  });
+
+  given('killed', 'a backup of a stopped server leaves its format', async (situation) => {
+    const { at } = situation;
+    const before = filesIn(at('a'))['identity.json'];
+    await build.run(['snapshot', 'save', at('saved'), '--data', at('a')]);
+    assert.is(filesIn(at('a'))['identity.json'], before);
+    await restore(situation, 'saved');
+    await assertRestored(situation, 'new');
+  });
+
+  given('three', 'force-new-cluster keeps all items', async (situation) => {
+    await build.run(['members', 'force-new-cluster', '--data', situation.at('a'), '--yes']);
+    await assertRestored(situation, 'a');
+  });
+
+  given('file', 'a backup file is verified and restored, and stays as it is', async (situation) => {
+    const backup = situation.at('backup');
+    const bytes = fs.readFileSync(backup);
+    const summary = JSON.parse(await build.run(['snapshot', 'verify', backup, '--json']));
+    // The last frame ends with the hash, and a CRC.
+    const recorded = bytes.subarray(-36, -4).toString('hex');
+    assert.equal([summary.sha256, summary.bytes], [recorded, bytes.length]);
+    await restore(situation, 'backup');
+    assert.ok(fs.readFileSync(backup).equals(bytes));
+    await assertRestored(situation, 'new');
+  });
+
+  given('file', 'a restored directory starts for the first time', async (situation) => {
+    for (const command of ['inspect', 'verify']) await build.run([command, situation.at('a')]);
+    await assertRestored(situation, 'a');
+  });
+
+  given('continuous', 'encrypted continuous backups are restored', async (situation) => {
+    await restore(situation, 'backups', '--key-file', situation.at('key'));
+    await assertRestored(situation, 'new');
+  });
+
+  given('continuous', 'an upgraded server continues its backups', async (situation) => {
+    const { servers, at } = situation;
+    unpack(format, 'killed', servers.directory);
+    const flags = ['--backup-to', at('backups'), '--backup-key-file', at('key')];
+    const server = await servers.start(await servers.place('a'), { flags });
+    const { revision } = await build.withClient(server.address, (client) => client.put('new', ''));
+    const words = ['snapshot', 'restore', at('backups'), '--key-file', at('key'), '--id', 'new'];
+    words.push('--data', at('new'), '--to-revision', `${revision}`);
+    await eventually('the upload of the log', async () => (await quorate(words)).code === 0);
+    await server.kill();
+    await assertRestored(situation, 'new');
+  });
+
+  given('three', 'three servers whose logs differ have the same items', async (situation) => {
+    const { servers, expected } = situation;
+    for (const name of ['a', 'b', 'c']) await servers.place(name);
+    await Promise.all(servers.all.map((server) => servers.start(server)));
+    await servers.leader();
+    for (const server of servers.all) await assertSame(server, expected);
+  });
+
+  given('rebuilt', 'a rebuilt cluster has all items, also on a new member', async (situation) => {
+    const { servers, expected, at } = situation;
+    const [name = ''] = ['a', 'b', 'c'].filter((each) => fs.existsSync(at(each)));
+    await assertSame(await servers.start(await servers.place(name)), expected);
+    const joined = await servers.add('new');
+    await joined.says('ready to serve client requests');
+    await assertSame(joined, expected);
+  });
+}
+
+test.run();

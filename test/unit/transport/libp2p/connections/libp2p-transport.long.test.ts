@@ -1,0 +1,67 @@
+/**
+ * The real transport keeps the contract, over sockets of this machine.
+ */
+
+import { suite } from 'uvu';
+// biome-ignore format: on one line, this import would be too long.
+import {
+  createTransport,
+} from '../../../../../src/transport/libp2p/connections/libp2p-transport.js';
+import { generatePeerKey } from '../../../../../src/transport/libp2p/peer-key.js';
+import type { TransportOptions } from '../../../../../src/transport/libp2p/transport-options.js';
+import type { Transport } from '../../../../../src/transport/transport.js';
+import { freePort } from '../../../../support/process/free-port.js';
+import type { ContractWorld } from '../../../../support/transport/contract-world.js';
+import { transportContract } from '../../../../support/transport/transport-contract.js';
+import { CollectedLog, realClock, within } from '../../../../support/transport/transport-world.js';
+
+const test = suite('the transport over libp2p');
+
+const queueBytesMax = 512 * 1024;
+
+function createWorld(): ContractWorld {
+  const options = new Map<string, TransportOptions>();
+  const transports: Transport[] = [];
+  const create = (of: TransportOptions): Transport => {
+    const seed = transports.length;
+    const transport = createTransport(of, { clock: realClock, log: new CollectedLog(), seed });
+    options.set(transport.self, of);
+    transports.push(transport);
+    return transport;
+  };
+  return {
+    queueBytesMax,
+    create: async () =>
+      create({
+        privateKey: await generatePeerKey(),
+        host: '127.0.0.1',
+        port: await freePort(),
+        mdns: false,
+        clusterName: 'test',
+        unkeptMillisMax: 1000,
+        queuedBytesMax: {
+          consensus: queueBytesMax,
+          entries: queueBytesMax,
+          forward: queueBytesMax,
+          snapshot: queueBytesMax,
+        },
+      }),
+    recreate: async (old) => create(options.get(old.self) as TransportOptions),
+    deadAddress: async () => `127.0.0.1:${await freePort()}`,
+    end: async () => {
+      const stopped = transports.map((one) => one.stop());
+      await within(Promise.all(stopped), 'the end of the world');
+    },
+  };
+}
+
+transportContract(test, (body) => async () => {
+  const world = createWorld();
+  try {
+    await body(world);
+  } finally {
+    await world.end();
+  }
+});
+
+test.run();
