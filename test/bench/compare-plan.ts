@@ -39,6 +39,16 @@ export function comparisonsOf(options: Pick<RoundOptions, 'rows'>): readonly Com
   return options.rows.flatMap((name): readonly Comparison[] => rows[name]);
 }
 
+/** Each comparison, followed by one of the same figure with that of the baseline. */
+export function withBaseline(comparisons: readonly Comparison[]): readonly Comparison[] {
+  return comparisons.flatMap((comparison) => {
+    const { name, better, own } = comparison;
+    const figure = (look: Look): number =>
+      own((id, system, of) => look(id, system.replace('quorate', 'baseline') as System, of));
+    return [comparison, { name, better, own, other: { name: 'the baseline', figure } }];
+  });
+}
+
 /** The clusters of a round. All systems are measured on one stage before the next begins. */
 export function trialsOf(
   comparisons: readonly Comparison[],

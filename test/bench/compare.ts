@@ -5,15 +5,17 @@
  *
  * Settings, from the environment: ONLY=range,idle,… (compare-rows.ts); SYSTEMS=quorate,etcd,…
  * (load-client.ts); ROUNDS (3), SECONDS of each load (2); REPORT=FILE for the tables, CHART=FILE
- * for their chart as SVG, JSON=FILE for every figure of every round.
+ * for their chart as SVG, JSON=FILE for every figure of every round; BASELINE=DIRECTORY, a built
+ * checkout of another commit, which then takes its turns too.
  */
 
 import { writeFileSync } from 'node:fs';
 import { play, type Scene } from '../demo/scene.js';
-import { comparisonsOf, readRoundOptions, trialsOf } from './compare-plan.js';
+import { comparisonsOf, readRoundOptions, trialsOf, withBaseline } from './compare-plan.js';
 import { chartOf, comparisonTable, costTable } from './compare-report.js';
 import { measureApart, measureHere, type Result } from './compare-rounds.js';
 import { chosenOf, everyContender, installedOf, inTurn, introduce } from './contenders.js';
+import { baselineBuild } from './quorate-client.js';
 import { Settings } from './settings.js';
 
 const settings = new Settings(process.env);
@@ -21,7 +23,8 @@ const options = readRoundOptions(settings);
 const chosen = chosenOf(everyContender, settings);
 settings.endIfFaulty('bench-compare');
 const contenders = installedOf(chosen);
-const comparisons = comparisonsOf(options);
+const ofRows = comparisonsOf(options);
+const comparisons = baselineBuild === null ? ofRows : withBaseline(ofRows);
 
 /** A round of all rows takes a quarter of an hour. */
 await play(options.rounds * (3600 + 200 * options.seconds) * 1000, compare);
@@ -38,7 +41,7 @@ async function compare(scene: Scene): Promise<void> {
   };
   reporter.show(`\n${reportOf(comparisons)}`);
   const files = {
-    REPORT: () => reportOf(comparisons.map(({ goal: _goal, ...row }) => row)),
+    REPORT: () => reportOf(ofRows.map(({ goal: _goal, ...row }) => row)),
     JSON: () => JSON.stringify({ about, options, results, failures }, null, 2),
     CHART: () => chartOf(comparisons, results),
   };

@@ -7,16 +7,20 @@ import { describeMachine, machineLines } from './machine.js';
 import type { Contender } from './peers/cluster.js';
 import { etcd } from './peers/etcd-cluster.js';
 import { zookeeper } from './peers/zookeeper-cluster.js';
-import { quorate, quorateAs } from './quorate-cluster.js';
+import { baselineBuild } from './quorate-client.js';
+import { baseline, quorate, quorateAs } from './quorate-cluster.js';
 import type { Settings } from './settings.js';
 
-/** Quorate, its two peers, and Quorate with their clients. */
+/** Quorate, its two peers, Quorate with their clients, and the baseline if there is one. */
 export const everyContender: readonly Contender[] = [
   quorate,
   etcd,
   zookeeper,
   quorateAs(etcd),
   quorateAs(zookeeper),
+  ...(baselineBuild === null
+    ? []
+    : [baseline, quorateAs(etcd, baseline), quorateAs(zookeeper, baseline)]),
 ];
 
 /** Those that the setting SYSTEMS names; all if it is not given. */

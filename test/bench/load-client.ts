@@ -4,7 +4,7 @@
  */
 
 /** Whom a load speaks to. `quorate-etcd`: Quorate, with the client that etcd gets. `skeleton`: the
- * bare limit, see skeleton/server.ts. */
+ * bare limit, see skeleton/server.ts. `baseline`: the build of Quorate that BASELINE names. */
 export type System = (typeof systems)[number];
 
 /** All of them. */
@@ -12,6 +12,9 @@ export const systems = [
   'quorate',
   'quorate-etcd',
   'quorate-zookeeper',
+  'baseline',
+  'baseline-etcd',
+  'baseline-zookeeper',
   'etcd',
   'zookeeper',
   'skeleton',

@@ -5,6 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { ClusterStatus } from '../../src/proto/client/client-messages.js';
 import {
   type Host,
@@ -14,7 +15,13 @@ import {
   statusAt,
 } from '../support/process/servers.js';
 import { type Cluster, type ClusterServer, type Contender, lookFor } from './peers/cluster.js';
-import { connectQuorate, secret } from './quorate-client.js';
+import {
+  baselineBuild,
+  connectBaseline,
+  connectQuorate,
+  ownBuild,
+  secret,
+} from './quorate-client.js';
 
 /** A follower that is so many entries behind is as good as level under a light load. */
 const nearEntries = 100;
@@ -53,13 +60,13 @@ class QuorateCluster implements Cluster {
   readonly #voters: number;
   readonly servers: QuorateServer[];
 
-  constructor(all: Servers) {
+  constructor(all: Servers, program: string) {
     this.#all = all;
     const size = all.all.length;
     this.#voters = size;
     // By default, a sixth and a seventh server would not vote. In etcd and ZooKeeper they do.
     const flags = size === 1 ? [] : ['--expect', `${size}`, '--voters', `${Math.max(size, 5)}`];
-    this.servers = all.all.map((server) => new QuorateServer(all, server, { flags }));
+    this.servers = all.all.map((server) => new QuorateServer(all, server, { flags, program }));
   }
 
   async start(): Promise<void> {
@@ -123,22 +130,37 @@ export const quorate: Contender = {
   },
   takes: (work) => work !== 'list' && work !== 'notify',
   connect: async () => connectQuorate,
-  cluster: clusterOf,
+  cluster: (servers, hosts) => clusterOf(ownBuild, servers, hosts),
 };
 
-async function clusterOf(servers: number, hosts?: readonly Host[]): Promise<Cluster> {
+/** The build of Quorate that the setting BASELINE names, with its own library. */
+export const baseline: Contender = {
+  ...quorate,
+  system: 'baseline',
+  name: 'Baseline',
+  about: () => 'Baseline: another build of Quorate, with the same settings',
+  connect: async () => connectBaseline,
+  cluster: (servers, hosts) => clusterOf(baselineBuild as string, servers, hosts),
+};
+
+async function clusterOf(
+  build: string,
+  servers: number,
+  hosts?: readonly Host[],
+): Promise<Cluster> {
   const all = new Servers([], secret);
   for (let at = 0; at < servers; at++) await all.place(`server${at + 1}`, hosts?.[at]);
-  return new QuorateCluster(all);
+  return new QuorateCluster(all, join(build, 'bin/quorate.js'));
 }
 
 /** Quorate with the client of another system, for the loads that this system takes. */
-export function quorateAs({ system, name, connect, takes }: Contender): Contender {
+export function quorateAs({ system, name, connect, takes }: Contender, own = quorate): Contender {
+  const both = `${own.name} as ${name}`;
   return {
-    ...quorate,
-    system: `quorate-${system as 'etcd' | 'zookeeper'}`,
-    name: `Quorate as ${name}`,
-    about: () => `Quorate as ${name}: the same servers with the client that ${name} gets, no TLS`,
+    ...own,
+    system: `${own.system as 'quorate' | 'baseline'}-${system as 'etcd' | 'zookeeper'}`,
+    name: both,
+    about: () => `${both}: the same servers with the client that ${name} gets, no TLS`,
     takes,
     connect,
   };
