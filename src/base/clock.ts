@@ -20,6 +20,8 @@ export interface Clock {
   /** Calls `then` once, after the event loop has handled all events that are ready
    * (setImmediate). */
   afterTurn(then: () => void): void;
+  /** The clock that this clock wraps. Both share one budget for a turn (scheduler.ts). */
+  readonly source?: Clock;
 }
 
 /**

@@ -45,6 +45,7 @@ export const nodeClock: Clock = {
 /** Like `nodeClock`, but its timers do not keep the process alive. */
 export const backgroundClock: Clock = {
   ...nodeClock,
+  source: nodeClock,
   after: (delayMillis, then) => new NodeTimer(delayMillis, then, false),
 };
 

@@ -1,17 +1,16 @@
 /**
- * Lets the event loop run between costly tasks. Each task is short, but thousands may arrive in one
- * turn of the event loop, or be released by one event together.
+ * A queue of short tasks for clients, in a lane of the scheduler. Thousands of tasks may arrive in
+ * one turn of the event loop, or be released by one event together.
  *
- * Invariants: tasks run in the order of their arrival. Once tasks have run for `busyMillisMax` in
- * total, the next task waits for a later turn of the event loop.
+ * Invariants: tasks run in the order of their arrival, and at least one in each turn.
  */
 
 import type { Clock } from './clock.js';
 import { Queue } from './collections/queue.js';
+import { Lane, turnMillis } from './scheduler.js';
 
-/** How long paced tasks may run before the event loop gets a turn, milliseconds. It is well below
- * the interval of Raft's heartbeats, which must not be delayed. */
-export const busyMillisMax = 10;
+/** The longest slice of a snapshot's sender, milliseconds. */
+export const busyMillisMax = turnMillis / 2;
 
 interface Entry {
   /** The work to run; null: the task was cancelled. */
@@ -20,20 +19,20 @@ interface Entry {
   readonly sinceMillis: number | null;
 }
 
-/** Runs one kind of a server's tasks in order, and yields to the event loop between them when they
- * take long. */
+/** Runs one kind of a server's tasks in order, as far as the budget of each turn allows. */
 export class Pacer {
   readonly #clock: Clock;
+  readonly #lane: Lane;
   readonly #isBacklogged: () => boolean;
   readonly #waiting = new Queue<Entry>();
-  /** The time that tasks have run since the pacer last yielded to the event loop, milliseconds. */
-  #busyMillis = 0;
-  #isRunning = false;
+  /** `paused`: no task runs before the next turn of the event loop. */
+  #state: 'idle' | 'running' | 'paused' = 'idle';
 
   /** @param isBacklogged returns true while work that earlier tasks have caused is still queued
    * elsewhere. During that time, only one task begins in each turn of the event loop. */
   constructor(clock: Clock, isBacklogged = () => false) {
     this.#clock = clock;
+    this.#lane = new Lane(clock, 'clients');
     this.#isBacklogged = isBacklogged;
   }
 
@@ -43,11 +42,16 @@ export class Pacer {
     return sinceMillis === null ? 0 : this.#clock.monotonicMillis() - sinceMillis;
   }
 
+  /** Whether the running task, if it has many steps, must leave the rest to another task. */
+  mustPause(): boolean {
+    return this.#state === 'running' && this.#lane.mustPause();
+  }
+
   /** Runs a task: usually now, otherwise in a later turn of the event loop.
    * @returns a function that cancels the task, and frees its memory */
   run(task: () => void): () => void {
     // A running task may call `run` itself. The new task must then queue, not run inside it.
-    const mayRun = !this.#isRunning && this.#busyMillis < busyMillisMax;
+    const mayRun = this.#state === 'idle';
     const entry: Entry = { task, sinceMillis: mayRun ? null : this.#clock.monotonicMillis() };
     this.#waiting.push(entry);
     if (mayRun) this.#work();
@@ -56,28 +60,19 @@ export class Pacer {
     };
   }
 
-  #work(): void {
-    const clock = this.#clock;
-    const begunAt = clock.monotonicMillis() - this.#busyMillis;
-    this.#isRunning = true;
+  readonly #work = (): void => {
+    let mustPause = false;
+    this.#state = 'running';
+    this.#lane.begin();
     try {
-      while (this.#waiting.length > 0 && this.#busyMillis < busyMillisMax) {
+      while (this.#waiting.length > 0 && !mustPause) {
         this.#waiting.shift()?.task?.();
-        const spentMillis = clock.monotonicMillis() - begunAt;
-        this.#busyMillis = this.#isBacklogged() ? busyMillisMax : spentMillis;
+        mustPause = this.#lane.mustPause() || this.#isBacklogged();
       }
     } finally {
-      this.#isRunning = false;
       // Tasks also remain when one of them has thrown. Without a later turn they would be stuck.
-      if (this.#busyMillis >= busyMillisMax || this.#waiting.length > 0) this.#pause();
+      this.#state = mustPause || this.#waiting.length > 0 ? 'paused' : 'idle';
+      if (this.#state === 'paused') this.#clock.afterTurn(this.#work);
     }
-  }
-
-  #pause(): void {
-    this.#busyMillis = busyMillisMax;
-    this.#clock.afterTurn(() => {
-      this.#busyMillis = 0;
-      this.#work();
-    });
-  }
+  };
 }

@@ -328,6 +328,11 @@ export class Account {
     return this.#memory.pacer.run(() => this.guard(work));
   }
 
+  /** Whether work that `pace` runs has used up its time, and must queue again for the rest. */
+  mustPause(): boolean {
+    return this.#memory.pacer.mustPause();
+  }
+
   /** Runs work for this client, and logs an exception. So a bug in our code ends only the
    * connection, not the server. */
   guard(work: () => void): void {

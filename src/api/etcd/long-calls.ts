@@ -7,6 +7,7 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
+import { Lane } from '../../base/scheduler.js';
 import { type Call, isFull } from '../grpc/methods.js';
 import type { Steps } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
@@ -14,9 +15,6 @@ import { etcdError, etcdErrors } from './etcd-errors.js';
 /** The maximum number of calls that read the whole state at one time. Each call keeps a frozen
  * state in memory. */
 const callsMax = 4;
-
-/** How long a call works in one turn of the event loop, milliseconds. */
-const sliceMillis = 3;
 
 /** A call pauses while this many bytes wait to be sent to its client. */
 const queuedBytesMax = 512 * 1024;
@@ -40,6 +38,7 @@ export class LongCalls {
   run<R, T>(call: Call<R>, steps: Steps<T>, take: (result: T) => void): void {
     if (this.#running >= callsMax) return call.fail(etcdErrors.tooManyRequests);
     const clock = this.#clock;
+    const lane = new Lane(clock, 'background');
     let isRunning = true;
     let pause: Timer | null = null;
     const stop = (): void => {
@@ -60,12 +59,12 @@ export class LongCalls {
       }
     };
     const slice = (): void => {
-      const endMillis = clock.monotonicMillis() + sliceMillis;
+      lane.begin();
       while (!call.isClosed && !isFull(call, queuedBytesMax)) {
         const { done, value } = steps.next();
         if (done === true) call.end();
         else if (value !== null) take(value);
-        if (clock.monotonicMillis() >= endMillis) return clock.afterTurn(work);
+        if (lane.mustPause()) return clock.afterTurn(work);
       }
       if (call.isClosed) return stop();
       pause = clock.after(pauseMillisMax, () => {

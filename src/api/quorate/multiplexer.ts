@@ -12,7 +12,6 @@ import { assert } from '../../base/assert.js';
 import { Queue } from '../../base/collections/queue.js';
 import { type ErrorInfo, queuedTooLong } from '../../base/errors.js';
 import { loginBytesMax, readMillisMax } from '../../base/limits.js';
-import { busyMillisMax } from '../../base/pacer.js';
 import { forOperators, withPriority } from '../../proto/client/priority.js';
 import { addressesForRemote, errorForRemote } from '../../proto/client/remote-view.js';
 import type * as v1 from '../../proto/generated/quorate/v1/quorate.js';
@@ -399,13 +398,12 @@ export class Multiplexer
    * which would block the event loop. */
   readonly #takeTurn = (): void => {
     const { clock } = this.#deps;
-    let nowMillis = clock.monotonicMillis();
-    const endMillis = nowMillis + busyMillisMax;
     this.#turn = 'given';
-    for (let next = this.#next(); next !== null && nowMillis <= endMillis; next = this.#next()) {
+    for (let next = this.#next(); next !== null; next = this.#next()) {
+      const nowMillis = clock.monotonicMillis();
       if (next === 'read') this.#reads.shift()?.(nowMillis);
       else this.#begin(this.#arrived.shift(), nowMillis);
-      nowMillis = clock.monotonicMillis();
+      if (this.account.mustPause()) break;
     }
     this.#turn = 'none';
     this.#pump();

@@ -1,10 +1,9 @@
 /**
- * Lets long reads pause, so that together they delay other requests by a millisecond at most.
+ * Lets long reads pause, as background work of the scheduler.
  */
 
 import type { Clock } from '../../base/clock.js';
-
-const sliceMillis = 1;
+import { Lane } from '../../base/scheduler.js';
 
 /** How much work is done between two reads of the clock, in bytes. Each item adds `itemBytes` to
  * its own size. */
@@ -18,13 +17,14 @@ const lastPauses = new WeakMap<Clock, Promise<void>>();
 export class Slices {
   readonly #clock: Clock;
   readonly #begunAt: number;
-  #endsAt: number;
+  readonly #lane: Lane;
   #bytes = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#begunAt = clock.monotonicMillis();
-    this.#endsAt = this.#begunAt + sliceMillis;
+    this.#lane = new Lane(clock, 'background');
+    this.#lane.begin();
   }
 
   /** The time since the long read began, including its pauses. */
@@ -37,7 +37,7 @@ export class Slices {
     this.#bytes += itemBytes + bytes;
     if (this.#bytes < bytesBetweenClockReads) return false;
     this.#bytes = 0;
-    return this.#clock.monotonicMillis() >= this.#endsAt;
+    return this.#lane.mustPause();
   }
 
   /** Waits for a later turn of the event loop, so that the server can handle other requests. */
@@ -46,6 +46,6 @@ export class Slices {
     const turn = () => new Promise<void>((go) => clock.afterTurn(go));
     lastPauses.set(clock, lastPauses.get(clock)?.then(turn) ?? turn());
     await lastPauses.get(clock);
-    this.#endsAt = clock.monotonicMillis() + sliceMillis;
+    this.#lane.begin();
   }
 }

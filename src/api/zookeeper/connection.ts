@@ -75,10 +75,6 @@ export const outdatedReason = 'this server installs a snapshot';
 /** How long a connection may take to get its session, milliseconds. */
 const connectMillisMax = 10_000;
 
-/** How long one connection, or all scheduled connections together, may block the event loop,
- * milliseconds. */
-export const sliceMillis = 4;
-
 /** How many cheap requests a connection handles before it checks whether its time slice is over. */
 const readsPerClockCheck = 64;
 
@@ -334,7 +330,7 @@ export class Connection implements Reader, Renewed {
       const isLight = this.#request(now);
       this.#reportMemory();
       if (isLight && count % readsPerClockCheck !== 0) continue;
-      if (this.host.deps.clock.monotonicMillis() - now < sliceMillis) continue;
+      if (!this.account.mustPause()) continue;
       this.host.schedule(this);
       return false;
     }

@@ -6,6 +6,7 @@
 import type { Timer } from '../../base/clock.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { RequestMeter } from '../../base/metrics/meters.js';
+import { Lane } from '../../base/scheduler.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import { TurnBatcher } from '../../base/turn-batcher.js';
@@ -20,7 +21,7 @@ import type { ZnodeSession } from '../../state/zookeeper/znode-rows.js';
 import type { ZnodeListener, ZnodeView } from '../../state/zookeeper/znodes.js';
 import type { Authorizer } from '../auth/authorizer.js';
 import type { ServerSession } from '../common/server-session.js';
-import { Connection, type ConnectionHost, outdatedReason, sliceMillis } from './connection.js';
+import { Connection, type ConnectionHost, outdatedReason } from './connection.js';
 import { configText } from './members.js';
 import { LongLists } from './output.js';
 import { Renewals } from './renewals.js';
@@ -77,6 +78,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
   readonly #stopChecks: () => void;
   readonly #bySession = new Map<LeaseId, Connection>();
   readonly #scheduled = new Set<Connection>();
+  readonly #lane: Lane;
   /** The sessions that were disconnected since this server was drained for maintenance. Each
    * session is disconnected only once. */
   readonly #drainedSessions = new Set<LeaseId>();
@@ -95,6 +97,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     this.traffic = context.traffic;
     this.znodes = znodes;
     this.#context = context;
+    this.#lane = new Lane(clock, 'clients');
     this.authorizer = authorizer;
     this.meterOf = deps.meters.protocol('zookeeper');
     // Connection numbers begin at 52 random bits, so that two servers, or two starts of one server,
@@ -225,7 +228,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
    * the event loop. Otherwise an event for thousands of connections would delay heartbeats. */
   readonly #work = (): void => {
     const { clock } = this.deps;
-    const until = clock.monotonicMillis() + sliceMillis;
+    this.#lane.begin();
     // A connection may schedule itself again while it works. This count makes it wait for the next
     // turn of the event loop.
     let left = this.#scheduled.size;
@@ -233,7 +236,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
       this.#scheduled.delete(connection);
       connection.work();
       left -= 1;
-      if (left === 0 || clock.monotonicMillis() >= until) break;
+      if (this.#lane.mustPause() || left === 0) break;
     }
     this.#willWork = this.#scheduled.size > 0;
     if (this.#willWork) clock.afterTurn(this.#work);

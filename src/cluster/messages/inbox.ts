@@ -9,7 +9,7 @@
 
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
-import { TurnBudget } from '../../base/turn-budget.js';
+import { MessageLane } from '../../base/message-lane.js';
 import { bytesOf, costOf, type MessageEnvelope } from '../../transport/messages/envelope-codec.js';
 import type { PeerId } from '../../transport/transport.js';
 
@@ -47,11 +47,11 @@ export class Inbox {
   readonly #deps: InboxDeps;
   readonly #sources = new Map<PeerId, Source>();
   readonly #ready = new Queue<readonly [Source, MessageEnvelope]>();
-  readonly #budget: TurnBudget;
+  readonly #lane: MessageLane;
 
   constructor(deps: InboxDeps) {
     this.#deps = deps;
-    this.#budget = new TurnBudget(deps.clock, () => this.#deliver());
+    this.#lane = new MessageLane(deps.clock, () => this.#deliver());
   }
 
   received(envelope: MessageEnvelope): void {
@@ -122,7 +122,7 @@ export class Inbox {
     for (let next = this.#ready.at(0); next !== undefined; next = this.#ready.at(0)) {
       const [source, envelope] = next;
       const cost = costOf(envelope.message);
-      if (!this.#budget.take(cost)) return;
+      if (!this.#lane.take(cost)) return;
       this.#ready.shift();
       this.bytes -= bytesOf(envelope.message);
       source.delivered = envelope.position + cost;

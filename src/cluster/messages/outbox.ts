@@ -8,8 +8,8 @@
 
 import type { Clock, Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
+import { MessageLane } from '../../base/message-lane.js';
 import type { Rng } from '../../base/rng.js';
-import { TurnBudget } from '../../base/turn-budget.js';
 import { bytesOf, costOf, type Message } from '../../transport/messages/envelope-codec.js';
 import type { PeerId } from '../../transport/transport.js';
 
@@ -86,11 +86,11 @@ export class Outbox {
   bytes = 0;
   readonly #deps: OutboxDeps;
   readonly #streams = new Map<PeerId, Stream>();
-  readonly #budget: TurnBudget;
+  readonly #lane: MessageLane;
 
   constructor(deps: OutboxDeps) {
     this.#deps = deps;
-    this.#budget = new TurnBudget(deps.clock, () => this.resume());
+    this.#lane = new MessageLane(deps.clock, () => this.resume());
   }
 
   /** Sends a message to each of `peers`, at least one, after all earlier messages to that peer. */
@@ -137,7 +137,7 @@ export class Outbox {
     for (let item = stream.queue.at(0); item !== undefined; item = stream.queue.at(0)) {
       if (this.#isFull(stream)) return this.#blocked(stream);
       const { message, isWanted } = item.outgoing;
-      if (!this.#budget.take(costOf(message))) return;
+      if (!this.#lane.take(costOf(message))) return;
       const streams = [stream, ...this.#alsoReady(item, stream)];
       const lost = isWanted?.() === false ? [] : this.#transmit(message, streams);
       for (const one of streams) one.queue.shift();
@@ -152,7 +152,7 @@ export class Outbox {
     return [...this.#streams.values()].filter((stream) => {
       const isNext = stream !== first && stream.queue.at(0) === item;
       if (!isNext || this.#isFull(stream) || this.#deps.isHeld(stream.peer)) return false;
-      return this.#budget.take(costOf(item.outgoing.message));
+      return this.#lane.take(costOf(item.outgoing.message));
     });
   }
 

@@ -13,6 +13,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { Lane } from '../../base/scheduler.js';
 import type { StoreError } from '../../base/store.js';
 import { mebibyte } from '../../base/text/units.js';
 import type { Entry, Index, LogBase } from '../../raft/types.js';
@@ -72,10 +73,9 @@ const heapShare = 4;
 /** How often a write is repeated on a full disk, milliseconds. */
 const retryMillis = 2000;
 
-/** Limits for sweeping (deleting rows that no reader needs) in one turn of the event loop: the
- * number of calls of `Machine.sweep`, and their time in milliseconds. */
+/** The most calls of `Machine.sweep`, which deletes rows that no reader needs, in one turn of the
+ * event loop. */
 const sweepsPerTurn = 8;
-const sweepMillisMax = 2;
 
 /**
  * After deleting obsolete rows, sweeping rests this many times as long as it worked. Sweeping still
@@ -107,6 +107,7 @@ export interface CheckpointerDeps extends PartDeps<'clock' | 'log' | 'core' | 'd
 export class Checkpointer {
   readonly #options: CheckpointOptions;
   readonly #deps: CheckpointerDeps;
+  readonly #lane: Lane;
   #pending: Checkpoint | null = null;
   #phase: 'encoding' | 'waiting' | 'writing' = 'encoding';
   /**
@@ -135,6 +136,7 @@ export class Checkpointer {
   constructor(options: CheckpointOptions, deps: CheckpointerDeps) {
     this.#options = options;
     this.#deps = deps;
+    this.#lane = new Lane(deps.clock, 'background');
     this.#index = deps.machine.appliedIndex;
   }
 
@@ -193,6 +195,7 @@ export class Checkpointer {
     // Sweeping is resting. No timer is needed to resume it, because the next tick calls `poll`
     // again.
     if (begun < this.#sweepAt) return;
+    this.#lane.begin();
     for (let count = 0; count < sweepsPerTurn; count++) {
       if (this.#swept >= sweptShare) return this.want();
       const { overlayBytes: bytes, overlayCount: rows } = machine.rows;
@@ -202,7 +205,7 @@ export class Checkpointer {
       if (!hasMore) return;
       const millis = clock.monotonicMillis() - begun;
       this.#sweepAt = begun + millis * (1 + sweepRestFactor);
-      if (millis >= sweepMillisMax) return;
+      if (this.#lane.mustPause()) return;
     }
     this.#isSweeping = true;
     clock.afterTurn(() => this.#sweep());
@@ -236,7 +239,7 @@ export class Checkpointer {
   }
 
   #begin(): void {
-    const { clusterId, machine, store, clock } = this.#deps;
+    const { clusterId, machine, store } = this.#deps;
     assert(this.#pending === null, 'one checkpoint is in progress at a time');
     assert(machine.appliedIndex >= this.#index, 'checkpoints go forward');
     const checkpoint = new Checkpoint(clusterId, machine, store);
@@ -246,13 +249,13 @@ export class Checkpointer {
     this.#logBytes = 0;
     this.#swept = 0;
     this.#isWanted = false;
-    clock.afterTurn(() => this.#encode(checkpoint));
+    this.#lane.later(() => this.#encode(checkpoint));
   }
 
   #encode(checkpoint: Checkpoint): void {
-    const { clock, store } = this.#deps;
+    const { store } = this.#deps;
     try {
-      if (checkpoint.encodeNext()) return clock.afterTurn(() => this.#encode(checkpoint));
+      if (checkpoint.encodeNext()) return this.#lane.later(() => this.#encode(checkpoint));
     } catch (error) {
       // An error from a damaged store is swallowed. The store has already reported the damage, and
       // the member must still be able to stop.

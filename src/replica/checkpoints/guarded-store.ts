@@ -171,6 +171,7 @@ function guarded<A extends unknown[]>(work: (...given: A) => void, log: Log) {
  * process. */
 export function guardedClock(clock: Clock, log: Log): Clock {
   return {
+    source: clock,
     monotonicMillis: () => clock.monotonicMillis(),
     wallMillis: () => clock.wallMillis(),
     after: (delayMillis, work) => clock.after(delayMillis, guarded(work, log)),

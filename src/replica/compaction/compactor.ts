@@ -14,6 +14,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { Lane } from '../../base/scheduler.js';
 import type { Index, LogBase } from '../../raft/types.js';
 import type { Machine } from '../../state/machine.js';
 import type { RetainedRanges } from '../../state/streams/retained-ranges.js';
@@ -86,6 +87,7 @@ interface Work {
 export class Compactor {
   readonly #options: CompactorOptions;
   readonly #deps: CompactorDeps;
+  readonly #lane: Lane;
   /** The entries up to which the log could be compacted, by rising index: the log's present base,
    * then the checkpoints since. */
   #bases: LogBase[];
@@ -100,6 +102,7 @@ export class Compactor {
   constructor(options: CompactorOptions, base: LogBase, deps: CompactorDeps) {
     this.#options = options;
     this.#deps = deps;
+    this.#lane = new Lane(deps.clock, 'background');
     this.#bases = [base];
     this.#sweptAt = deps.clock.monotonicMillis();
   }
@@ -155,7 +158,7 @@ export class Compactor {
     }
     if (work.retainedRanges.look(streamsAtOnce))
       work.countedIndex = this.#deps.machine.appliedIndex;
-    else this.#deps.clock.afterTurn(() => this.#count(work));
+    else this.#lane.later(() => this.#count(work));
   }
 
   /**

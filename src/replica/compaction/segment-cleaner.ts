@@ -11,6 +11,7 @@
  */
 
 import type { Timer } from '../../base/clock.js';
+import { Lane } from '../../base/scheduler.js';
 import { ViewEndedError } from '../../base/store.js';
 import type { Index } from '../../raft/types.js';
 import type { Machine } from '../../state/machine.js';
@@ -79,6 +80,7 @@ interface Job {
 /** Frees the space of trimmed records in the archived segments of one log. */
 export class SegmentCleaner {
   readonly #deps: SegmentCleanerDeps;
+  readonly #lane: Lane;
   /** When files whose copy failed may be tried again, by segment id; monotonic milliseconds. */
   readonly #retryAt = new Map<number, number>();
   #timer: Timer | null = null;
@@ -97,6 +99,7 @@ export class SegmentCleaner {
 
   constructor(deps: SegmentCleanerDeps) {
     this.#deps = deps;
+    this.#lane = new Lane(deps.clock, 'background');
   }
 
   /** Requests a round of cleaning, because the archive may have changed or records in it were
@@ -281,7 +284,7 @@ export class SegmentCleaner {
     try {
       const step = work.next();
       if (step.done === true) done(step.value);
-      else this.#deps.clock.afterTurn(() => this.#inSlices(work, done));
+      else this.#lane.later(() => this.#inSlices(work, done));
     } catch (error) {
       if (!(error instanceof ViewEndedError)) throw error;
       this.#giveUp([], shortDisk);

@@ -10,6 +10,7 @@
 
 import { assert } from '../../base/assert.js';
 import type { Meters } from '../../base/metrics/meters.js';
+import { Lane } from '../../base/scheduler.js';
 import { StoreDamageError } from '../../base/store.js';
 import type { RaftCore } from '../../raft/core.js';
 import type { Entry, Index } from '../../raft/types.js';
@@ -19,9 +20,6 @@ import type { Machine } from '../../state/machine.js';
 import { StateRowError } from '../../state/snapshots/state-rows.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 import type { PartDeps } from '../part-deps.js';
-
-/** How long applying entries may block the event loop at a time, milliseconds. */
-const sliceMillisMax = 8;
 
 /** The most entries that are taken from memory at once. */
 const entriesAtOnce = 128;
@@ -57,6 +55,7 @@ export interface ApplierDeps extends PartDeps<'clock'> {
 /** Applies the log of one member. */
 export class Applier {
   readonly #deps: ApplierDeps;
+  readonly #lane: Lane;
   #target: Index = 0;
   /** Committed entries, and the position of the first one that is not applied. */
   #entries: readonly Entry[] = [];
@@ -69,6 +68,7 @@ export class Applier {
 
   constructor(deps: ApplierDeps) {
     this.#deps = deps;
+    this.#lane = new Lane(deps.clock, 'apply');
   }
 
   stop(): void {
@@ -103,14 +103,12 @@ export class Applier {
     const { machine, clock, listener, meters } = this.#deps;
     const begun = clock.monotonicMillis();
     const before = machine.appliedIndex;
+    this.#lane.begin();
     while (machine.appliedIndex < this.#target && !this.#stopped) {
       if (this.#deps.hasRoom?.() === false) break;
       if (this.#next === this.#entries.length && !this.#fetch()) break;
       this.#applyNext();
-      if (
-        machine.appliedIndex < this.#target &&
-        clock.monotonicMillis() >= begun + sliceMillisMax
-      ) {
+      if (this.#lane.mustPause() && machine.appliedIndex < this.#target) {
         this.#busy = true;
         clock.afterTurn(() => this.#resume());
         break;

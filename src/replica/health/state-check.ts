@@ -10,6 +10,7 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
+import { Lane } from '../../base/scheduler.js';
 import { ViewEndedError } from '../../base/store.js';
 import type { Index } from '../../raft/types.js';
 import { encodeCommand } from '../../state/commands/command-codec.js';
@@ -188,8 +189,7 @@ export class StateCheck {
   }
 }
 
-/** How long hashing runs without a pause, and how long it pauses, milliseconds. */
-const workMillis = 2;
+/** How long hashing pauses after its part of a turn of the event loop, milliseconds. */
 const pauseMillis = 8;
 
 /** The most bytes hashed without a pause, even if the clock does not advance, and the bytes hashed
@@ -206,6 +206,7 @@ export class StateHashing {
   /** The entry whose state is hashed. */
   readonly index: Index;
   readonly #clock: Clock;
+  readonly #lane: Lane;
   /** The remaining steps of hashing. Each step yields how many bytes it has hashed. */
   readonly #steps: Iterator<number>;
   readonly #digest = new StateDigest();
@@ -226,6 +227,7 @@ export class StateHashing {
     const { base, timeMillis, version } = frozen;
     this.index = base.index;
     this.#clock = clock;
+    this.#lane = new Lane(clock, 'background');
     this.#steps = this.#hash(frozen, keys);
     this.#keys = keys;
     this.#done = done;
@@ -270,13 +272,13 @@ export class StateHashing {
 
   #work(): void {
     if (this.#keys.isLost) return this.#finish(null);
-    const until = this.#clock.monotonicMillis() + workMillis;
+    this.#lane.begin();
     for (let bytes = 0, checkAt = clockCheckBytes; bytes < workBytesMax; ) {
       const step = this.#steps.next();
       if (step.done === true) return this.#finish(this.#digest.hex());
       bytes += step.value;
       if (bytes < checkAt) continue;
-      if (this.#clock.monotonicMillis() >= until) break;
+      if (this.#lane.mustPause()) break;
       checkAt = bytes + clockCheckBytes;
     }
     this.#later();

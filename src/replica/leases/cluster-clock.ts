@@ -55,6 +55,10 @@ export class ClusterClock implements Clock {
     this.#zeroMillis = this.#zero();
   }
 
+  get source(): Clock {
+    return this.#own;
+  }
+
   monotonicMillis(): number {
     return this.#own.monotonicMillis();
   }

@@ -9,15 +9,12 @@
  */
 
 import type { ErrorInfo } from '../../base/errors.js';
+import { Lane } from '../../base/scheduler.js';
 import type { WatchRequest } from '../../proto/client/client-messages.js';
 import { compactedAway, type KeyStoreView, validateHistory } from '../../state/keys/key-values.js';
 import type { ClientWatches, WatchListener } from '../api.js';
 import type { PartDeps } from '../part-deps.js';
 import { KeyWatch, TimeSlice, WatcherGroup, type WatchOwner } from './watcher-group.js';
-
-/** How long the live group of watches, and the catch-up group, may each block the event loop at a
- * time, milliseconds. */
-const timeSliceMillis = 4;
 
 /** The most watches per catch-up group. Larger groups read the history less often, but move to the
  * live group all at once, which takes some milliseconds. */
@@ -44,6 +41,8 @@ export class KeyWatches {
   /** The number of watches of all clients of this server. */
   count = 0;
   readonly #deps: KeyWatchesDeps;
+  /** The groups have a lane each, so that neither can starve the other. */
+  readonly #lanes: Readonly<Record<'live' | 'catchingUp', Lane>>;
   #live = new WatcherGroup(1);
   /** The group of watches that is catching up on the history now, and the watches that wait for the
    * next such group. */
@@ -56,6 +55,8 @@ export class KeyWatches {
 
   constructor(deps: KeyWatchesDeps) {
     this.#deps = deps;
+    const lane = () => new Lane(deps.clock, 'clients');
+    this.#lanes = { live: lane(), catchingUp: lane() };
   }
 
   /** The first revision that has not been sent completely to the up-to-date watches (the live
@@ -126,10 +127,9 @@ export class KeyWatches {
   }
 
   #work(store: KeyStoreView): void {
-    const { clock } = this.#deps;
     this.#dropLost(this.#live, store.sweptRevision);
-    const isLive = this.#live.advance(store, new TimeSlice(clock, timeSliceMillis));
-    const isCaughtUp = this.#catchUp(store, new TimeSlice(clock, timeSliceMillis));
+    const isLive = this.#live.advance(store, new TimeSlice(this.#lanes.live));
+    const isCaughtUp = this.#catchUp(store, new TimeSlice(this.#lanes.catchingUp));
     this.#renewHold();
     if (!isLive || !isCaughtUp) this.#wake();
   }

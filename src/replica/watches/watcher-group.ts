@@ -10,8 +10,8 @@
  */
 
 import { assert } from '../../base/assert.js';
-import type { Clock } from '../../base/clock.js';
 import type { ErrorInfo } from '../../base/errors.js';
+import type { Lane } from '../../base/scheduler.js';
 import { type ByteText, byteText } from '../../base/text/byte-text.js';
 import type { WatchRequest, WatchRow } from '../../proto/client/client-messages.js';
 import { watchedBytes } from '../../proto/client/client-messages.js';
@@ -44,15 +44,14 @@ const bytesPerWork = 16 * 1024;
  */
 const watchesPerWork = 16;
 
-/** A time limit for work that must not block the event loop. */
+/** The work of a lane in one turn of the event loop. It reads the clock only now and then. */
 export class TimeSlice {
-  readonly #clock: Clock;
-  readonly #endMillis: number;
+  readonly #lane: Lane;
   #work = 0;
 
-  constructor(clock: Clock, millis: number) {
-    this.#clock = clock;
-    this.#endMillis = clock.monotonicMillis() + millis;
+  constructor(lane: Lane) {
+    this.#lane = lane;
+    lane.begin();
   }
 
   /** Adds finished work. @returns true when the time has expired. */
@@ -60,7 +59,7 @@ export class TimeSlice {
     this.#work += work;
     if (this.#work < workBetweenClockChecks) return false;
     this.#work = 0;
-    return this.#clock.monotonicMillis() >= this.#endMillis;
+    return this.#lane.mustPause();
   }
 }
 

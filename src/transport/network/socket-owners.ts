@@ -14,6 +14,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { isIPv4, type Socket } from 'node:net';
 import { endianness } from 'node:os';
 import type { Clock } from '../../base/clock.js';
+import { Lane } from '../../base/scheduler.js';
 import { plainHost } from './socket-path.js';
 
 /** The tables for IPv4 and IPv6. A unit with `ProcSubset=pid` has no /proc/net, but has these. */
@@ -26,9 +27,6 @@ const halfClosed = ['04', '05'];
 
 /** Most readings for one connection. A table that changes while it is read can skip a row. */
 const readingsMax = 3;
-
-/** How long a reading may keep the event loop busy, milliseconds: a tenth of a heartbeat. */
-const sliceMillis = 5;
 
 /** The longest rest after a reading, as a multiple of its CPU time. So readings for a crowd of new
  * connections take at most a fifth of a core. The time on the clock would make clients wait
@@ -71,6 +69,7 @@ interface Reading {
 /** Answers who owns the other ends of connections. */
 export class SocketOwners {
   readonly #clock: Clock;
+  readonly #lane: Lane;
   readonly #tables: SocketTables;
   #waiting: Question[] = [];
   /** True from the scheduling of a reading until the end of the rest after it. */
@@ -78,6 +77,7 @@ export class SocketOwners {
 
   constructor(clock: Clock, tables: SocketTables = { read: readTables, cpuMillis }) {
     this.#clock = clock;
+    this.#lane = new Lane(clock, 'clients');
     this.#tables = tables;
   }
 
@@ -103,12 +103,11 @@ export class SocketOwners {
 
   #continue(reading: Reading): void {
     const clock = this.#clock;
-    const begunMillis = clock.monotonicMillis();
+    this.#lane.begin();
     const cpuBeforeMillis = this.#tables.cpuMillis();
     const answers: (readonly [Question, Owner])[] = [];
-    while (reading.open.size > 0 && clock.monotonicMillis() - begunMillis < sliceMillis) {
-      this.#readPiece(reading, answers);
-    }
+    do this.#readPiece(reading, answers);
+    while (!this.#lane.mustPause() && reading.open.size > 0);
     reading.busyMillis += this.#tables.cpuMillis() - cpuBeforeMillis;
     if (reading.open.size > 0) clock.afterTurn(() => this.#continue(reading));
     else {

@@ -23,9 +23,9 @@ for (const isChained of [false, true]) {
         if (isChained && n < 7) read(n + 1);
       });
     for (let n = 1; n <= (isChained ? 1 : 7); n++) read(n);
-    for (const turn of later) {
+    for (let turn = 0; turn < 2; turn++) {
       turns.push([]);
-      turn();
+      for (const then of later.splice(0)) then();
     }
     assert.equal(turns, [[1, 2, 3], [4, 5, 6], [7]]);
   });

@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../../base/clock.js';
 import { Queue } from '../../../base/collections/queue.js';
-import { TurnBudget } from '../../../base/turn-budget.js';
+import { MessageLane } from '../../../base/message-lane.js';
 
 /** With more bytes waiting, steps do not pause, so that a peer that ignores its window cannot fill
  * the memory here. The windows of all senders together are half as large. */
@@ -13,12 +13,12 @@ const waitingBytesMax = 8 * 1024 * 1024;
 
 export class Steps {
   readonly #queue = new Queue<{ readonly bytes: number; readonly run: () => unknown }>();
-  readonly #budget: TurnBudget;
+  readonly #lane: MessageLane;
   #bytes = 0;
   #isRunning = false;
 
   constructor(clock: Clock) {
-    this.#budget = new TurnBudget(clock, () => void this.#run());
+    this.#lane = new MessageLane(clock, () => void this.#run());
   }
 
   get isIdle(): boolean {
@@ -36,7 +36,7 @@ export class Steps {
     if (this.#isRunning) return;
     this.#isRunning = true;
     for (let step = this.#queue.at(0); step !== undefined; step = this.#queue.at(0)) {
-      if (!this.#budget.take(0) && this.#bytes <= waitingBytesMax) break;
+      if (!this.#lane.take(0) && this.#bytes <= waitingBytesMax) break;
       this.#queue.shift();
       this.#bytes -= step.bytes;
       await step.run();

@@ -66,8 +66,8 @@ test('a call goes on only as fast as its client reads', () => {
 
 test('a call lets the event loop run after a few milliseconds', () => {
   const clock = new HandClock();
-  const { seen } = begin(new LongCalls(clock), () => clock.pass(1));
-  assert.is(seen.parts, 3);
+  const { seen } = begin(new LongCalls(clock), () => clock.block(1));
+  assert.is(seen.parts, 2);
   clock.settle();
   assert.is(seen.parts, 6);
 });

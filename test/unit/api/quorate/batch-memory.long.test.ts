@@ -136,8 +136,8 @@ function handledByTurn(valueBytes: number, hasLogin: boolean): readonly number[]
     listener.ended();
   }
   const counts = [handled];
-  for (const turn of later) {
-    turn();
+  while (handled < 5 && later.length > 0) {
+    for (const then of later.splice(0)) then();
     counts.push(handled);
   }
   return counts;

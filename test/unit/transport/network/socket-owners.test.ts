@@ -93,7 +93,7 @@ test('thousands of connections share one reading, which gives way and then rests
     answeredInFirstTurn = answers.length;
   });
   clock.settle();
-  assert.equal([answers, counts.readings, answeredInFirstTurn], [ports, 1, 5 * 128]);
+  assert.equal([answers, counts.readings, answeredInFirstTurn], [ports, 1, 10 * 128]);
   ask(1);
   clock.pass(4 * 16 - 1);
   assert.is(counts.readings, 1);

@@ -8,7 +8,7 @@ import * as assert from 'uvu/assert';
 import { Steps } from '../../../../../src/transport/libp2p/streams/steps.js';
 import { HandClock } from '../../../../support/replica/hand-clock.js';
 
-/** Adds ten steps, each of which takes two milliseconds after its first `await`. */
+/** Adds ten steps, each of which takes four milliseconds after its first `await`. */
 function tenSteps(bytes: number) {
   const clock = new HandClock();
   // The clock's own `settle` would end several turns, without promises in between.
@@ -19,14 +19,14 @@ function tenSteps(bytes: number) {
   for (let n = 0; n < 10; n++) {
     steps.push(bytes, async () => {
       await Promise.resolve();
-      clock.block(2);
+      clock.block(4);
       done.push(n);
     });
   }
   return { afterTurn, steps, done };
 }
 
-test('steps pause after five milliseconds, and go on in the next turn', async () => {
+test('steps pause after their share of a turn, and go on in the next turn', async () => {
   const { afterTurn, steps, done } = tenSteps(100);
   const counts: number[] = [];
   for (let turn = 0; turn < 4; turn++) {
