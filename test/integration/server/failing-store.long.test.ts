@@ -30,7 +30,7 @@ import { Shipper } from '../../../src/tools/backup/continuous/shipper.js';
 import { writeOnce } from '../../../src/tools/backup/continuous/write-once.js';
 import { sample } from '../../soak.js';
 import { type Call, type Fault, faults, OddS3 } from '../../support/backup/odd-s3.js';
-import { HandClock } from '../../support/replica/hand-clock.js';
+import { FakeClock } from '../../support/fake-clock.js';
 import { CollectedLog } from '../../support/transport/transport-world.js';
 import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.js';
 
@@ -70,7 +70,7 @@ test.after(async () => {
 
 /** A server's backups, with its agent in this process, while the history happens again. */
 class Run {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly log = new CollectedLog();
   readonly backups: Backups;
   /** How far the history has come. */

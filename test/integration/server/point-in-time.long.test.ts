@@ -20,7 +20,7 @@ import {
 import { restoreToPoint } from '../../../src/tools/backup/continuous/recovery.js';
 import { restoreOnce } from '../../../src/tools/backup/continuous/restore-request.js';
 import { sample } from '../../soak.js';
-import { HandClock } from '../../support/replica/hand-clock.js';
+import { FakeClock } from '../../support/fake-clock.js';
 import { contentsOf, hourMillis, ShippedCluster } from './shipped-cluster.js';
 
 function errorOf(work: Promise<unknown>): Promise<string> {
@@ -488,7 +488,7 @@ test('backups that version 0.1.0 and this one wrote in turn are restored whole',
 test('an agent ends when a round hangs', async () => {
   await using cluster = await ShippedCluster.start();
   const { folder, directory: temporaryDirectory } = cluster;
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const readLog = () => new Promise<never>(() => {});
   const agent = runAgent(
     { clusterId: '', everyMillis: hourMillis, retentionMillis: hourMillis },

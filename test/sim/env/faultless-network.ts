@@ -32,7 +32,7 @@ class DrivenClock extends SimProcess {
   }
 
   /** Lets this much time pass. */
-  pass(millis: number): Promise<void> {
+  elapse(millis: number): Promise<void> {
     return inMacroTask(() => this.scheduler.run(this.scheduler.nowMillis + millis));
   }
 

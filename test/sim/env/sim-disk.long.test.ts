@@ -71,16 +71,17 @@ class Bench {
   }
 }
 
-const clocks: ReturnType<typeof setInterval>[] = [];
+/** The contract waits for promises, so real timers run the simulated time of its disks. */
+const intervals: ReturnType<typeof setInterval>[] = [];
+
+test.after.each(() => {
+  for (const interval of intervals.splice(0)) clearInterval(interval);
+});
 
 diskContract(() => {
   const bench = new Bench(1);
-  clocks.push(setInterval(() => bench.settle(), 1));
+  intervals.push(setInterval(() => bench.settle(), 1));
   return { disk: bench.disk, root: 'root' };
-});
-
-test('what the contract needed of real time has ended', () => {
-  for (const clock of clocks) clearInterval(clock);
 });
 
 const nothing = (): void => {};

@@ -5,10 +5,6 @@
 // time limit: 600 s
 
 import { test } from 'uvu';
-import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { Marks } from '../marks.js';
 import {
   etcdClass,
   type FaultClass,
@@ -19,14 +15,10 @@ import {
 } from '../swarm.js';
 import { World } from '../world.js';
 import { calmSwarm } from './many-servers.js';
+import { runWorlds } from './small-worlds.js';
 
 const servers = 3;
 const seconds = 30;
-
-const worldsMax = 30;
-
-/** A mutant gets all worlds of the soak: which of them finds it changes with the code. */
-const worlds = sample(process.env['MUTANT'] === undefined ? 4 : worldsMax, worldsMax);
 
 /** The faults of the worlds, in turn. */
 const mixes: readonly (readonly FaultClass[])[] = [
@@ -56,8 +48,7 @@ function simulate(seed: number): World {
 }
 
 test('clients of etcd get what they are promised, while servers fail', async () => {
-  const marks = new Marks();
-  const wanted = [
+  await runWorlds(simulate, 4, [
     'etcd watch resumed',
     'etcd watch overtaken by a compaction',
     'etcd lock passed on',
@@ -68,16 +59,7 @@ test('clients of etcd get what they are promised, while servers fail', async () 
     'zookeeper guest disconnected',
     'session command repeated',
     'lease expired',
-  ] as const;
-  const isMissing = (): boolean => wanted.some((mark) => marks.count(mark) === 0);
-  // Which world has a rare event changes with the code.
-  for (let seed = 1; seed <= worlds || (isMissing() && seed <= worldsMax); seed++) {
-    const world = await inMacroTask(() => simulate(seed)).catch((error: Error) => {
-      throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
-    });
-    marks.add(world.marks.entries());
-  }
-  for (const mark of wanted) assert.ok(marks.count(mark) > 0, mark);
+  ]);
 });
 
 test.run();

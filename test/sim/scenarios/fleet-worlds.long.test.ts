@@ -5,21 +5,13 @@
 // time limit: 600 s
 
 import { test } from 'uvu';
-import * as assert from 'uvu/assert';
-import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
-import { Marks } from '../marks.js';
 import { type FaultClass, fleetClass } from '../swarm.js';
 import { World } from '../world.js';
 import { calmSwarm } from './many-servers.js';
+import { runWorlds } from './small-worlds.js';
 
 const servers = 3;
 const seconds = 40;
-
-const worldsMax = 30;
-
-/** A mutant gets all worlds of the soak: which of them finds it changes with the code. */
-const worlds = sample(process.env['MUTANT'] === undefined ? 2 : worldsMax, worldsMax);
 
 /** The faults of the worlds, in turn. */
 const mixes: readonly (readonly FaultClass[])[] = [
@@ -45,21 +37,12 @@ function simulate(seed: number): World {
 }
 
 test('shards have one owner, and machines equal states, while servers fail', async () => {
-  const marks = new Marks();
-  const wanted = [
+  await runWorlds(simulate, 2, [
     'shards handed over',
     'shard taken from a living owner',
     'machine saved',
     'machine overtaken by a trim',
-  ] as const;
-  const isMissing = (): boolean => wanted.some((mark) => marks.count(mark) === 0);
-  for (let seed = 1; seed <= worlds || (isMissing() && seed <= worldsMax); seed++) {
-    const world = await inMacroTask(() => simulate(seed)).catch((error: Error) => {
-      throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
-    });
-    marks.add(world.marks.entries());
-  }
-  for (const mark of wanted) assert.ok(marks.count(mark) > 0, mark);
+  ]);
 });
 
 test.run();

@@ -12,6 +12,7 @@ import { Marks } from '../marks.js';
 import { etcdClass, type FaultClass, storeRotClass, zooKeeperClass } from '../swarm.js';
 import { World } from '../world.js';
 import { calmSwarm } from './many-servers.js';
+import { withSeed } from './small-worlds.js';
 
 const servers = 5;
 const seconds = 12;
@@ -54,9 +55,7 @@ function simulate(seed: number): World {
 test('no answer is wrong and every member recovers, whatever happens to the stores', async () => {
   const marks = new Marks();
   for (let seed = 1; seed <= worlds; seed++) {
-    const world = await inMacroTask(() => simulate(seed)).catch((error: Error) => {
-      throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
-    });
+    const world = await withSeed(seed, () => simulate(seed));
     marks.add(world.marks.entries());
   }
   const wanted = [

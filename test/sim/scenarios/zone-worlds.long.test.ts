@@ -11,11 +11,11 @@ import * as assert from 'uvu/assert';
 import type { MembershipPolicy } from '../../../src/cluster/membership/planner/policy.js';
 import type { ServerRole } from '../../../src/transport/messages/member-record.js';
 import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
 import type { Mark } from '../marks.js';
 import { World } from '../world.js';
 import type { Place, Zones } from '../zones.js';
 import { calmSwarm } from './many-servers.js';
+import { withSeed } from './small-worlds.js';
 
 interface Script extends Partial<Omit<Zones, 'places'>> {
   /** For each server its zone, a digit if it shares its host, and a role after a colon. */
@@ -134,9 +134,7 @@ for (const [name, script] of Object.entries(scripts)) {
     const seeds = sample(1, 5);
     const seen: Mark[] = [];
     for (let seed = 1; seed <= seeds; seed++) {
-      await inMacroTask(() => seen.push(...simulate(script, seed))).catch((error: Error) => {
-        throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
-      });
+      await withSeed(seed, () => seen.push(...simulate(script, seed)));
     }
     for (const mark of script.marks) {
       const { length } = seen.filter((each) => each === mark);

@@ -7,12 +7,12 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { sample } from '../../soak.js';
-import { inMacroTask } from '../env/scheduler.js';
 import { blockWays } from '../faults/network-faults.js';
 import { Marks } from '../marks.js';
 import { type FaultClass, overlapClass, zooKeeperClass } from '../swarm.js';
 import { World } from '../world.js';
 import { calmSwarm } from './many-servers.js';
+import { withSeed } from './small-worlds.js';
 
 const servers = 3;
 const seconds = 25;
@@ -42,9 +42,7 @@ async function simulate(
     },
   );
   direct(world);
-  await inMacroTask(() => world.run(seconds)).catch((error: Error) => {
-    throw new Error(`seed ${seed}: ${error.message}`, { cause: error });
-  });
+  await withSeed(seed, () => world.run(seconds));
   return world.marks;
 }
 

@@ -7,13 +7,13 @@ import type { ErrorInfo } from '../../../src/base/errors.js';
 import { encodeCommand } from '../../../src/state/commands/command-codec.js';
 import { MemoryCluster } from '../client/memory-cluster.js';
 import { type MemoryStream, streamPair } from '../client/memory-stream.js';
-import { VirtualClock } from '../client/virtual-clock.js';
+import { FakeClock } from '../fake-clock.js';
 import { rootClient } from './api-front.js';
 import { type BatchCall, BatchLine, call } from './batch-line.js';
 
 /** A client with a session, and its cluster. */
 export class Talker extends BatchLine {
-  readonly clock: VirtualClock;
+  readonly clock: FakeClock;
   readonly cluster: MemoryCluster;
   readonly near: MemoryStream;
   readonly far: MemoryStream;
@@ -25,7 +25,7 @@ export class Talker extends BatchLine {
     addresses: readonly string[] = ['a:1', 'b:1'],
     client = rootClient,
   ) {
-    const clock = new VirtualClock();
+    const clock = new FakeClock();
     const [near, far] = streamPair(clock);
     super(near);
     [this.clock, this.near, this.far] = [clock, near, far];
@@ -68,13 +68,13 @@ export class Talker extends BatchLine {
   }
 
   async settle(): Promise<void> {
-    await this.clock.pass(1);
+    await this.clock.elapse(1);
   }
 
   /** Says this. @returns the results that have come since the last time */
   async exchange(...calls: BatchCall[]) {
     if (calls.length > 0) this.say(...calls);
-    await this.clock.pass(2);
+    await this.clock.elapse(2);
     return this.results.splice(0);
   }
 }

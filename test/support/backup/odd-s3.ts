@@ -72,7 +72,7 @@ export const faults = {
     return null;
   },
   silence: ({ s3 }) => {
-    s3.clock.expire();
+    s3.clock.fire();
     return null;
   },
 } as const satisfies Record<string, Fault>;

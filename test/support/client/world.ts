@@ -4,15 +4,15 @@
 
 import * as assert from 'uvu/assert';
 import { type ErrorCode, type ErrorInfo, QuorateError } from '../../../src/base/errors.js';
+import { FakeClock } from '../fake-clock.js';
 import { MemoryCluster } from './memory-cluster.js';
-import { VirtualClock } from './virtual-clock.js';
 
 /** Three servers. */
 export const three = ['a:1', 'b:1', 'c:1'];
 
 /** A cluster and its time. */
 export function world(addresses: readonly string[] = three) {
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   return { clock, cluster: new MemoryCluster(clock, addresses) };
 }
 

@@ -33,9 +33,9 @@ import {
   type TransferMessage,
 } from '../../../src/transport/messages/transfer-codec.js';
 import { entry } from '../../unit/raft/lone-core.js';
+import { FakeClock } from '../fake-clock.js';
 import { base } from '../storage/wal-fixture.js';
 import { CollectedLog } from '../transport/transport-world.js';
-import { HandClock } from './hand-clock.js';
 
 const clusterId = 'cluster-1';
 
@@ -139,7 +139,7 @@ export class Source {
   }
 
   /** All that a snapshot is made of. */
-  sources(clock: HandClock): Omit<TransferSources, 'log'> {
+  sources(clock: FakeClock): Omit<TransferSources, 'log'> {
     return {
       clock,
       machine: this,
@@ -152,7 +152,7 @@ export class Source {
     };
   }
 
-  #newSpool(clock: HandClock): Spool {
+  #newSpool(clock: FakeClock): Spool {
     let bytes = Buffer.alloc(0);
     const spool: Spool = {
       append: (parts, done) => {
@@ -170,7 +170,7 @@ export class Source {
   }
 
   /** Its log, in which each entry is a batch of its own. */
-  #store(clock: HandClock): Pick<LogStore, 'readRecords'> {
+  #store(clock: FakeClock): Pick<LogStore, 'readRecords'> {
     return {
       readRecords: (indexes, bytesMax, done) => {
         clock.afterTurn(() => this.#read(indexes, bytesMax, done));
@@ -208,7 +208,7 @@ export class Directory {
 
   openIncoming(
     offer: SnapshotOffer,
-    clock: HandClock,
+    clock: FakeClock,
     done: (error: DiskError | null, incoming: IncomingSnapshot | null) => void,
   ): void {
     clock.afterTurn(() => {
@@ -296,7 +296,7 @@ const orderMillis = 200;
 const leader = 99;
 
 export class TransferWorld {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly log = new CollectedLog();
   readonly followers = new Map<MemberId, Follower>();
   readonly senders = new Map<MemberId, SnapshotSenders>();

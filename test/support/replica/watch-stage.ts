@@ -17,8 +17,8 @@ import { KeyWatches } from '../../../src/replica/watches/key-watches.js';
 import type { WriteOp } from '../../../src/state/commands/key-commands.js';
 import { liveOf } from '../../../src/state/keys/key-index.js';
 import type { Machine } from '../../../src/state/machine.js';
+import { FakeClock } from '../fake-clock.js';
 import { Bench, text } from '../state/fixtures.js';
-import { HandClock } from './hand-clock.js';
 
 /** A change as the tests compare it: what happened, and what was there before (null: nothing, or
  * not asked for). */
@@ -36,7 +36,7 @@ function latin(bytes: Uint8Array): string {
 }
 
 /** A clock that goes on whenever it is looked at: work that looks is cut soon. */
-class RestlessClock extends HandClock {
+class RestlessClock extends FakeClock {
   stepMillis = 0;
 
   override monotonicMillis(): number {

@@ -4,13 +4,13 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { Clock } from '../../../src/base/clock.js';
 import type { Log, LogFields } from '../../../src/base/log.js';
 import type { Entry, LogBase } from '../../../src/raft/types.js';
 import type { DiskError } from '../../../src/storage/disk/disk.js';
 import type { LogStore } from '../../../src/storage/log/log-store.js';
 import { createWal, type OpenedWal, openWal } from '../../../src/storage/log/open-wal.js';
 import type { WalDeps, WalOptions } from '../../../src/storage/log/wal-options.js';
+import { FakeClock } from '../fake-clock.js';
 import type { MemoryDisk } from './memory-disk.js';
 
 /** CRC-32 by zlib. */
@@ -51,49 +51,6 @@ export function commands(first: number, last: number, term: number, size: number
   return entries;
 }
 
-/** A clock that stands until it is set, and whose timers fire when told to. */
-class StillClock implements Clock {
-  /** How long each timer was to wait, milliseconds. */
-  readonly pauses: number[] = [];
-  readonly #timers = new Set<() => void>();
-  readonly #turns: (() => void)[] = [];
-  /** What the monotonic clock shows. */
-  nowMillis = 0;
-
-  monotonicMillis(): number {
-    return this.nowMillis;
-  }
-
-  wallMillis(): number {
-    return 0;
-  }
-
-  after(delayMillis: number, then: () => void): { cancel(): void } {
-    this.pauses.push(delayMillis);
-    this.#timers.add(then);
-    return { cancel: () => this.#timers.delete(then) };
-  }
-
-  afterTurn(then: () => void): void {
-    this.#turns.push(then);
-  }
-
-  /** Fires all timers. @returns how many. */
-  fire(): number {
-    const due = [...this.#timers];
-    this.#timers.clear();
-    for (const then of due) then();
-    return due.length;
-  }
-
-  /** Ends the turn. @returns how many waited for it. */
-  turn(): number {
-    const due = this.#turns.splice(0);
-    for (const then of due) then();
-    return due.length;
-  }
-}
-
 /** A log that keeps nothing but the events' names. */
 export class EventLog implements Log {
   readonly events: string[] = [];
@@ -114,7 +71,7 @@ export class EventLog implements Log {
 /** One server's log over a `MemoryDisk`. */
 export class WalFixture {
   readonly disk: MemoryDisk;
-  readonly clock = new StillClock();
+  readonly clock = new FakeClock();
   readonly log = new EventLog();
   readonly fatal: DiskError[] = [];
   readonly options: WalOptions;
@@ -157,7 +114,7 @@ export class WalFixture {
 
   /** Runs the disk and the turns of the loop until nothing happens. */
   settle(): void {
-    while (this.disk.drain() + this.clock.turn() > 0);
+    while (this.disk.drain() + this.clock.endTurn() > 0);
   }
 
   /** Reads what is in the log, or throws its error. */

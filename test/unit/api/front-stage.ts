@@ -17,7 +17,7 @@ import type { Command, Reply } from '../../../src/state/commands/commands.js';
 import { Machine } from '../../../src/state/machine.js';
 import { MachineRestoring } from '../../../src/state/restoring.js';
 import { testGate } from '../../support/api/test-gate.js';
-import { HandClock } from '../../support/replica/hand-clock.js';
+import { FakeClock } from '../../support/fake-clock.js';
 import { base } from '../../support/state/fixtures.js';
 import { timeCheckpoint } from '../../support/state/time-checkpoint.js';
 import { digestOf } from '../../support/zookeeper/random-requests.js';
@@ -29,10 +29,10 @@ export class MemorySocket extends EventEmitter {
   other: MemorySocket = this;
   destroyed = false;
   isPaused = false;
-  readonly #clock: HandClock;
+  readonly #clock: FakeClock;
   readonly #unread: Uint8Array[] = [];
 
-  constructor(clock: HandClock) {
+  constructor(clock: FakeClock) {
     super();
     this.#clock = clock;
   }
@@ -190,7 +190,7 @@ export class StageServer {
 }
 
 export class FrontStage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly meters = new Meters(this.clock);
   readonly commands: Command[] = [];
   readonly leader = new Machine(base);

@@ -15,10 +15,10 @@ async function fullDisks(...full: readonly string[]): Promise<Talker> {
   const talker = new Talker({}, three);
   talker.cluster.leader = 'b:1';
   talker.say(reader);
-  await talker.clock.pass(5000);
+  await talker.clock.elapse(5000);
   assert.equal(talker.goAways, []);
   for (const address of full) talker.cluster.fullDisks.add(address);
-  await talker.clock.pass(1200);
+  await talker.clock.elapse(1200);
   return talker;
 }
 
@@ -32,20 +32,20 @@ test('a server whose disk is full sends those who follow to one that has space',
   // It reached no other server, and is back: it may stay for a while.
   talker.near.close();
   const again = talker.anotherClient(reader);
-  await talker.clock.pass(50_000);
+  await talker.clock.elapse(50_000);
   assert.equal(again.goAways, []);
-  await talker.clock.pass(20_000);
+  await talker.clock.elapse(20_000);
   assert.equal(again.goAways, [goAway]);
 });
 
 test('nobody is sent from one full disk to another, nor from a leader', async () => {
   const everywhere = await fullDisks(...three);
-  await everywhere.clock.pass(60_000);
+  await everywhere.clock.elapse(60_000);
   assert.equal(everywhere.goAways, []);
   const leader = new Talker({}, three);
   leader.cluster.fullDisks.add('a:1');
   leader.say(reader);
-  await leader.clock.pass(60_000);
+  await leader.clock.elapse(60_000);
   assert.equal(leader.goAways, [], 'nobody has anything newer');
 });
 
@@ -54,7 +54,7 @@ test('who neither follows nor watches stays with a server whose disk is full', a
   talker.cluster.leader = 'b:1';
   talker.cluster.fullDisks.add('a:1');
   talker.say(call(1, 'status'));
-  await talker.clock.pass(60_000);
+  await talker.clock.elapse(60_000);
   assert.equal([talker.results.length, talker.goAways], [1, []]);
 });
 

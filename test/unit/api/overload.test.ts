@@ -26,7 +26,7 @@ test('in a batch, a renewal and a call of an operator overtake the queue', async
   const talker = new Talker();
   fillQueue(talker.front.memory, talker.clock);
   talker.say(call(1, 'get', { key }), call(2, 'renewLeases', { leases: ['7'] }), call(3, 'status'));
-  await talker.clock.pass(2000);
+  await talker.clock.elapse(2000);
   const ids = talker.results.map(({ id }) => id);
   assert.equal(ids, [3, 2, 1]);
 });
@@ -38,7 +38,7 @@ test('a write that has waited too long is not begun, nor are those that follow i
   const { length } = talker.cluster.applied;
   fillQueue(talker.front.memory, talker.clock);
   talker.say(late, next, call(3, 'get', { key }, { timeoutMillis: 2000 }));
-  await talker.clock.pass(2000);
+  await talker.clock.elapse(2000);
   const codes = talker.results.splice(0).map(({ error }) => error?.code);
   assert.equal(codes, ['OVERLOADED', 'OVERLOADED', undefined]);
   assert.is(talker.cluster.applied.length, length);
@@ -65,7 +65,7 @@ test('calls of gRPC wait in the queue, except renewals, and only while it is of 
   begin(call(1, 'put', { key }), '1100m');
   begin(call(2, 'get', { key }), '5S');
   begin(call(3, 'renewLeases', { leases: ['7'] }), '5S');
-  await clock.pass(2000);
+  await clock.elapse(2000);
   assert.equal(ends, ['RenewLeases 0', 'Put 8', 'Get 0']);
 });
 

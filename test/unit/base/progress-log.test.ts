@@ -5,11 +5,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ProgressLog } from '../../../src/base/progress-log.js';
-import { HandClock } from '../../support/replica/hand-clock.js';
+import { FakeClock } from '../../support/fake-clock.js';
 import { EventLog } from '../../support/storage/wal-fixture.js';
 
 test('work that takes long is told every two seconds, and other work not at all', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const log = new EventLog();
   const work = new ProgressLog('reading the log', { clock, log });
   for (let segment = 1; segment <= 20; segment++) {

@@ -173,7 +173,7 @@ test('a server that answers reads but no writes is left too', async () => {
   });
   // Reads that are answered all the time must not make up for the writes.
   while (!done && clock.monotonicMillis() < 9000)
-    await clock.until(client.get('k').then(() => clock.pass(100)));
+    await clock.until(client.get('k').then(() => clock.elapse(100)));
   assert.equal(await clock.until(append), { seq: 1, index: 3, term: 1 });
 });
 
@@ -181,7 +181,7 @@ test('servers learned from status are used when all targets are gone', async () 
   const { clock, cluster } = world();
   const client = cluster.client({ targets: ['a:1'] });
   await clock.until(client.append('x'));
-  await clock.pass(100);
+  await clock.elapse(100);
   cluster.kill('a:1');
   await clock.until(client.append('y'));
   assert.is(client.address, 'b:1');
@@ -193,11 +193,11 @@ test('a server that joins, and knows old members alone, takes no address away', 
   cluster.joining.add('b:1');
   const client = cluster.client({ targets: ['a:1'] });
   await clock.until(client.append('x'));
-  await clock.pass(100);
+  await clock.elapse(100);
   cluster.kill('a:1');
   cluster.kill('c:1');
   await clock.until(client.append('y'));
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(client.address, 'b:1');
   cluster.kill('b:1');
   cluster.revive('c:1');
@@ -211,7 +211,7 @@ test('with preferLeader the client moves to the leader and loses nothing on the 
   const client = cluster.client({ preferLeader: true, groupRecordsMax: 1 });
   const calls = Array.from({ length: 50 }, (_, i) => client.append(`r${i}`));
   await clock.until(Promise.all(calls));
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(client.address, 'c:1');
   assert.is(cluster.records.length, 50);
   assert.equal(
@@ -265,7 +265,7 @@ test('an aborted write that was sent is done without its caller', async () => {
   cluster.fate = firstAppends(1, 'lost');
   const stop = new AbortController();
   const dropped = client.append('x', { signal: stop.signal }).catch((reason: unknown) => reason);
-  await clock.pass(10);
+  await clock.elapse(10);
   stop.abort();
   assert.is(((await dropped) as Error).name, 'AbortError');
   const next = await clock.until(client.append('y', { timeoutMillis: 30_000 }));

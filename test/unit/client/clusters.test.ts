@@ -15,8 +15,8 @@ import { type ConnectOptions, resolveOptions } from '../../../src/client/options
 import type { ClientDialer, ClientStream } from '../../../src/transport/transport.js';
 import { MemoryBackup } from '../../support/client/memory-backup.js';
 import { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { VirtualClock } from '../../support/client/virtual-clock.js';
 import { errorOf } from '../../support/client/world.js';
+import { FakeClock } from '../../support/fake-clock.js';
 
 const idA = 'a'.repeat(64);
 const idB = 'b'.repeat(64);
@@ -24,7 +24,7 @@ const idC = 'c'.repeat(64);
 
 /** Several clusters, and which of them answers at an address. */
 class Clusters implements ClientDialer {
-  readonly clock = new VirtualClock();
+  readonly clock = new FakeClock();
   readonly at = new Map<string, MemoryCluster>();
 
   /** A cluster that answers at these addresses from now on, whoever did before. */
@@ -90,15 +90,15 @@ test('during an outage a program waits, though a learned address leads elsewhere
   const watch = new Reading(client.watch({ prefix: '' }));
   const follow = new Reading(client.follow());
   await clock.until(client.put('k', '1'));
-  await clock.pass(100);
+  await clock.elapse(100);
   own.kill('a:1');
   const late = await clock.until(errorOf(client.put('k', '2')));
   assert.is(late.code, 'UNREACHABLE');
   assert.match(late.message, /^nothing was written/);
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   own.revive('a:1');
   await clock.until(client.put('k', '3'));
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.equal(other.applied, []);
   assert.is(client.address, 'a:1');
   assert.is(client.clusterId, idA);
@@ -115,7 +115,7 @@ test('a learned address that led to another cluster is tried again, but rarely',
   await clock.until(client.put('k', '1'));
   own.kill('a:1');
   const written = client.put('k', '2');
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.ok(other.dials.length <= 20, `${other.dials.length} dials in a minute`);
   clusters.move('b:1', own);
   await clock.until(written);
@@ -132,11 +132,11 @@ test('a copy at the same address is rejected, and ends who listens', async () =>
   const backup = new MemoryBackup(own);
   const watch = new Reading(client.watch({ prefix: '' }));
   const follow = new Reading(client.follow());
-  await clock.pass(100);
+  await clock.elapse(100);
   const copy = clusters.add(idB, ['a:1'], backup);
-  await clock.pass(4500);
+  await clock.elapse(4500);
   assert.is(watch.error ?? follow.error, null, 'its own cluster may come back');
-  await clock.pass(1000);
+  await clock.elapse(1000);
   for (const { error } of [watch, follow]) {
     assert.is(error?.code, 'WRONG_CLUSTER');
     for (const part of ['a:1', idA, idB]) assert.ok(error?.message.includes(part), part);
@@ -164,7 +164,7 @@ test('one address among several that leads elsewhere changes nothing', async () 
   for (let round = 0; round < 10; round++) {
     for (const address of ['b:1', 'c:1']) own.cut(address);
     await clock.until(client.put('k', `${round}`));
-    await clock.pass(1000);
+    await clock.elapse(1000);
   }
   assert.equal(wiped.applied, []);
   assert.is(watch.error, null);
@@ -195,7 +195,7 @@ test('a load balancer before two clusters leads back to the own one', async () =
     await clock.until(client.put('k', `${round}`));
     assert.ok(clock.monotonicMillis() - begun < 1000);
   }
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.equal(green.applied, []);
   assert.is(watch.items.length, 10);
 });
@@ -216,11 +216,11 @@ test('clients go over to a cluster that replaced theirs, and hear what they lost
   const lock = await clock.until(client.lock('l'));
   await clock.until(client.put('k', 'lost'));
   await clock.until(client.append('r3', { stream: 'lost' }));
-  await clock.pass(100);
+  await clock.elapse(100);
   // Its answer never comes.
   own.fate = (command) => (command.op === 'append' ? 'lost' : 'done');
   const doubtful = errorOf(client.append('doubtful', { stream: 'lost' }));
-  await clock.pass(100);
+  await clock.elapse(100);
 
   const next = clusters.add(idB, ['a:1'], backup);
   next.replaces = [backup.lost];
@@ -231,7 +231,7 @@ test('clients go over to a cluster that replaced theirs, and hear what they lost
   assert.is((await clock.until(unsent)).seq, 3);
   assert.is(client.clusterId, idB);
   assert.is(lock.signal.reason.code, 'LEASE_NOT_FOUND');
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(watch.error?.code, 'COMPACTED');
   assert.is(watch.error?.hints.expected, next.machine.revision);
   for (const { error } of [lost, onlyNew]) {
@@ -240,7 +240,7 @@ test('clients go over to a cluster that replaced theirs, and hear what they lost
   }
   // Anyone who was given nothing but what is still there goes on.
   await clock.until(client.append('r2', { stream: 'quiet' }));
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.equal(
     quiet.items.map(({ seq, data }) => [seq, textOf(data)]),
     [
@@ -264,12 +264,12 @@ test('where nobody knows how far two logs are alike, the last record tells', asy
   const whole = new Reading(client.follow({ stream: 'whole' }));
   const lost = new Reading(client.follow({ stream: 'lost' }));
   await clock.until(client.append('r2', { stream: 'lost' }));
-  await clock.pass(100);
+  await clock.elapse(100);
   // As after force-new-cluster.
   const next = clusters.add(idB, ['a:1'], backup);
   next.replaces = [{ ...backup.lost, sharedIndex: 1 }];
   await clock.until(client.append('r2', { stream: 'whole' }));
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(whole.error, null);
   assert.is(whole.items.length, 2);
   assert.equal([lost.error?.code, lost.error?.hints.expected], ['TRIMMED', 1]);
@@ -283,7 +283,7 @@ test('a client that was away finds the cluster that replaced the one after its o
   await clock.until(client.append('one'));
   const first = new MemoryBackup(own);
   own.kill('a:1');
-  await clock.pass(3_600_000);
+  await clock.elapse(3_600_000);
   const second = new MemoryBackup(clusters.add(idB, ['a:1'], first));
   const last = clusters.add(idC, ['a:1'], second);
   last.replaces = [second.lost, first.lost];
@@ -305,7 +305,7 @@ test('what a server without a cluster was asked is not done in the one it joins'
   assert.is(client.clusterId, idA);
   own.clusterId = null;
   own.cut('a:1');
-  await clock.pass(1);
+  await clock.elapse(1);
   // For a client with a cluster such a server is none.
   const error = await clock.until(errorOf(client.status()));
   assert.is(error.code, 'UNREACHABLE');
@@ -335,7 +335,7 @@ test('a program may name its cluster, or none', async () => {
   await clock.until(free.append('one'));
   const watch = new Reading(free.watch({ prefix: '' }));
   const follow = new Reading(free.follow());
-  await clock.pass(100);
+  await clock.elapse(100);
   own.kill('a:1');
   await clock.until(free.append('two'));
   assert.is(free.clusterId, idB);

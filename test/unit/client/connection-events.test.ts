@@ -22,13 +22,13 @@ test('a lost connection and the next one are reported, and closing is not', asyn
   cluster.kill('a:1');
   await clock.until(client.get('k', { consistency: 'stale' }));
   await clock.until(client.close());
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal(events, ['connected a:1', 'disconnected a:1 connection reset', 'connected b:1']);
 });
 
 test('a move to the leader is no loss', async () => {
   const { clock, events } = await connected(three, { targets: ['b:1'], preferLeader: true });
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.equal(events, ['connected b:1', 'connected a:1']);
 });
 
@@ -36,7 +36,7 @@ test('a server that stops answering counts as lost', async () => {
   const { clock, cluster, client, events } = await connected(['a:1']);
   cluster.fate = () => 'lost';
   const write = errorOf(client.put('k', 'w'));
-  await clock.pass(2000);
+  await clock.elapse(2000);
   assert.equal(events, ['connected a:1', 'disconnected a:1 no reply for 1000 ms']);
   await clock.until(write);
 });

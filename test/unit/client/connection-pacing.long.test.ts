@@ -9,8 +9,8 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.js';
 import type { Client } from '../../../src/client/client.js';
 import type { MemoryCluster } from '../../support/client/memory-cluster.js';
-import type { VirtualClock } from '../../support/client/virtual-clock.js';
 import { error, errorOf, world } from '../../support/client/world.js';
+import type { FakeClock } from '../../support/fake-clock.js';
 
 const habits = { preferLeader: true, inOrder: false };
 /** From the loss of a leader to the next one. */
@@ -32,7 +32,7 @@ function rush(cluster: MemoryCluster, fromMillis: number): number {
 }
 
 /** Kills the leader; another one leads after an election. */
-function loseLeader(cluster: MemoryCluster, clock: VirtualClock, next: string): void {
+function loseLeader(cluster: MemoryCluster, clock: FakeClock, next: string): void {
   const { leader } = cluster;
   cluster.fate = () => (cluster.leader === null ? error('NO_LEADER') : 'done');
   cluster.leader = null;
@@ -72,18 +72,18 @@ function writers(count: number) {
 
 test('300 clients that lose their leader do not fall upon the next server together', async () => {
   const { clock, cluster, reported } = writers(300);
-  await clock.pass(15_000);
+  await clock.elapse(15_000);
   assert.equal(served(cluster), [300, 0, 0], 'who writes goes to the leader');
   reported.slowestMillis = 0;
   const killedMillis = clock.monotonicMillis();
   loseLeader(cluster, clock, 'b:1');
-  await clock.pass(3000);
+  await clock.elapse(3000);
   // Evenly it were 20 a server; all at once, 750 ms in which it does nothing else.
   const most = rush(cluster, killedMillis);
   assert.ok(most <= 50, `${most} handshakes within 100 ms`);
   assert.ok(reported.slowestMillis < 700, `an append took ${reported.slowestMillis} ms`);
   const before = reported.appends;
-  await clock.pass(12_000);
+  await clock.elapse(12_000);
   assert.ok(reported.appends - before > 300 * 12, 'all of them write on');
   assert.equal(served(cluster), [0, 300, 0], 'and are with the new leader after a while');
   assert.ok(rush(cluster, killedMillis) <= 50, 'to which they moved one by one');
@@ -91,10 +91,10 @@ test('300 clients that lose their leader do not fall upon the next server togeth
 
 test('three clients do not wait for a crowd that is not there', async () => {
   const { clock, cluster, reported } = writers(3);
-  await clock.pass(15_000);
+  await clock.elapse(15_000);
   reported.slowestMillis = 0;
   loseLeader(cluster, clock, 'b:1');
-  await clock.pass(3000);
+  await clock.elapse(3000);
   const lateMillis = reported.slowestMillis - electionMillis;
   assert.ok(lateMillis < 60, `${lateMillis} ms after the election`);
 });
@@ -115,11 +115,11 @@ test('a server that tells its clients to go elsewhere does not send all to one',
     cluster.client({ ...habits, targets: ['a:1'] }, i),
   );
   const follows = clients.map((client) => client.follow().next());
-  await clock.pass(3000);
+  await clock.elapse(3000);
   assert.equal(served(cluster), [100, 0, 0]);
   cluster.servers.get('a:1')?.front.leave();
   cluster.kill('a:1');
-  await clock.pass(1000);
+  await clock.elapse(1000);
   const [, atB = 0, atC = 0] = served(cluster);
   assert.is(atB + atC, 100);
   assert.ok(Math.min(atB, atC) > 30, `${atB} and ${atC}`);
@@ -132,10 +132,10 @@ test('who only follows, or reads what may be stale, stays away from the leader',
   const client = cluster.client({ preferLeader: true });
   const next = client.follow().next();
   await clock.until(client.get('k', { consistency: 'stale' }));
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   assert.is(client.address, 'a:1');
   await clock.until(client.get('k'));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.is(client.address, 'c:1');
   await clock.until(Promise.all([client.append('x'), next]));
 });
@@ -148,7 +148,7 @@ test('a leader that is full is tried ever more rarely, and nothing is lost', asy
   const client = cluster.client({ preferLeader: true });
   for (let second = 1; second <= 600; second++) {
     assert.is((await clock.until(client.append('x'))).seq, second);
-    await clock.pass(1000);
+    await clock.elapse(1000);
   }
   const tries = cluster.dials.filter((address) => address === 'c:1').length;
   assert.ok(tries >= 3 && tries <= 16, `${tries} tries in ten minutes`);
@@ -158,10 +158,10 @@ test('a client that nobody needs looks for no other server until it is asked', a
   const { clock, cluster } = world();
   const client = cluster.client();
   await clock.until(client.append('x'));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   const dials = cluster.dials.length;
   cluster.kill('a:1');
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.is(cluster.dials.length, dials);
   assert.is((await clock.until(client.append('y'))).seq, 2);
   assert.is(client.address, 'b:1');
@@ -174,18 +174,18 @@ test('a process is held while someone waits for the client, and no longer', asyn
     if (reported.at(-1) !== isAwaited) reported.push(isAwaited);
   });
   await clock.until(client.append('x'));
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.equal(reported.splice(0), [true, false], 'after a write');
   const follow = client.follow();
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.equal(reported.splice(0), [true], 'as long as a follow is open');
   await follow.return();
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.equal(reported.splice(0), [false], 'after the follow');
   cluster.fate = () => 'lost';
   const error = await clock.until(errorOf(client.append('y')));
   assert.is(error.code, 'TIMEOUT');
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.equal(
     reported.splice(0),
     [true, false],

@@ -49,7 +49,7 @@ test('a client moves to the leader only where that is no farther away', async ()
     cluster.roundTripMillis.set('c:1', millis);
     const client = cluster.client({ preferLeader: true });
     await clock.until(client.put('k', 'v'));
-    await clock.pass(10_000);
+    await clock.elapse(10_000);
     await clock.until(client.put('k', 'v'));
     assert.is(client.address, address, `the leader is ${millis} ms away`);
   }

@@ -39,7 +39,7 @@ test('a read does not wait for a write whose caller still waits', async () => {
   const client = cluster.client();
   cluster.fate = ({ op }) => (op === 'put' ? 'lost' : 'done');
   void errorOf(client.put('a', '1'));
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.is(await clock.until(client.get('a'), 10), null);
 });
 
@@ -55,7 +55,7 @@ test('an aborted write does not move to the next session, where a read could mis
   cluster.commandMillis = 100;
   const aborted = client.append('aborted', { signal: stop.signal }).catch(() => {});
   const kept = client.append('kept');
-  await clock.pass(50);
+  await clock.elapse(50);
   stop.abort();
   await clock.until(Promise.all([aborted, kept, client.read()]));
   assert.equal(cluster.texts(), ['first', 'kept']);
@@ -74,7 +74,7 @@ test('a read waits for an earlier write in doubt, also if a later one is dropped
   await clock.until(Promise.all(writes));
   fateOfDelete = error('STATE_FULL');
   const read = client.get('a');
-  await clock.pass(1000);
+  await clock.elapse(1000);
   cluster.fate = () => 'done';
   assert.is((await clock.until(read))?.version, 1);
 });

@@ -79,7 +79,7 @@ test('a follow of a rare key survives retention and a change of servers', async 
   for (let at = 0; at < 100; at++) await clock.until(client.append('other', { key: 'common' }));
   cluster.kill('a:1');
   await clock.until(client.append('second', { key: 'rare' }));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal([found.items.map(text), found.code], [['first', 'second'], '']);
 });
 
@@ -106,11 +106,11 @@ test('a follow of a prefix gives the log order, from any record and across losse
     await clock.until(Promise.all(Array.from({ length: 5 }, write)));
     for (const address of three) cluster.cut(address);
   }
-  await clock.pass(2000);
+  await clock.elapse(2000);
   assert.equal(names(found.items), expected);
   for (const at of [0, 1, 2, 3, 100, 101, expected.length - 1]) {
     const rest = collected(client.follow({ prefix: 'in/', after: found.items[at]?.position }));
-    await clock.pass(10);
+    await clock.elapse(10);
     assert.equal(names(rest.items), expected.slice(at + 1));
   }
 });
@@ -120,7 +120,7 @@ test('one follow of a prefix covers more streams than a client may follow one by
   const streams = Array.from({ length: 5000 }, (_, at) => `s/${(at * 7919) % 5000}`);
   await clock.until(Promise.all(streams.map((stream) => client.append('r', { stream }))));
   const found = collected(client.follow({ prefix: 's/' }));
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.equal(
     found.items.map(({ stream }) => stream),
     streams,
@@ -132,19 +132,19 @@ test('a follow of a prefix fails if records that it has not read are trimmed', a
   for (const stream of ['p/a', 'p/b', 'p/b']) await clock.until(client.append('old', { stream }));
   await clock.until(client.trim(3, { stream: 'p/b' }));
   const found = collected(cluster.client({ targets: ['b:1'] }).follow({ prefix: 'p/' }));
-  await clock.pass(10);
+  await clock.elapse(10);
   cluster.cut('b:1');
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal([found.items.length, found.code], [1, ''], 'an earlier trim is no gap');
   const after = found.items[0]?.position;
   const resumed = collected(client.follow({ prefix: 'p/', after }));
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.is(resumed.code, '', 'nor is it one after a restart');
   await clock.until(
     Promise.all([client.append('x', { stream: 'p/c' }), client.trim(2, { stream: 'p/c' })]),
   );
   const late = collected(client.follow({ prefix: 'p/', after }));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal([found.items.length, found.code, late.code], [1, 'TRIMMED', 'TRIMMED']);
 });
 
@@ -154,12 +154,12 @@ test('a follow ends with its stream, also if a new one has taken the name meanwh
   const { streamId } = await clock.until(client.read());
   const near = collected(client.follow());
   const away = collected(cluster.client({ targets: ['b:1'] }).follow());
-  await clock.pass(10);
+  await clock.elapse(10);
   cluster.cut('b:1');
   const [deleted] = await clock.until(
     Promise.all([client.deleteStream('log'), client.appendBatch(['a', 'b'])]),
   );
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal(deleted, { records: 1, groups: 0 });
   for (const { items, code } of [near, away])
     assert.equal([items.map(text), code], [['old'], 'NOT_FOUND']);
@@ -171,13 +171,13 @@ test('a follow of a prefix goes on after a deletion, unless it has missed record
   const stream = 'p/a';
   const found = collected(client.follow({ prefix: 'p/' }));
   await clock.until(client.appendBatch(['1', '2'], { stream }));
-  await clock.pass(10);
+  await clock.elapse(10);
   await clock.until(client.deleteStream(stream));
   await clock.until(client.append('new', { stream }));
   const [missed, resumed] = found.items.map(({ position: after }) =>
     collected(client.follow({ prefix: 'p/', after })),
   );
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.equal([found.items.map(text), found.code], [['1', '2', 'new'], '']);
   assert.equal([missed?.code, resumed?.code, resumed?.items.map(text)], ['TRIMMED', '', ['new']]);
 });

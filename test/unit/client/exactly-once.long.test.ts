@@ -12,7 +12,7 @@ import * as assert from 'uvu/assert';
 import { Rng } from '../../../src/base/rng.js';
 import type { Reply } from '../../../src/state/commands/commands.js';
 import { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { VirtualClock } from '../../support/client/virtual-clock.js';
+import { FakeClock } from '../../support/fake-clock.js';
 
 const requests = Number(process.env['REQUESTS'] ?? 10_000);
 
@@ -62,7 +62,7 @@ class Witness {
 
 /** @returns how often each request was asked. */
 async function run(seed: number, count: number): Promise<readonly number[]> {
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const cluster = new MemoryCluster(clock, ['a:1', 'b:1', 'c:1']);
   const witness = new Witness(cluster, new Rng(seed));
   const client = cluster.client({ groupRecordsMax: 1, timeoutMillis: 100_000_000 });

@@ -74,7 +74,7 @@ test('what was given up meanwhile is not written under the new session', async (
   const calls = [client.append('a'), client.append('c')];
   const aborted = client.append('b', { signal: stop.signal }).catch((error: Error) => error);
   const late = errorOf(client.append('d', { timeoutMillis: 300 }));
-  await clock.pass(100);
+  await clock.elapse(100);
   stop.abort(new Error('enough'));
   assert.is(((await clock.until(aborted)) as Error).message, 'enough');
   const { code, message } = await clock.until(late);
@@ -92,7 +92,7 @@ test('a closed session fails what may have been done; later writes get a new one
   // Done, but the answer is lost; then the session is gone, and with it what it remembers.
   cluster.fate = (command) => (command.op === 'append' ? 'mute' : 'done');
   const calls = [errorOf(client.append('y')), errorOf(client.append('z'))];
-  await clock.pass(100);
+  await clock.elapse(100);
   close(cluster, 2);
   cluster.fate = () => 'done';
   for (const error of await clock.until(Promise.all(calls))) {
@@ -152,7 +152,7 @@ async function storm(rng: Rng): Promise<number> {
       );
       calls.push(call);
     }
-    await clock.pass(rng.between(0, 20));
+    await clock.elapse(rng.between(0, 20));
   }
   const failed = await clock.until(Promise.all(calls), 600_000);
   const done = cluster.texts().map(Number);

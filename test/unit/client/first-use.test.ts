@@ -65,7 +65,7 @@ test('an attempt to connect ends when it is aborted, with its reason', async () 
     const stop = new AbortController();
     const settings = resolveOptions({ targets: [address] });
     const attempt = connectWith(settings, cluster.deps(1), stop.signal).catch((reason) => reason);
-    await clock.pass(100);
+    await clock.elapse(100);
     stop.abort('enough');
     assert.is(await clock.until(attempt), 'enough');
     assert.ok(clock.monotonicMillis() < 200);
@@ -144,7 +144,7 @@ test('a write that was never sent when its client was closed was not done', asyn
   for (const address of three) cluster.kill(address);
   const client = cluster.client();
   const write = errorOf(client.append('x'));
-  await clock.pass(100);
+  await clock.elapse(100);
   await clock.until(client.close());
   const error = await write;
   assert.equal([error.code, error.retry], ['STOPPING', 'same']);

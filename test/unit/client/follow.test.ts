@@ -5,8 +5,8 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { VirtualClock } from '../../support/client/virtual-clock.js';
 import { errorOf, world } from '../../support/client/world.js';
+import { FakeClock } from '../../support/fake-clock.js';
 
 test('a follow gives what is there and what comes, across a lost server, each once', async () => {
   const { clock, cluster } = world();
@@ -39,7 +39,7 @@ test('a follow on a server that died silently goes on elsewhere', async () => {
   const client = cluster.client();
   const records = client.follow();
   const first = records.next();
-  await clock.pass(100);
+  await clock.elapse(100);
   const paused = cluster.servers.get('a:1');
   assert.ok(paused);
   paused.isPaused = true;
@@ -81,14 +81,14 @@ test('only what comes from now on is followed, also of a stream not written yet'
     assert.is(nextSeq, next);
     const follow = client.follow({ stream, from: nextSeq });
     const first = follow.next();
-    await clock.pass(100);
+    await clock.elapse(100);
     await clock.until(client.append('x', { stream }));
     assert.is((await clock.until(first)).value?.seq, next);
   }
 });
 
 test('one follow or watch more than a client may have fails, and the others go on', async () => {
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const cluster = new MemoryCluster(clock, ['a:1'], { followsMax: 2, watchesMax: 2 });
   const client = cluster.client();
   const follows = [1, 2, 3].map(() => client.follow());
@@ -114,13 +114,13 @@ test('who follows and watches on a server whose disk is full hears what comes', 
   cluster.holdBack('b:1');
   const watch = client.watch({ key: 'k', revision: 2 });
   const change = watch.next();
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(client.address, 'b:1');
   cluster.fullDisks.add('b:1');
   await clock.until(cluster.client({}, 8).put('k', 'v'));
   assert.is((await clock.until(change)).value?.revision, 2);
   assert.is.not(client.address, 'b:1');
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.is(cluster.dials.filter((address) => address === 'b:1').length, 1, 'it stays away');
 });
 
@@ -129,10 +129,10 @@ test('close fails a write that was sent with DISCONNECTED', async () => {
   cluster.fate = (command) => (command.op === 'append' ? 'lost' : 'done');
   const client = cluster.client();
   const append = errorOf(client.append('x'));
-  await clock.pass(50);
+  await clock.elapse(50);
   await clock.until(client.close());
   assert.is((await append).code, 'DISCONNECTED');
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.is(cluster.applied.at(-1)?.op, 'closeSession');
 });
 

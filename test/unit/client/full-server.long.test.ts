@@ -38,11 +38,11 @@ test('where all are full a caller hears that, and they are asked ever more rarel
     assert.match(error.message, /this server is full: it has 0 clients, .* use another server/);
   }
   const watch = client.watch({ key: 'k' }).next();
-  await clock.pass(600_000);
+  await clock.elapse(600_000);
   const rounds = cluster.dials.length / three.length;
   assert.ok(rounds >= 20 && rounds <= 50, `${rounds} rounds in ten minutes`);
   for (const server of cluster.servers.values()) server.isFull = false;
-  await clock.pass(30_000);
+  await clock.elapse(30_000);
   await clock.until(client.put('k', 'v'));
   assert.is((await clock.until(watch)).done, false);
 });
@@ -55,7 +55,7 @@ test('operators are served by a full server, and nobody else keeps their places'
   await clock.until(operator.transferLeader('b:1'));
   assert.is(cluster.dials.length, 1);
   // Anyone who asks for nothing gives up the place after some seconds.
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   assert.is(cluster.clientsAt('a:1'), 0);
 });
 
@@ -68,12 +68,12 @@ test('many clients ask for the status less often, unless their server is silent'
       .follow()
       .next()
       .catch(() => {});
-  await clock.pass(30_000);
+  await clock.elapse(30_000);
   const before = cluster.statuses;
-  await clock.pass(20_000);
+  await clock.elapse(20_000);
   assert.ok(cluster.statuses - before < 250, 'every two seconds would be 2,000');
   for (const server of cluster.servers.values()) server.isPaused = true;
-  await clock.pass(2100);
+  await clock.elapse(2100);
   assert.ok(cluster.statuses - before >= 400);
 });
 

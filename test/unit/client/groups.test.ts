@@ -38,7 +38,7 @@ test('the consumers of a group share the records, and each group gets all of the
   for (const [at, group] of ['a', 'a', 'b'].entries()) {
     worker((job) => got[at]?.push(Number(text(job.data))) && sleep(100), { group });
   }
-  await clock.pass(7000);
+  await clock.elapse(7000);
   assert.equal([got[0]?.length, got[1]?.length], [30, 30]);
   assert.equal(
     got
@@ -57,7 +57,7 @@ test('fast jobs share their commands, also if each command takes long', async ()
     const { clock, cluster, worker, commands, state } = await queue(10_000);
     cluster.commandMillis = commandMillis;
     worker(() => {});
-    await clock.pass(1000 + 50 * commandMillis);
+    await clock.elapse(1000 + 50 * commandMillis);
     assert.is((await state())?.firstOpenSeq, 10_001, `${commandMillis} ms`);
     assert.ok(commands() < 50, `${commands()} commands`);
   }
@@ -67,14 +67,14 @@ test('idle consumers write no command, and one record wakes one of them', async 
   const { clock, client, worker, commands } = await queue(0);
   const got: number[] = [];
   for (const _ of numbers(20)) worker((job) => got.push(job.seq));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   const before = commands();
-  await clock.pass(30_000);
+  await clock.elapse(30_000);
   assert.is(commands(), before);
   await clock.until(client.append('one', { stream }));
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.equal(got, [1]);
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.is(commands(), before + 2);
 });
 
@@ -84,13 +84,13 @@ test('a write costs nothing for the waiting consumers of other groups', async ()
   for (const at of numbers(30)) {
     void client.consume({ stream: `q${at % 10}`, group: `g${at}` }, () => got.push(`g${at}`));
   }
-  await clock.pass(1000);
+  await clock.elapse(1000);
   const looked = new Set<string>();
   const { groups } = cluster.machine;
   const state = groups.state.bind(groups);
   groups.state = (name) => looked.add(name.group) && state(name);
   await clock.until(Promise.all([client.put('k', 'v'), client.append('job', { stream: 'q1' })]));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   for (const names of [got, [...looked]]) assert.equal(names.sort(), ['g1', 'g11', 'g21']);
 });
 
@@ -104,13 +104,13 @@ test('a record of a consumer that is cut off goes to another one after its signa
     late = errorOf(job.ack([{ put: 'result', value: 'first' }])).then(({ code }) => code);
   };
   worker(slow, { ttlMillis: 2000 }, 'b:1');
-  await clock.pass(100);
+  await clock.elapse(100);
   const [lease = 0] = cluster.machine.leases.list(0, 1);
   cluster.fate = (one) => (one.op === 'renewLeases' && one.leases[0] === lease ? 'lost' : 'done');
   worker((job) => events.push(`delivery ${job.deliveries}`));
-  await clock.pass(1800);
+  await clock.elapse(1800);
   assert.equal(events, []);
-  await clock.pass(4000);
+  await clock.elapse(4000);
   assert.equal([...events, await late], ['aborted', 'delivery 2', 'FENCED']);
 });
 
@@ -118,12 +118,12 @@ test('a consumer continues after an outage that is longer than its lease', async
   const { clock, cluster, client, worker } = await queue(0);
   const got: string[] = [];
   worker((job) => got.push(text(job.data)), { ttlMillis: 1000 });
-  await clock.pass(100);
+  await clock.elapse(100);
   cluster.fate = () => 'lost';
-  await clock.pass(20_000);
+  await clock.elapse(20_000);
   cluster.fate = () => 'done';
   await clock.until(client.append('after', { stream }));
-  await clock.pass(30_000);
+  await clock.elapse(30_000);
   assert.equal(got, ['after']);
 });
 
@@ -136,7 +136,7 @@ test('a long job keeps its record, but only until ackTimeoutMillis', async () =>
     return job.deliveries === 1 && sleep(100_000);
   };
   for (const _ of [1, 2]) worker(handler, { ackTimeoutMillis: 60_000 });
-  await clock.pass(120_000);
+  await clock.elapse(120_000);
   assert.equal(begun, [0, 60]);
 });
 
@@ -149,7 +149,7 @@ test('a failing record is retried ever later, and then becomes a dead letter', a
     throw new Error('no');
   };
   worker(failing, { deliveriesMax: 3 });
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   const pauses = times.slice(1).map((time, at) => Math.floor((time - (times[at] ?? 0)) / 1000));
   assert.equal([pauses, errors.length], [[1, 2], 3]);
   const { records } = await clock.until(client.read({ stream: 'dead/jobs/workers' }));
@@ -164,7 +164,7 @@ test('a failing record is retried ever later, and then becomes a dead letter', a
 async function allDead(count: number, handler: (job: Job) => unknown) {
   const stage = await queue(count);
   const { stop, ended } = stage.worker(handler, { deliveriesMax: 1 });
-  await stage.clock.pass(5000);
+  await stage.clock.elapse(5000);
   stop.abort();
   await stage.clock.until(ended);
   const list = async () => {
@@ -249,7 +249,7 @@ test('a mistyped queue is not taken for one without dead letters', async () => {
 test('dead letters are not retried into other groups, unless that is asked for', async () => {
   const { clock, client, worker, letters } = await allDead(1, () => assert.unreachable());
   worker(() => {}, { group: 'audit' });
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.is((await clock.until(errorOf(client.retryDeadLetters({ stream })))).code, 'CONFLICT');
   assert.is((await letters()).length, 1);
   assert.is(await clock.until(client.retryDeadLetters({ stream, toAllGroups: true })), 1);
@@ -270,7 +270,7 @@ test('a record that crashes its consumers takes no other one to the dead letters
       },
       { deliveriesMax: 3 },
     );
-    await clock.pass(2000);
+    await clock.elapse(2000);
     await clock.until(own.close());
   }
   const { records } = await clock.until(client.read({ stream: 'dead/jobs/workers' }));
@@ -284,9 +284,9 @@ test('a delayed record waits, also in a later group, and blocks no other', async
   await clock.until(client.append('now', { stream }));
   const got: string[] = [];
   worker((job) => got.push(text(job.data)));
-  await clock.pass(4900);
+  await clock.elapse(4900);
   assert.equal(got, ['now']);
-  await clock.pass(600);
+  await clock.elapse(600);
   assert.equal(got, ['now', 'later']);
 });
 
@@ -295,9 +295,9 @@ test('an acknowledgement and its actions are done together or not at all', async
   await clock.until(client.put('sum', 'no number'));
   // The handler ignores the error: the record must not count as done.
   worker((job) => job.ack([{ add: 'sum', amount: 7 }]).catch(() => client.delete('sum')));
-  await clock.pass(500);
+  await clock.elapse(500);
   assert.is((await state())?.delayed, 1);
-  await clock.pass(3000);
+  await clock.elapse(3000);
   assert.is(text((await clock.until(client.get('sum')))?.value), '7');
   assert.is((await state())?.firstOpenSeq, 2);
 });
@@ -306,16 +306,16 @@ test('records behind a slow job go to another consumer, as their first delivery'
   const { clock, worker, sleep } = await queue(500);
   const deliveries: number[] = [];
   worker((job) => deliveries.push(job.deliveries) && job.seq === 300 && sleep(60_000));
-  await clock.pass(10);
+  await clock.elapse(10);
   worker((job) => deliveries.push(job.deliveries));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal(deliveries, new Array(500).fill(1));
 });
 
 test('a stop waits for running handlers; a close does not, but keeps finished work', async () => {
   const { clock, cluster, worker, sleep, state } = await queue(100);
   const first = worker(() => sleep(1000), { concurrency: 3 });
-  await clock.pass(500);
+  await clock.elapse(500);
   first.stop.abort();
   await clock.until(first.ended);
   assert.equal([(await state())?.firstOpenSeq, cluster.machine.leases.size], [4, 0]);
@@ -327,15 +327,15 @@ test('a stop waits for running handlers; a close does not, but keeps finished wo
 test('deleteAcknowledged keeps what another group needs; a trim by hand is counted', async () => {
   const { clock, client, worker, sleep, state } = await queue(10);
   const slow = worker((job) => job.seq > 4 && sleep(1e6), { group: 'a' });
-  await clock.pass(1000);
+  await clock.elapse(1000);
   await clock.until(slow.client.close());
   worker(() => {}, { group: 'b', deleteAcknowledged: true });
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.is((await clock.until(client.tail({ stream }))).firstSeq, 5);
   await clock.until(client.trim(9, { stream }));
   const got: number[] = [];
   worker((job) => got.push(job.seq), { group: 'a' });
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal([got, (await state())?.trimmed], [[9, 10], 4]);
 });
 
@@ -343,9 +343,9 @@ test('a new group begins where it is told; a deleted one ends its consumers', as
   const { clock, client, worker } = await queue(5);
   const got: number[] = [];
   const { ended } = worker((job) => got.push(job.seq), { from: 'end' });
-  await clock.pass(100);
+  await clock.elapse(100);
   await clock.until(client.append('new', { stream }));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   const [error] = await clock.until(
     Promise.all([errorOf(ended), client.deleteGroup('workers', { stream })]),
   );
@@ -356,17 +356,17 @@ test('the consumers of a paused group finish, wait quietly, and go on at the res
   const { clock, client, worker, sleep, state, commands, errors } = await queue(6);
   const got: number[] = [];
   for (const at of ['a:1', 'b:1']) worker((job) => got.push(job.seq) && sleep(1000), {}, at);
-  await clock.pass(500);
+  await clock.elapse(500);
   await clock.until(client.pauseGroup('workers', { stream }));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   const before = commands();
   await clock.until(client.append('7', { stream }));
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   const { firstOpenSeq, waiting, held, isPaused } = (await state())!;
   assert.equal([got.length, firstOpenSeq, waiting, held, isPaused], [2, 3, 5, 0, true]);
   assert.is(commands(), before, 'no consumer has asked');
   await clock.until(client.resumeGroup('workers', { stream }));
-  await clock.pass(20);
+  await clock.elapse(20);
   assert.equal([got.toSorted(), errors], [numbers(4), []]);
   assert.is((await clock.until(errorOf(client.pauseGroup('none', { stream })))).code, 'NOT_FOUND');
 });
@@ -389,11 +389,11 @@ test('consume rejects if an asynchronous onError does', async () => {
 test('a fence that an ack has used is not accepted by a new stream of that name', async () => {
   const { clock, client, worker, errors } = await queue(1);
   worker((job) => job.ack([{ append: 'old writer', stream: 'out', fence: 5 }]));
-  await clock.pass(100);
+  await clock.elapse(100);
   await clock.until(client.deleteStream('out'));
   await clock.until(client.append('new writer', { stream: 'out', fence: 1 }));
   await clock.until(client.append('2', { stream }));
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is((await clock.until(client.tail({ stream: 'out' }))).nextSeq, 2);
   assert.is((errors[0] as { code: string }).code, 'NOT_FOUND');
 });
@@ -401,7 +401,7 @@ test('a fence that an ack has used is not accepted by a new stream of that name'
 test('a record is not acknowledged after an ack with wrong actions', async () => {
   const { clock, worker, state } = await queue(1);
   worker((job) => job.ack([{ add: 'sum', amount: 1.5 }]).catch(() => {}));
-  await clock.pass(500);
+  await clock.elapse(500);
   assert.is((await state())?.delayed, 1);
 });
 
@@ -420,7 +420,7 @@ test('a handler whose lease is lost gets its signal, and a stop waits for it', a
     },
     { ttlMillis: 1000 },
   );
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   stop.abort();
   await clock.until(ended);
   assert.equal(events, ['aborted', 'returned']);
@@ -430,9 +430,9 @@ test('a trim frees the delays of its records', async () => {
   const { clock, cluster, client, worker, state } = await queue(0);
   for (const data of 'abc') await clock.until(client.append(data, { stream, delayMillis: 1e12 }));
   worker(() => {});
-  await clock.pass(1000);
+  await clock.elapse(1000);
   await clock.until(client.trim(3, { stream }));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   const delays = storedSections(cluster.machine).replaceAll(/[^D]/g, '');
   assert.equal([delays.length, (await state())?.delayed, (await state())?.trimmed], [1, 1, 2]);
 });
@@ -441,7 +441,7 @@ test('deleteAcknowledged deletes what a transaction has acknowledged', async () 
   const { clock, client, worker } = await queue(1);
   const options = { concurrency: 4, deleteAcknowledged: true };
   worker((job) => job.ack([{ put: 'done', value: '' }]), options);
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.is((await clock.until(client.tail({ stream }))).firstSeq, 2);
 });
 

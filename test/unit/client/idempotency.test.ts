@@ -50,9 +50,9 @@ test('an idempotency key belongs to its stream, and ends after its time', async 
   };
   const first = await append('a');
   assert.ok((await append('b')) > first);
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.is(await append('a'), first);
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.ok((await append('a')) > first);
   const { records } = await clock.until(client.read({ stream: 'a' }));
   assert.equal(
@@ -74,13 +74,13 @@ test('a key with a time to live ends after it, unless it is written again', asyn
   for (const key of ['ends', 'renewed', 'stays', 'kept', 'deleted']) {
     await clock.until(client.put(key, 'v', { ttlMillis: 2000 }));
   }
-  await clock.pass(1900);
+  await clock.elapse(1900);
   await clock.until(client.put('renewed', 'v', { ttlMillis: 2000 }));
   await clock.until(client.put('stays', 'v'));
   await clock.until(client.put('kept', 'w', { lease: 'keep' }));
   await clock.until(client.delete('deleted'));
   assert.equal([await value('ends'), cluster.machine.leases.size], ['v', 3]);
-  await clock.pass(700);
+  await clock.elapse(700);
   const left = [
     await value('ends'),
     await value('renewed'),
@@ -97,7 +97,7 @@ test('a transaction can move the lease of one key with a time to live to another
   const lease = (await clock.until(client.get('old')))?.lease as number;
   await clock.until(client.txn({ do: [{ delete: 'old' }, { put: 'new', value: 'v', lease }] }));
   assert.is(await value('new'), 'v');
-  await clock.pass(2000);
+  await clock.elapse(2000);
   assert.is(await value('new'), null);
 });
 
@@ -106,9 +106,9 @@ test('add counts from 0, and its time to live begins with the key', async () => 
   const add = async (amount: number) =>
     await clock.until(client.add('n', amount, { ttlMillis: 2000 }));
   assert.is(await add(5), 5);
-  await clock.pass(1500);
+  await clock.elapse(1500);
   assert.equal([await add(-7), await value('n')], [-2, '-2']);
-  await clock.pass(1200);
+  await clock.elapse(1200);
   assert.is(await add(1), 1);
 });
 

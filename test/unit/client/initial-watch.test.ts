@@ -98,7 +98,7 @@ test('during an outage a watch waits for its values, and a new map fails in time
     200,
   );
   assert.is(failed.code, 'NO_LEADER');
-  await clock.pass(6000);
+  await clock.elapse(6000);
   cluster.readError = null;
   assert.is(await clock.until(first), '5: z=1');
 });

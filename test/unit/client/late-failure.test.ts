@@ -9,11 +9,11 @@ import type { Lease } from '../../../src/client/calls/lease.js';
 import { LoneRuns } from '../../../src/client/calls/lone-runs.js';
 import { Refusals } from '../../../src/client/support/refusals.js';
 import type { JobHandler } from '../../../src/client/types/group-shapes.js';
-import { HandClock } from '../../support/replica/hand-clock.js';
+import { FakeClock } from '../../support/fake-clock.js';
 
 /** A consumer that gets record 7 once, and has 100 ms for it. Its transactions stay open. */
 function consumerOf(handler: JobHandler, deliveriesMax: number) {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   let blockedMillis = 0;
   const monotonicMillis = clock.monotonicMillis.bind(clock);
   clock.monotonicMillis = () => monotonicMillis() + blockedMillis;

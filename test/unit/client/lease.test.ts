@@ -25,7 +25,7 @@ test('a lease is granted, looked at, listed and revoked', async () => {
     leases: [Math.min(lease, 7)],
     more: true,
   });
-  await clock.pass(2000);
+  await clock.elapse(2000);
   const status = await clock.until(client.leaseStatus(7, { withKeys: true }));
   assert.is(status.id, 7);
   assert.ok(
@@ -57,7 +57,7 @@ test('all leases of a client are kept by one keepalive each third of their life'
   const { clock, cluster } = world();
   const client = cluster.client();
   const leases = await clock.until(Promise.all(Array.from({ length: 50 }, () => client.lease())));
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.ok(leases.every(({ signal }) => !signal.aborted));
   assert.is(cluster.machine.leases.size, 50);
   const sent = keepalives(cluster);
@@ -75,20 +75,20 @@ test('a lease whose servers are gone is lost before it ends there', async () => 
   const { clock, cluster } = world();
   const client = cluster.client();
   const lease = await clock.until(client.lease({ ttlMillis: 3000 }));
-  await clock.pass(5000);
+  await clock.elapse(5000);
   for (const address of three) cluster.kill(address);
   assert.ok(lease.remainingMillis > 1900);
   const began = clock.monotonicMillis();
   while (!lease.signal.aborted) {
     assert.ok(cluster.machine.leases.state(lease.id) !== null, 'it ended while it was believed in');
-    await clock.pass(10);
+    await clock.elapse(10);
   }
   const { reason } = lease.signal;
   assert.ok(reason instanceof QuorateError && reason.code === 'LEASE_NOT_FOUND');
   assert.is(lease.remainingMillis, 0);
   const afterMillis = clock.monotonicMillis() - began;
   assert.ok(afterMillis > 1800 && afterMillis <= 3000, `lost after ${afterMillis} ms`);
-  await clock.pass(2000);
+  await clock.elapse(2000);
   assert.is(cluster.machine.leases.size, 0);
 });
 
@@ -97,9 +97,9 @@ test('a lease is lost at the moment at which its life has ended', async () => {
   const client = cluster.client();
   const lease = await clock.until(client.lease({ ttlMillis: 20_000 }));
   cluster.fate = () => 'lost';
-  while (lease.remainingMillis > 5) await clock.pass(lease.remainingMillis - 4);
+  while (lease.remainingMillis > 5) await clock.elapse(lease.remainingMillis - 4);
   assert.not.ok(lease.signal.aborted);
-  await clock.pass(6);
+  await clock.elapse(6);
   assert.ok(lease.signal.aborted);
 });
 
@@ -110,11 +110,11 @@ test('a grant that arrives too late is repeated, unless the caller chose the num
   cluster.fate = () => 'mute';
   const any = client.lease({ ttlMillis: 1000 });
   const chosen = errorOf(client.lease({ ttlMillis: 1000, id: 777 }));
-  await clock.pass(2500);
+  await clock.elapse(2500);
   cluster.fate = () => 'done';
   const lease = await clock.until(any);
   assert.is((await clock.until(chosen)).code, 'LEASE_NOT_FOUND');
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.ok(lease.remainingMillis > 0);
   assert.equal(cluster.machine.leases.list(0, 9), [lease.id]);
 });
@@ -123,9 +123,9 @@ test('a short lease is kept beside long ones', async () => {
   const { clock, cluster } = world();
   const client = cluster.client();
   await clock.until(client.lease({ ttlMillis: 60_000 }));
-  await clock.pass(1010);
+  await clock.elapse(1010);
   const short = await clock.until(client.lease({ ttlMillis: 1000 }));
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   assert.not.ok(short.signal.aborted);
 });
 
@@ -139,7 +139,7 @@ test('keepalives whose fate is unknown are asked for again, and the lease lives 
     count += 1;
     return (['lost', error('LEADER_CHANGED'), 'mute', 'done'] as const)[count % 4] ?? 'done';
   };
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.not.ok(lease.signal.aborted);
   assert.ok(count > 40);
 });
@@ -150,7 +150,7 @@ test('a lease that someone else revoked is lost with the next keepalive', async 
   const lease = await clock.until(client.lease({ ttlMillis: 3000 }));
   await clock.until(other.revokeLease(lease.id));
   assert.not.ok(lease.signal.aborted);
-  await clock.pass(1200);
+  await clock.elapse(1200);
   assert.ok(lease.signal.aborted);
   await clock.until(lease.revoke());
 });
@@ -175,7 +175,7 @@ test('a client that is closed gives its leases back', async () => {
   const { id: other } = await clock.until(client.grantLease());
   await clock.until(client.close());
   assert.ok(lease.signal.aborted);
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.equal(cluster.machine.leases.list(0, 10), [other], 'but those that it did not keep');
 });
 
@@ -196,7 +196,7 @@ test("a put with lease 'keep' keeps the lease, and does not create a key without
   await clock.until(client.put('a', '1', { lease }));
   await clock.until(client.put('a', '2', { lease: 'keep' }));
   assert.is((await clock.until(client.get('a')))?.lease, lease.id);
-  await clock.pass(2000);
+  await clock.elapse(2000);
   const late = await clock.until(errorOf(client.put('a', '3', { lease: 'keep' })));
   assert.is(late.code, 'NOT_FOUND');
 });

@@ -25,23 +25,23 @@ test('the holder is told at once, the next has a higher token, and the lease sta
   await clock.until(holder.put('beside', 'it', { lease }));
   const second = waiter.lock('backup', { value: 'second' });
   const third = waiter.lock('backup', { value: 'third' });
-  await clock.pass(100);
+  await clock.elapse(100);
   const released = await clock.until(operator.releaseLock('backup'));
   assert.equal([nameOf(released), released.token], ['old', lock.token]);
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.is((lock.signal.reason as QuorateError | undefined)?.code, 'LEASE_NOT_FOUND');
   assert.is(lock.remainingMillis, 0);
   const next = await clock.until(second);
   assert.ok(next.token > lock.token);
   assert.is(await codeOf(holder.put('a', '', { fence: lock })), 'FENCED');
   assert.is(await codeOf(holder.append('a', { fence: lock })), 'FENCED');
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   const { holders, waiters } = await clock.until(operator.lockStatus('backup'));
   assert.equal([holders.map(nameOf), waiters.map(nameOf)], [['second'], ['third']]);
   assert.ok((await clock.until(holder.get('beside'))) !== null && !other.signal.aborted);
   await clock.until(Promise.all([lock.release(), other.release(), next.release()]));
   await clock.until((await clock.until(third)).release());
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.not.ok(other.signal.aborted || next.signal.aborted, 'giving it up aborts nothing');
   assert.is(cluster.machine.leases.size, 0);
 });
@@ -51,7 +51,7 @@ test('only the token that holds it is released', async () => {
   assert.is(await codeOf(operator.releaseLock('db', { kind: 'election' })), 'NOT_FOUND');
   const first = await clock.until(holder.elect('db', 'one'));
   const waiting = waiter.elect('db', 'two');
-  await clock.pass(100);
+  await clock.elapse(100);
   const release = (token?: number) =>
     operator.releaseLock('db', { kind: 'election', ...(token && { token }) });
   const { waiters } = await clock.until(operator.lockStatus('db', { kind: 'election' }));
@@ -75,7 +75,7 @@ test('one of several holders is released by its token', async () => {
   assert.is(await codeOf(operator.releaseLock('pool')), 'CONFLICT');
   await clock.until(operator.releaseLock('pool', { token: second.token }));
   await clock.until(third);
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.equal([first.signal.aborted, second.signal.aborted], [false, true]);
 });
 
@@ -100,10 +100,10 @@ test('a holder is told after a change of servers, also if the history is gone', 
     await clock.until(operator.compact(cluster.machine.revision));
     cluster.kill(holder.address);
     await clock.until(operator.releaseLock('lost'));
-    await clock.pass(1000);
+    await clock.elapse(1000);
     assert.equal([kept.signal.aborted, lost.signal.aborted], [false, true]);
     await clock.until(operator.releaseLock('kept'));
-    await clock.pass(10);
+    await clock.elapse(10);
     assert.ok(kept.signal.aborted);
   }
 });
@@ -117,10 +117,10 @@ test('a holder that may not watch notices it within a third of its time to live'
     replica.watches = (listener) => Object.assign(watches(listener), { watch });
   }
   const lock = await clock.until(holder.lock('backup', { ttlMillis: 3000 }));
-  await clock.pass(10_500);
+  await clock.elapse(10_500);
   await clock.until(operator.releaseLock('backup'));
   assert.not.ok(lock.signal.aborted);
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.ok(lock.signal.aborted);
 });
 

@@ -62,7 +62,7 @@ test('a lock is free, held, waited for and given on, with a greater token each t
   assert.ok(lock.token > 1 && lock.remainingMillis > 9000);
   const waiting = second.lock('backup');
   const state = watched(waiting);
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.not.ok(state.isDone || lock.signal.aborted);
   await clock.until(lock.release());
   await clock.until(lock.release());
@@ -91,7 +91,7 @@ test('two that draw the same number for their leases do not share one', async ()
   const lock = await clock.until(cluster.client({}, 7).lock('backup'));
   const waiting = cluster.client({}, 7).lock('backup');
   const state = watched(waiting);
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.not.ok(state.isDone);
   await clock.until(lock.release());
   await clock.until((await clock.until(waiting)).release());
@@ -109,11 +109,11 @@ test('waiters have it in the order in which they came, and a release wakes one',
   }
   for (let i = 0; i < 20; i++) {
     const lock = await clock.until(locks[i] as Promise<Lock>);
-    await clock.pass(500);
+    await clock.elapse(500);
     assert.is(order.length, i + 1, 'one at a time');
     const asked = cluster.asked.length;
     await clock.until(lock.release());
-    await clock.pass(500);
+    await clock.elapse(500);
     const reads = cluster.asked.length - asked;
     assert.ok(reads <= readsEachMax, `${reads} questions for one release`);
   }
@@ -135,10 +135,10 @@ test('a waiter that gives up leaves its place, and nobody in front of it is touc
   const reason = second.catch((error: unknown) => error);
   const third = client.lock('backup');
   const state = watched(third);
-  await clock.pass(1000);
+  await clock.elapse(1000);
   abort.abort(new Error('enough'));
   assert.is(((await clock.until(reason)) as Error).message, 'enough');
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.is(cluster.machine.leases.size, 2);
   assert.not.ok(state.isDone, 'the first still holds it');
   await clock.until(lock.release());
@@ -160,7 +160,7 @@ test('who does not wait for ever is told who holds it', async () => {
   );
   const waitedMillis = clock.monotonicMillis() - began;
   assert.ok(waitedMillis >= 3000 && waitedMillis < 3100, `${waitedMillis}`);
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(cluster.machine.leases.size, 1, 'their places are free');
 });
 
@@ -170,13 +170,13 @@ test('an old holder has lost it before another has it, and writes nothing more',
   const lock = await clock.until(old.lock('backup', { ttlMillis: 3000 }));
   await clock.until(old.put('owner', 'old', { fence: lock }));
   const waiting = next.lock('backup');
-  await clock.pass(1000);
+  await clock.elapse(1000);
   const cutOff = new CutOff(cluster);
   await clock.until(cutOff.add(next, lock));
   const state = watched(waiting);
   while (!lock.signal.aborted) {
     assert.not.ok(state.isDone, 'two hold it');
-    await clock.pass(10);
+    await clock.elapse(10);
   }
   const taken = await clock.until(waiting);
   assert.ok(taken.token > lock.token);
@@ -233,9 +233,9 @@ test('a lock outlives the server that was asked for it', async () => {
   const lock = await clock.until(holder.lock('backup', { ttlMillis: 3000 }));
   const waiting = waiter.lock('backup', { ttlMillis: 3000 });
   const state = watched(waiting);
-  await clock.pass(1000);
+  await clock.elapse(1000);
   cluster.kill(three[0] as string);
-  await clock.pass(20_000);
+  await clock.elapse(20_000);
   assert.not.ok(lock.signal.aborted || state.isDone);
   await clock.until(lock.release());
   const next = await clock.until(waiting);
@@ -247,10 +247,10 @@ test('who waits is patient with a cluster that is away for long', async () => {
   const [client, other] = [clientOf(cluster), clientOf(cluster)];
   const lock = await clock.until(client.lock('backup'));
   const waiting = other.lock('backup');
-  await clock.pass(500);
+  await clock.elapse(500);
   cluster.fate = () => 'lost';
   cluster.readError = () => error('NO_LEADER');
-  await clock.pass(40_000);
+  await clock.elapse(40_000);
   assert.ok(lock.signal.aborted);
   cluster.fate = () => 'done';
   cluster.readError = null;
@@ -282,17 +282,17 @@ for (const [kind, take] of Object.entries(takers)) {
       cluster.fate = ({ op }) => (op === 'grantLease' ? grant : op === 'txn' ? key : 'lost');
       const taking = take(client);
       watched(taking);
-      await clock.pass(2500);
+      await clock.elapse(2500);
       cluster.fate = () => 'done';
       const held = await clock.until(taking);
-      await clock.pass(100);
+      await clock.elapse(100);
       const { keys } = await clock.until(client.range({ from: 'election/', to: 'lock0' }));
       assert.equal(
         keys.map(({ createRevision }) => createRevision),
         [held.token],
       );
       assert.is(cluster.machine.leases.size, 1);
-      await clock.pass(5000);
+      await clock.elapse(5000);
       assert.not.ok(held.signal.aborted);
     });
   }
@@ -316,15 +316,15 @@ test('a waiter does not wait for the place that it had before an outage', async 
   const [holder, waiter] = [clientOf(cluster), clientOf(cluster)];
   const lock = await clock.until(holder.lock('a'));
   const waiting = waiter.lock('a');
-  await clock.pass(500);
+  await clock.elapse(500);
   // No lease expires at the servers.
   cluster.stopLeases();
   for (const address of three) cluster.kill(address);
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   for (const address of three) cluster.revive(address);
   await clock.until(lock.release());
   const state = watched(waiting);
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.ok(state.value !== undefined);
   assert.is(cluster.machine.leases.size, 1);
 });
@@ -335,11 +335,11 @@ test('a client that is closed gives its locks back, those that it waits for too'
   const lock = await clock.until(client.lock('a'));
   await clock.until(other.lock('b'));
   const waiting = errorOf(client.lock('b'));
-  await clock.pass(100);
+  await clock.elapse(100);
   await clock.until(client.close());
   await clock.until(waiting);
   assert.ok(lock.signal.aborted);
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(cluster.machine.leases.size, 1);
   await clock.until(other.lock('a'));
 });
@@ -378,10 +378,10 @@ test('what was waited for may be forgotten: who waits or observes looks again', 
   void (async () => {
     for await (const leader of other.observe('db')) seen.push(textOf(leader));
   })().catch(() => {});
-  await clock.pass(1000);
+  await clock.elapse(1000);
   await clock.until(lock.resign());
   await clock.until(waiting);
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal(seen, ['one', 'two']);
   assert.ok(forgotten > 4);
 });
@@ -397,20 +397,20 @@ test('one leads, and proclaims; others see it, and who comes next', async () => 
       seen.push(textOf(leader));
     }
   })();
-  await clock.pass(100);
+  await clock.elapse(100);
   const first = await clock.until(one.elect('db', 'one'));
   const waiting = two.elect('db', 'two');
-  await clock.pass(100);
+  await clock.elapse(100);
   await clock.until(first.proclaim('one, ready'));
   assert.is(textOf(await clock.until(observer.leader('db'))), 'one, ready');
-  await clock.pass(100);
+  await clock.elapse(100);
   await clock.until(first.resign());
   const second = await clock.until(waiting);
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is((await clock.until(errorOf(first.proclaim('still me')))).code, 'FENCED');
   assert.is((await clock.until(observer.leader('db')))?.token, second.token);
   await clock.until(second.resign());
-  await clock.pass(100);
+  await clock.elapse(100);
   abort.abort(new Error('seen enough'));
   assert.is(await clock.until(observing.catch((error: Error) => error.message)), 'seen enough');
   assert.equal(seen, [null, 'one', 'one, ready', 'two', null]);
@@ -443,7 +443,7 @@ async function storm(seed: number): Promise<void> {
     }
   };
   const all = [1, 2, 3].map(() => work(clientOf(cluster)));
-  await clock.pass(120_000);
+  await clock.elapse(120_000);
   isClosed = true;
   await clock.until(Promise.all(all));
   const tokens = cluster.texts().map(Number);
@@ -486,7 +486,7 @@ test('without any server, closing waits one second for its locks', async () => {
   await clock.until(client.lock('a'));
   for (const address of cluster.servers.keys()) cluster.kill(address);
   const closing = watched(client.close());
-  await clock.pass(1010);
+  await clock.elapse(1010);
   assert.ok(closing.isDone);
 });
 
@@ -501,7 +501,7 @@ test('closing revokes a lease only once, also if no reply comes', async () => {
     return 'lost';
   };
   await clock.until(client.close());
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(sessions.size, 1);
 });
 
@@ -510,7 +510,7 @@ test('a client does not revoke a lost lease whose id others may use', async () =
   const [client, other] = [clientOf(cluster), clientOf(cluster)];
   const lease = await clock.until(client.lease({ id: 42, ttlMillis: 2000 }));
   cluster.fate = ({ op }) => (op === 'renewLeases' ? 'lost' : 'done');
-  await clock.pass(5000);
+  await clock.elapse(5000);
   await clock.until(other.grantLease({ id: 42 }));
   await clock.until(lease.revoke());
   await clock.until(client.close());

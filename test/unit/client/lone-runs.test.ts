@@ -43,7 +43,7 @@ async function queues(jobs: Record<string, readonly string[]>, version = 2) {
       const all = { stream, retryMillis: 10, onError: () => {}, ...options };
       void own.consume(all, (job) => isAlive && handler(job, crash));
     }
-    await clock.pass(10_000);
+    await clock.elapse(10_000);
     await clock.until(own.close());
   };
   return { clock, cluster, client, sleep, dead, life };

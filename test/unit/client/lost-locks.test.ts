@@ -15,7 +15,7 @@ test('a lock that was over before its holder learned of it is taken again', asyn
     return op === 'txn' ? 'mute' : 'lost';
   };
   const taking = client.lock('backup', { ttlMillis: 2000 });
-  await clock.pass(2500);
+  await clock.elapse(2500);
   isDeaf = false;
   const lock = await clock.until(taking);
   assert.not.ok(lock.signal.aborted);
@@ -24,7 +24,7 @@ test('a lock that was over before its holder learned of it is taken again', asyn
   // Who does not wait is not told that a free lock is held.
   isDeaf = true;
   const hasty = client.lock('report', { ttlMillis: 2000, waitMillis: 0 });
-  await clock.pass(2500);
+  await clock.elapse(2500);
   isDeaf = false;
   await clock.until(client.put('owner', 'me', { fence: await clock.until(hasty) }));
 });
@@ -33,7 +33,7 @@ test('a waiter that is paused when its turn comes does not get a lock that is ov
   const { clock, cluster } = world();
   const lock = await clock.until(cluster.client().lock('backup'));
   const waiting = cluster.client({}, 8).lock('backup', { ttlMillis: 2000 });
-  await clock.pass(500);
+  await clock.elapse(500);
   // The pause comes while it reads the queue again. The answer arrives before any timer runs.
   cluster.readError = () => {
     cluster.readError = null;
@@ -55,13 +55,13 @@ test('who lost the place while it waited goes on at the end of the line', async 
     await next.release();
   };
   const waiting = [wait('second', 3000)];
-  await clock.pass(500);
+  await clock.elapse(500);
   waiting.push(wait('third', 5000));
-  await clock.pass(500);
+  await clock.elapse(500);
   const { leases } = await clock.until(other.leases());
   const lease = leases.find((id) => cluster.machine.leases.state(id)?.ttlMillis === 3000);
   await clock.until(other.revokeLease(lease as number));
-  await clock.pass(3000);
+  await clock.elapse(3000);
   await clock.until(lock.release());
   await clock.until(Promise.all(waiting));
   assert.equal(order, ['third', 'second']);
@@ -73,7 +73,7 @@ for (const how of ['release', 'close'] as const) {
     const [client, other] = [cluster.client(), cluster.client({}, 8)];
     const lock = await clock.until(client.lock('backup', { ttlMillis: 3000 }));
     cluster.fate = ({ op }) => (op === 'renewLeases' ? 'mute' : 'done');
-    await clock.pass(3000);
+    await clock.elapse(3000);
     assert.ok(lock.signal.aborted);
     assert.is(cluster.machine.leases.size, 1);
     await clock.until(how === 'release' ? lock.release() : client.close());

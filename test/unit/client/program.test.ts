@@ -16,7 +16,7 @@ function inProcess() {
   const client = cluster.client({}, 7, (is) => {
     isAwaited = is;
   });
-  const isAlive = (millis = 1000) => clock.pass(millis).then(() => isAwaited);
+  const isAlive = (millis = 1000) => clock.elapse(millis).then(() => isAwaited);
   return { clock, cluster, client, isAlive };
 }
 
@@ -65,7 +65,7 @@ for (const [name, begin] of Object.entries(loops)) {
         for await (const _ of begin(client));
       };
       const looping = loop();
-      if (millis > 0) await clock.pass(millis);
+      if (millis > 0) await clock.elapse(millis);
       await clock.until(Promise.all([client.close(), looping]));
     });
   }
@@ -84,7 +84,7 @@ for (const sentMillis of [0, 10]) {
     await clock.until(client.append('first'));
     cluster.commandMillis = 60;
     const write = client.append('second');
-    if (sentMillis > 0) await clock.pass(sentMillis);
+    if (sentMillis > 0) await clock.elapse(sentMillis);
     clock.block(6000);
     assert.is((await clock.until(write)).seq, 2);
   });

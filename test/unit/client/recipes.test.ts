@@ -57,13 +57,13 @@ test('a line of sequential keys: who lost the place while it waited is not first
       (error: Error) => reported.push(`${name}: ${error.message}`),
     );
     standing.push(turn);
-    await clock.pass(100);
+    await clock.elapse(100);
   }
   assert.equal(reported, ['first has its turn']);
   const [first, second] = leases as [Lease, Lease];
   // By someone else: its holder has not learned of it when the one before it leaves.
   await clock.until((clients[0] as { client: Client }).client.revokeLease(second.id));
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.equal(reported, ['first has its turn']);
   await clock.until(first.revoke());
   await clock.until(Promise.all(standing));
@@ -81,7 +81,7 @@ test('a daily job that has lost its lock unawares writes no page of the report',
   let isHeldUp = true;
   cluster.fate = ({ op }) => (op === 'append' && isHeldUp ? error('OVERLOADED') : 'done');
   const done = errorOf(job());
-  await clock.pass(100);
+  await clock.elapse(100);
   const other = cluster.client({}, 8);
   const [lease = 0] = (await clock.until(other.leases())).leases;
   await clock.until(other.revokeLease(lease));

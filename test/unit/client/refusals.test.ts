@@ -8,8 +8,8 @@ import type { ErrorCode } from '../../../src/base/errors.js';
 import type { Client } from '../../../src/client/client.js';
 import type { Command } from '../../../src/state/commands/commands.js';
 import { MemoryCluster } from '../../support/client/memory-cluster.js';
-import { VirtualClock } from '../../support/client/virtual-clock.js';
 import { error, errorOf, world } from '../../support/client/world.js';
+import { FakeClock } from '../../support/fake-clock.js';
 
 /** A loop, which calls `works` when it is served, and the commands that the cluster refuses. */
 interface Row {
@@ -42,11 +42,11 @@ test('a refused loop slows down, reports once a minute, and goes on when it may'
     let [tries, runs] = [0, 0];
     cluster.fate = (command) => (refuses(command) && ++tries ? error(code) : 'done');
     const ended = loop(client, () => new Promise((done) => clock.after(1000 * ++runs, done)));
-    await clock.pass(30_000);
+    await clock.elapse(30_000);
     assert.equal([reports, runs], [[code], 0], `row ${at}`);
     assert.ok(tries < 20, `row ${at}: ${tries} tries`);
     cluster.fate = () => 'done';
-    await clock.pass(4000);
+    await clock.elapse(4000);
     assert.ok(runs > 0, `row ${at}`);
     await clock.until(Promise.all([client.close(), ended]));
   }
@@ -59,27 +59,27 @@ test('a refused watch reports, and an outage does not', async () => {
     const client = cluster.client({ onRefusal: (refusal) => reports.push(refusal.code) });
     cluster.readError = () => error(code);
     void client.watch({ prefix: 'k', initial: true }).next();
-    await clock.pass(30_000);
+    await clock.elapse(30_000);
     assert.equal(reports, code === 'NO_LEADER' ? [] : [code]);
     await clock.until(client.close());
   }
 });
 
 test('a consumer beyond the limit of follows finishes its job, and fails', async () => {
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const cluster = new MemoryCluster(clock, ['a:1'], { followsMax: 2 });
   const client = cluster.client();
   const long = { ttlMillis: 1e6, concurrency: 2 };
   for (const stream of ['a', 'b']) void client.consume({ stream, ...long }, () => {});
-  await clock.pass(100);
+  await clock.elapse(100);
   await clock.until(client.append('job', { stream: 'c' }));
   const slow = () => new Promise<void>((done) => clock.after(500, done));
   const failure = await clock.until(errorOf(client.consume({ stream: 'c', ...long }, slow)));
   assert.match(failure.message, 'already has 2 open follows');
   assert.is(cluster.machine.groups.state({ stream: 'c', group: 'workers' })?.firstOpenSeq, 2);
-  await clock.pass(2000);
+  await clock.elapse(2000);
   const before = cluster.applied.length;
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.equal(
     cluster.applied.slice(before).filter(({ op }) => op !== 'expireLeases'),
     [],
@@ -91,7 +91,7 @@ test('a lease whose renewals are refused says why it is lost', async () => {
   const { clock, cluster } = world();
   const lease = await clock.until(cluster.client().lease({ ttlMillis: 2000 }));
   cluster.fate = ({ op }) => (op === 'renewLeases' ? error('PERMISSION_DENIED') : 'done');
-  await clock.pass(3000);
+  await clock.elapse(3000);
   assert.match(String(lease.signal.reason), 'rejected: PERMISSION_DENIED');
 });
 

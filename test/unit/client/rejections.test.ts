@@ -6,11 +6,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { MemoryCluster, noLeader } from '../../support/client/memory-cluster.js';
-import { VirtualClock } from '../../support/client/virtual-clock.js';
 import { errorOf, three, world } from '../../support/client/world.js';
+import { FakeClock } from '../../support/fake-clock.js';
 
 test('a record that the server will not take fails alone; those behind it go on', async () => {
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const cluster = new MemoryCluster(clock, three, { recordBytesMax: 10_000 });
   const client = cluster.client();
   const before = client.append('before');
@@ -43,7 +43,7 @@ test('after two attempts without an outcome, only the first open write is repeat
   };
   const before = copies;
   for (let number = 0; number < 10; number++) client.put('k', 'more').catch(() => {});
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(copies - before, 10, 'after an outcome, all are sent at once again');
 });
 
@@ -105,7 +105,7 @@ test('a write that waits for space on a disk leaves the connection alone', async
   const full = { code: 'DISK_FAILED', message: 'the disk is full' } as const;
   cluster.fate = () => full;
   const late = errorOf(client.append('without success'));
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.is((await clock.until(client.read())).records.length, 1);
   assert.match((await clock.until(late)).message, /disk is full/);
   assert.is(cluster.dials.length, 1);
@@ -163,7 +163,7 @@ test('many writes to a full store fail, and a deletion behind them is done', asy
   const writes: Promise<{ code: string }>[] = [];
   for (const put of 'abcdefgh') {
     writes.push(errorOf(client.txn({ do: [{ put, value: '' }] })));
-    await clock.pass(1);
+    await clock.elapse(1);
   }
   assert.is((await clock.until(client.delete('k'))).count, 1);
   for (const write of writes) assert.is((await clock.until(write)).code, 'STATE_FULL');

@@ -117,7 +117,7 @@ test('whatever is called wrongly in between, what is stored is what was given', 
         results.push(step(client, lender, model));
         lender.takeBack();
         if (at !== cutAt) continue;
-        await clock.pass(1);
+        await clock.elapse(1);
         for (const address of three) cluster.cut(address);
       }
       await clock.until(Promise.all(results));

@@ -23,7 +23,7 @@ test('whichever holder leaves, only the next in the queue takes its place', asyn
       });
     }
     for (let left = queue.length; left > 0; left--) {
-      await clock.pass(10);
+      await clock.elapse(10);
       assert.is(held.length, Math.min(3, left), `seed ${seed}`);
       await clock.until(held.splice(rng.below(held.length), 1)[0]!.release());
     }

@@ -15,7 +15,7 @@ async function farClient(options: ConnectOptions = {}, replica: Partial<MemberSt
   cluster.members.set('c:1', { role: 'replica', ...replica });
   const client = cluster.client({ targets: ['a:1'], preferLeader: true, ...options });
   const change = client.watch({ key: 'k' })[Symbol.asyncIterator]().next();
-  await clock.pass(2000);
+  await clock.elapse(2000);
   return { clock, cluster, client, change };
 }
 
@@ -26,7 +26,7 @@ test('a far client moves to a near replica, and stays there for all its calls', 
   for (let second = 0; second < 60; second++) {
     await clock.until(client.put('k', 'v'));
     await clock.until(client.get('k'));
-    await clock.pass(1000);
+    await clock.elapse(1000);
   }
   await clock.until(change);
   assert.equal([...new Set(cluster.asked)], ['c:1']);
@@ -53,10 +53,10 @@ test('a near server is used only when it is fit', async () => {
     { role: 'learner' },
   ] as const) {
     const { clock, cluster, client } = await farClient({}, flaw);
-    await clock.pass(60_000);
+    await clock.elapse(60_000);
     assert.not.ok(cluster.dials.includes('c:1'), JSON.stringify(flaw));
     cluster.members.delete('c:1');
-    await clock.pass(310_000);
+    await clock.elapse(310_000);
     assert.is(client.address, 'c:1', JSON.stringify(flaw));
   }
 });
@@ -68,9 +68,9 @@ test('clients on one network dial no other server, even if names or servers are 
     const client = cluster.client({ preferLeader: true });
     void client.follow().next();
     await clock.until(client.put('k', 'v'));
-    await clock.pass(1000);
+    await clock.elapse(1000);
     for (const [near] of cluster.servers.get('a:1')?.streams ?? []) near.delayMillis = 200;
-    await clock.pass(60_000);
+    await clock.elapse(60_000);
     assert.equal(cluster.dials, ['a:1']);
   }
 });
@@ -84,7 +84,7 @@ test('a client that is far from all servers tries one of each zone, ever more ra
   }
   const client = cluster.client({ preferLeader: true });
   void client.follow().next();
-  await clock.pass(600_000);
+  await clock.elapse(600_000);
   assert.is(client.address, 's0:1');
   const tries = cluster.dials.length - 1;
   assert.ok(tries >= 6 && tries <= 16, `${tries} dials in ten minutes`);
@@ -92,12 +92,12 @@ test('a client that is far from all servers tries one of each zone, ever more ra
 
 test('a client that only watches leaves a replica that stays behind, and returns', async () => {
   const { clock, cluster, client } = await farClient();
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   cluster.members.set('c:1', { role: 'replica', problem: 'behind' });
-  await clock.pass(2000);
+  await clock.elapse(2000);
   assert.is.not(client.address, 'c:1');
   cluster.members.set('c:1', { role: 'replica' });
-  await clock.pass(20_000);
+  await clock.elapse(20_000);
   assert.is(client.address, 'c:1');
 });
 
@@ -106,7 +106,7 @@ test('a near replica that cannot serve reads is left, and tried ever more rarely
   cluster.readError = (address) => (address === 'c:1' ? error('BEHIND') : null);
   for (let second = 0; second < 600; second++) {
     await clock.until(client.get('k'));
-    await clock.pass(1000);
+    await clock.elapse(1000);
   }
   const tries = cluster.servers.get('c:1')?.streams.length ?? 0;
   assert.ok(tries >= 3 && tries <= 12, `${tries} tries in ten minutes`);
@@ -123,7 +123,7 @@ test('the clients of a drained server move, idle ones too, but operators stay', 
   for (let seq = 2; seq < 100; seq++) {
     assert.is((await clock.until(writer.append('x'))).seq, seq);
     assert.is((await clock.until(operator.status())).self.name, 'a:1');
-    await clock.pass(100);
+    await clock.elapse(100);
   }
   assert.equal([writer.address, idle.address], ['c:1', 'c:1']);
   assert.not.ok(cluster.dials.includes('b:1'), 'it leads, but is drained too');
@@ -137,17 +137,17 @@ test('a client that reaches only the drained server keeps its connection', async
   void client.follow({ stream: 'other' }).next();
   for (let seq = 1; seq <= 600; seq++) {
     assert.is((await clock.until(client.append('x'))).seq, seq);
-    await clock.pass(1000);
+    await clock.elapse(1000);
   }
   const dials = (address: string) => cluster.dials.filter((one) => one === address).length;
   assert.is(dials('a:1'), 1);
   assert.ok(dials('b:1') >= 3 && dials('b:1') <= 10, `${dials('b:1')} tries in ten minutes`);
   cluster.members.delete('a:1');
   cluster.revive('b:1');
-  await clock.pass(400_000);
+  await clock.elapse(400_000);
   assert.is(client.address, 'a:1', 'the drain is undone');
   cluster.members.set('a:1', { drained: true });
-  await clock.pass(2000);
+  await clock.elapse(2000);
   assert.is(client.address, 'b:1');
 });
 
@@ -177,7 +177,7 @@ for (const [why, { options, drained = false }] of Object.entries(preferences)) {
       const client = cluster.client({ ...options, timeoutMillis: 20_000 });
       void client.watch({ key: 'k' })[Symbol.asyncIterator]().next();
       await clock.until(client.append('x'));
-      await clock.pass(5000);
+      await clock.elapse(5000);
       assert.is.not(client.address, 'c:1');
       cluster.fate = (_, address) => (address === 'c:1' ? 'done' : fate);
       assert.is((await clock.until(client.append('y'))).seq, 2);
@@ -194,7 +194,7 @@ test('a client tries the servers that it has left last, until it has stayed at o
     const client = cluster.client();
     for (const behind of ['a:1', 'b:1']) {
       await clock.until(client.append('x'));
-      await clock.pass(stayMillis);
+      await clock.elapse(stayMillis);
       cluster.readError = (address) => (address === behind ? error('BEHIND') : null);
       await clock.until(client.get('k'));
     }
@@ -233,7 +233,7 @@ test('a client that writes asks for the status only after a change, and then mov
     const before = cluster.statuses;
     for (let write = 0; write < 20; write++) {
       await clock.until(client.put('k', 'v'));
-      await clock.pass(3000);
+      await clock.elapse(3000);
     }
     return cluster.statuses - before;
   };

@@ -11,7 +11,7 @@ import type { ErrorCode } from '../../../src/base/errors.js';
 import { Rng } from '../../../src/base/rng.js';
 import type { AppendResult } from '../../../src/client/types/calls.js';
 import { type Fate, MemoryCluster } from '../../support/client/memory-cluster.js';
-import { VirtualClock } from '../../support/client/virtual-clock.js';
+import { FakeClock } from '../../support/fake-clock.js';
 
 const addresses = ['a:1', 'b:1', 'c:1'];
 const seeds = Number(process.env['SEEDS'] ?? 300);
@@ -39,7 +39,7 @@ function fateOf(rng: Rng, losses: number): Fate {
 /** A client of a cluster that has faults until it is healed. */
 function disturbed(seed: number) {
   const rng = new Rng(seed);
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const cluster = new MemoryCluster(clock, addresses, { recordBytesMax: 5000 });
   let isHealed = false;
   const losses = rng.between(1, 300);
@@ -93,9 +93,9 @@ async function appendAll(seed: number): Promise<void> {
       wanted.push(text);
       calls.push(client.append(text));
     }
-    await clock.pass(rng.between(0, 60));
+    await clock.elapse(rng.between(0, 60));
   }
-  await clock.pass(5000);
+  await clock.elapse(5000);
   heal();
   const results = await clock.until(Promise.all(calls), 600_000);
   assert.equal(cluster.texts(), wanted);

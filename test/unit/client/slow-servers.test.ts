@@ -39,10 +39,10 @@ test('a silent server is kept while no other one answers', async () => {
   for (const address of ['b:1', 'c:1']) cluster.kill(address);
   delay(cluster, 'a:1', 4000);
   await clock.until(client.append('slow'));
-  await clock.pass(100);
+  await clock.elapse(100);
   const dials = [...cluster.dials];
   assert.equal([dials.lastIndexOf('a:1'), dials.includes('b:1')], [0, true]);
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   assert.equal(cluster.dials, dials, 'the answer ends the search');
 });
 
@@ -84,7 +84,7 @@ test('a program that computes for 2.5 s at a time keeps a lock of 10 s', async (
     clock.block(2500);
     clock.runTimers();
     if (step % 2 === 1) assert.ok(sentAt.length > length, `no renewal has left in step ${step}`);
-    await clock.pass(1);
+    await clock.elapse(1);
   }
   assert.not(lock.signal.aborted);
 });
@@ -93,7 +93,7 @@ test('a renewal does not wait for the answer to the last one', async () => {
   const { clock, cluster } = world(['a:1']);
   const lease = await clock.until(cluster.client({ attemptTimeoutMillis: 9000 }).lease());
   cluster.commandMillis = 5500;
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.not(lease.signal.aborted);
 });
 
@@ -105,7 +105,7 @@ test('reads that are answered do not hide writes that hang', async () => {
   const write = client.put('a', '1');
   for (let count = 0; count < 40; count++) {
     await clock.until(client.get('large', { consistency: 'stale' }));
-    await clock.pass(100);
+    await clock.elapse(100);
   }
   await clock.until(write);
 });
@@ -115,7 +115,7 @@ test('a short lease outlasts a dead connection to the only server', async () => 
   const client = cluster.client({ timeoutMillis: 60_000 });
   const lease = await clock.until(client.lease({ ttlMillis: 3000 }));
   delay(cluster, 'a:1', 1e9);
-  await clock.pass(30_000);
+  await clock.elapse(30_000);
   assert.equal([lease.signal.aborted, cluster.clientsAt('a:1')], [false, 1]);
 });
 
@@ -123,9 +123,9 @@ test('a lease that is lost is not renewed when the servers are back', async () =
   const { clock, cluster } = world(['a:1']);
   const lease = await clock.until(cluster.client().lease());
   cluster.kill('a:1');
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   cluster.revive('a:1');
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   const isRenewed = cluster.applied.some(({ op }) => op === 'renewLeases');
   assert.equal([lease.signal.aborted, isRenewed], [true, false]);
 });
@@ -137,7 +137,7 @@ test('a window that was closed opens again after a quiet time', async () => {
   cluster.readError = () => error('OVERLOADED');
   await clock.until(errorOf(client.get('a', { timeoutMillis: 100 })));
   cluster.readError = null;
-  await clock.pass(6000);
+  await clock.elapse(6000);
   delay(cluster, 'a:1', 250);
   await clock.until(Promise.all(Array.from({ length: 500 }, () => client.get('a'))), 300);
 });
@@ -148,7 +148,7 @@ test('a write that waits too long for the window fails, and is certainly not don
   await clock.until(client.append('first'));
   cluster.fate = () => error('OVERLOADED');
   const rejected = errorOf(client.put('a', '1'));
-  await clock.pass(100);
+  await clock.elapse(100);
   const waiting = await clock.until(errorOf(client.put('b', '1', { timeoutMillis: 200 })));
   assert.equal([waiting.code, waiting.retry], ['OVERLOADED', 'same']);
   await clock.until(rejected);

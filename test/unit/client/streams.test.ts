@@ -17,7 +17,7 @@ async function five() {
   for (let i = 1; i <= 5; i++) {
     await made.clock.until(client.append(`r${i}`));
     times.push(made.cluster.records.at(-1)?.timeMillis ?? 0);
-    await made.clock.pass(1000);
+    await made.clock.elapse(1000);
   }
   return { ...made, client, times };
 }
@@ -259,7 +259,7 @@ test('a follow begins at the first record kept, and ends when a trim overtakes i
   const slow = client.follow();
   const first = await clock.until(slow.next());
   assert.is(first.value?.seq, 3);
-  await clock.pass(1000);
+  await clock.elapse(1000);
   await clock.until(client.trim(19_000));
   const seen: number[] = [3];
   const overtaken = await clock.until(
@@ -285,7 +285,7 @@ test('a follow that waits for a first record misses nothing over a lost server',
   const writer = cluster.client({ targets: ['b:1'] });
   const follow = client.follow();
   const next = errorOf(follow.next());
-  await clock.pass(100);
+  await clock.elapse(100);
   // While it finds no server that reads for it, records come, and the first of them go.
   cluster.readError = () => errorInfo('NO_LEADER');
   cluster.cut('a:1');

@@ -53,7 +53,7 @@ test('trap 54: writes wait for a watch that begins now, whatever its server', as
   cluster.readError = () => error('NO_LEADER');
   const watch = client.watch({ prefix: '' });
   const write = client.put('a', '2');
-  await clock.pass(200);
+  await clock.elapse(200);
   assert.is(cluster.machine.revision, 2, 'it is not known yet what the watch begins behind');
   cluster.kill('a:1');
   cluster.readError = null;
@@ -155,11 +155,11 @@ test('trap 54: a server that is behind takes nobody back in time', async () => {
   cluster.kill('a:1');
   await clock.until(writer.put('a', '2'));
   await clock.until(writer.put('b', '2'));
-  await clock.pass(500);
+  await clock.elapse(500);
   assert.is(client.address, 'b:1');
   const next = take(watch, 1);
   const first = take(quiet, 1);
-  await clock.pass(500);
+  await clock.elapse(500);
   behind.catchUp();
   assert.equal(await clock.until(next), ['4: a=2']);
   assert.equal(await clock.until(first), ['5: b=2']);
@@ -174,7 +174,7 @@ test('a compaction while it is away ends a watch, unless it had been told so far
   await clock.until(writer.put('a', '1'));
   for (let i = 0; i < 10; i++) await clock.until(writer.put('x', `${i}`));
   // The progress that is asked for once a second takes both along.
-  await clock.pass(1500);
+  await clock.elapse(1500);
   const server = cluster.servers.get('a:1');
   assert.ok(server);
   server.isFull = true;
@@ -201,7 +201,7 @@ test('trap 54: a slow reader misses nothing, though its server goes', async () =
   const value = 'x'.repeat(100_000);
   for (let i = 0; i < 60; i++) await clock.until(writer.put('a', `${i} ${value}`));
   // It is asked how far the watches are: this one is behind.
-  await clock.pass(2500);
+  await clock.elapse(2500);
   cluster.kill('a:1');
   const seen: number[] = [];
   while (seen.length < 60) {
@@ -234,14 +234,14 @@ test('trap 54: half a revision is forgotten with the server that sent it', async
   const client = cluster.client();
   const writer = cluster.client({ targets: ['b:1'] }, 8);
   const watch = client.watch({ prefix: '', revision: 1 });
-  await clock.pass(100);
+  await clock.elapse(100);
   const [, far] = cluster.servers.get('a:1')?.streams[0] ?? [];
   assert.ok(far);
   // One more message leaves, and then none.
   far.space = 1;
   const put = ['a', 'b', 'c'].map((key) => ({ put: key, value: key.repeat(700_000) }));
   await clock.until(writer.txn({ do: put }));
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.is(far.space, 0);
   cluster.kill('a:1');
   const { value: item } = await clock.until(watch.next());
@@ -271,7 +271,7 @@ test('an abort ends a watch with its reason', async () => {
   const client = cluster.client();
   const stop = new AbortController();
   const aborted = client.watch({ key: 'a', signal: stop.signal }).next();
-  await clock.pass(50);
+  await clock.elapse(50);
   stop.abort(new Error('enough'));
   const reason = await clock.until(aborted.catch((error: Error) => error.message));
   assert.is(reason, 'enough');

@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { type Account, ClientMemory } from '../../../../src/api/admission/client-memory.js';
 import { Rng } from '../../../../src/base/rng.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 const budgetBytes = 16 * 2 ** 20;
 
@@ -72,7 +72,7 @@ function checkLimits(memory: ClientMemory, clients: readonly Client[], seed: num
 }
 
 function run(seed: number): void {
-  const [rng, clock] = [new Rng(seed), new HandClock()];
+  const [rng, clock] = [new Rng(seed), new FakeClock()];
   const memory = new ClientMemory(clock, budgetBytes);
   let clients: Client[] = [];
   for (let step = 0; step < 3000; step++) {

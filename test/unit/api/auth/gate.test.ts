@@ -33,7 +33,7 @@ import { newSecretText, parseSecret } from '../../../../src/transport/network/ne
 import { ApiFront } from '../../../support/api/api-front.js';
 import { type BatchCall, BatchLine, call as batched } from '../../../support/api/batch-line.js';
 import { streamPair } from '../../../support/client/memory-stream.js';
-import { VirtualClock } from '../../../support/client/virtual-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
 
 const ttlMillis = 10_000;
@@ -143,14 +143,14 @@ async function passedOn(
     tail: () => sent.push('tail'),
     status: () => ({ term: sent.push('status'), self: {} }),
   });
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const front = new ApiFront({}, clock, () => authorizer);
   const [near, far] = streamPair(clock);
   const line = new BatchLine(near);
   front.serve(authorizer.replica);
   front.accept(far, { isOnThisHost: true, usesTls: true, ...client } as never);
   line.say(...calls);
-  await clock.pass(1);
+  await clock.elapse(1);
   return [...sent, ...line.errors().map(([, code]) => code)];
 }
 
@@ -515,7 +515,7 @@ test('a server that is joining catches up before a stale list', () => {
     const authorizer = new Cluster().server();
     const events: string[] = [];
     Object.assign(authorizer.replica, { isBehindJoin, readState: () => events.push('waits') });
-    const deps = { authorizer, clock: new VirtualClock(), log: silentLog };
+    const deps = { authorizer, clock: new FakeClock(), log: silentLog };
     const guard = { authorizer, protocol: 'quorate.v1', errorOf: (() => null) as never } as const;
     const list = { name: 'List', requestType: Empty, responseType: Empty };
     const definition = { fullName: 'Keys', methods: { list } };

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { LocalState } from '../../../../src/api/common/local-state.js';
 import { ServerSession } from '../../../../src/api/common/server-session.js';
 import type { CommandOutcome, ReplicaApi } from '../../../../src/replica/api.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** A follower whose leader answers every command at once, with entries 11, 12 and so on. */
 class Follower {
@@ -29,7 +29,7 @@ class Follower {
 }
 
 function started() {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const follower = new Follower();
   const replica = follower as unknown as ReplicaApi;
   const session = new ServerSession(replica, clock);

@@ -16,7 +16,7 @@ import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { Reply } from '../../../../src/state/commands/commands.js';
 import { Machine } from '../../../../src/state/machine.js';
 import { sample } from '../../../soak.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { text } from '../../../support/state/fixtures.js';
 import { bootstrapMembers } from '../../raft/checker.js';
 
@@ -28,7 +28,7 @@ const faults = {
 type Fault = (typeof faults)[keyof typeof faults][number];
 
 class World {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly memory = new ClientMemory(this.clock);
   readonly session = new ServerSession(
     { execute: (...call) => this.#execute(...call) },

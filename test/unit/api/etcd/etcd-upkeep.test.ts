@@ -9,7 +9,7 @@ import type { ClusterStatus } from '../../../../src/proto/client/client-messages
 import type { ReplicaApi } from '../../../../src/replica/api.js';
 import { hashText } from '../../../../src/server/settings/http-settings.js';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench } from '../../../support/state/fixtures.js';
 
 const defaults: UpkeepSettings = {
@@ -24,7 +24,7 @@ const defaults: UpkeepSettings = {
 };
 
 function world(settings: Partial<UpkeepSettings>) {
-  const [bench, clock] = [new Bench(), new HandClock()];
+  const [bench, clock] = [new Bench(), new FakeClock()];
   const { machine } = bench;
   const self = { peerId: 'p', role: 'leader' };
   const status = { self, members: [{ peerId: 'p', addresses: ['h:1'] }] };

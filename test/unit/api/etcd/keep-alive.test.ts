@@ -10,7 +10,7 @@ import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
 import { leaseService } from '../../../../src/api/etcd/lease-service.js';
 import { LongRanges } from '../../../../src/api/etcd/long-ranges.js';
 import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 function keepAliveOf(context: EtcdContext): StreamMethod {
   return leaseService(context, new LongRanges(context)).leaseKeepAlive as unknown as StreamMethod;
@@ -59,7 +59,7 @@ test('a call has one command under way, and counts its renewals until they are a
     );
   };
   const context = { replica: {}, header: () => ({}), session: { executeRepeatable } };
-  const account = new ClientMemory(new HandClock(), 0).open(() => undefined);
+  const account = new ClientMemory(new FakeClock(), 0).open(() => undefined);
   const sent: object[] = [];
   const call = { account, isClosed: false, send: (response: object) => sent.push(response) };
   const receiver = keepAliveOf(context as unknown as EtcdContext).open(

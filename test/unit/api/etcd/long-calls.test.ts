@@ -9,7 +9,7 @@ import type { Steps } from '../../../../src/api/etcd/etcd-context.js';
 import { LongCalls } from '../../../../src/api/etcd/long-calls.js';
 import type { Call } from '../../../../src/api/grpc/methods.js';
 import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** A call of 100 parts of 100,000 bytes. Its client reads only when it is told to. */
 function begin(calls: LongCalls, stepped: () => void = () => undefined) {
@@ -52,7 +52,7 @@ function begin(calls: LongCalls, stepped: () => void = () => undefined) {
 }
 
 test('a call goes on only as fast as its client reads', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const { seen, read } = begin(new LongCalls(clock));
   clock.settle();
   assert.is(seen.parts, 6);
@@ -65,7 +65,7 @@ test('a call goes on only as fast as its client reads', () => {
 });
 
 test('a call lets the event loop run after a few milliseconds', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const { seen } = begin(new LongCalls(clock), () => clock.block(1));
   assert.is(seen.parts, 2);
   clock.settle();
@@ -73,7 +73,7 @@ test('a call lets the event loop run after a few milliseconds', () => {
 });
 
 test('four calls run at once, and a client that leaves or stops reading frees its place', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const calls = new LongCalls(clock);
   const [first, second] = [begin(calls), begin(calls), begin(calls), begin(calls)];
   assert.equal(begin(calls).seen, {

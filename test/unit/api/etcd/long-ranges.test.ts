@@ -20,7 +20,7 @@ import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
 import { decode, encode, type Writable } from '../../../../src/proto/protobuf.js';
 import { wholeRange } from '../../../../src/state/commands/built-commands.js';
 import type { RangeOp } from '../../../../src/state/commands/key-commands.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
 
 const names = 'abcdefghijkl';
@@ -28,7 +28,7 @@ const value = new Uint8Array(1_000_000);
 
 /** A server with three pages of keys, and memory for one of them. */
 function server() {
-  const [bench, clock] = [new Bench(), new HandClock()];
+  const [bench, clock] = [new Bench(), new FakeClock()];
   const { machine } = bench;
   const put = (key: string, value: Uint8Array) =>
     bench.apply({ op: 'put', key: text(key), value, lease: 0, prevKv: false, tag: null });
@@ -95,13 +95,13 @@ function server() {
 class Client {
   status = '';
   queuedBytes = 0;
-  readonly #clock: HandClock;
+  readonly #clock: FakeClock;
   readonly #parts: Uint8Array[] = [];
   #announced = { more: false, bytes: 0 };
   #drained = (): void => {};
   #cancelled = (): void => {};
 
-  constructor(clock: HandClock) {
+  constructor(clock: FakeClock) {
     this.#clock = clock;
   }
 
@@ -166,7 +166,7 @@ class StreamClient extends Client {
   readonly messages: string[] = [];
   readonly #account: Account;
 
-  constructor(clock: HandClock, account: Account) {
+  constructor(clock: FakeClock, account: Account) {
     super(clock);
     this.#account = account;
   }

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
 import { maintenanceService } from '../../../../src/api/etcd/maintenance-service.js';
 import type { UnaryMethod } from '../../../../src/api/grpc/methods.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** The revisions of the snapshots that are taken. The server has 1, and the cluster has 2. */
 function taken(leaderless: object | null): readonly number[] {
@@ -16,7 +16,7 @@ function taken(leaderless: object | null): readonly number[] {
   const snapshot = () => ({ return: () => revisions.push(state.revision) });
   const context = {
     state,
-    clock: new HandClock(),
+    clock: new FakeClock(),
     replica: { leaderless: () => leaderless },
     local: { isCurrent: false },
     options: { storage: { snapshot } },

@@ -5,7 +5,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { WatchResponses } from '../../../../src/api/etcd/watch-responses.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** A response of a watch with one event for each revision. */
 function responseOf(watch_id: number, ...revisions: number[]) {
@@ -14,7 +14,7 @@ function responseOf(watch_id: number, ...revisions: number[]) {
 }
 
 test('past revisions are joined for each watch, and no later response overtakes them', () => {
-  const [clock, sent] = [new HandClock(), [] as object[]];
+  const [clock, sent] = [new FakeClock(), [] as object[]];
   const call = { send: (response: object) => sent.push(response) };
   const responses = new WatchResponses(call as never, clock, () => undefined);
   for (const revision of [2, 3]) for (const id of [1, 2]) responses.join(responseOf(id, revision));

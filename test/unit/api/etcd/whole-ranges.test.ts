@@ -14,7 +14,7 @@ import type { ErrorInfo } from '../../../../src/base/errors.js';
 import { mebibyte } from '../../../../src/base/text/units.js';
 import type { Member } from '../../../../src/cluster/wiring/member.js';
 import { localReads } from '../../../../src/replica/reads/local-reads.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
 import { put, range, remove, txn } from '../../../support/state/key-ops.js';
 
@@ -22,7 +22,7 @@ const op = txn([], [put('x', 'new'), remove('a'), range('a', { end: text('z') })
 
 /** The keys of the range, or the error. @param barrier how the server's wait for the entry ends */
 function answered(barrier: ErrorInfo | null): string {
-  const [leader, follower, clock] = [new Bench(), new Bench(), new HandClock()];
+  const [leader, follower, clock] = [new Bench(), new Bench(), new FakeClock()];
   for (const bench of [leader, follower]) {
     for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
   }
@@ -57,7 +57,7 @@ test('if the range cannot be read, the outcome of the write is reported as unkno
 });
 
 test('writes that wait for their turn count for their client, until they leave', () => {
-  const [bench, clock] = [new Bench(), new HandClock()];
+  const [bench, clock] = [new Bench(), new FakeClock()];
   for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
   const value = { machine: bench.machine, stopped: null } as unknown as Member;
   const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
@@ -86,7 +86,7 @@ test('writes that wait for their turn count for their client, until they leave',
 });
 
 test('a range above the limits fails a read, also after a wait, but never a write', () => {
-  const [bench, clock] = [new Bench(), new HandClock()];
+  const [bench, clock] = [new Bench(), new FakeClock()];
   for (const key of 'abcdefgh') bench.put(key, 'v'.repeat(1_000_000));
   const value = { machine: bench.machine, stopped: null } as unknown as Member;
   const replica = localReads({ clock, serving: () => ({ ok: true, value }) });

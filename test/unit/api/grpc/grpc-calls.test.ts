@@ -17,7 +17,7 @@ import type {
 } from '../../../../src/proto/grpc/http2-stream.js';
 import { decode, encode, type MessageType } from '../../../../src/proto/protobuf.js';
 import { u32 } from '../../../support/api/http2-frames.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 interface Num {
   readonly n: number;
@@ -62,7 +62,7 @@ const methods: Readonly<Record<string, Method>> = {
 
 let leaderlessMillis: number | null = null;
 
-const clock = new HandClock();
+const clock = new FakeClock();
 
 const calls = new GrpcCalls(
   {

@@ -9,10 +9,10 @@ import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../../../src/api/admission/client-memory.js';
 import type { ClientPath } from '../../../../src/api/grpc/methods.js';
 import { admit } from '../../../../src/api/http/http-exchange.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 test('costly requests pause for the event loop, and those of lost clients are dropped', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const served: number[] = [];
   clock.monotonicMillis = () => served.length * 4;
   const account = new ClientMemory(clock).open(() => assert.unreachable());

@@ -163,7 +163,7 @@ test('a follow that is cancelled while its server catches up keeps no memory', a
   const before = heapBytes();
   for (let id = 1; id <= 100; id++) {
     talker.post({ seenIndex: 1000, calls: [{ ...follow, id }] });
-    await talker.clock.pass(1);
+    await talker.clock.elapse(1);
     talker.say({ id, cancel: true });
   }
   assert.ok(heapBytes() - before < 10 * mebibyte);
@@ -177,7 +177,7 @@ test('cancelled calls of a batch count for as long as they may wait for a leader
     account.close();
     const { used } = memory.usage();
     assert.ok(used > 2 * mebibyte && used <= 3.5 * mebibyte, `${method}: ${used} bytes`);
-    await talker.clock.pass(readMillisMax);
+    await talker.clock.elapse(readMillisMax);
     assert.is(memory.usage().used, 0);
   }
 });
@@ -205,7 +205,7 @@ test('large requests wait for the memory of cancelled ones, also on new connecti
   }
   send();
   assert.is(handled, 6, 'as many as fit into 7 MiB with room for another');
-  await talker.clock.pass(readMillisMax + 500);
+  await talker.clock.elapse(readMillisMax + 500);
   assert.is(handled, 7);
 });
 
@@ -215,7 +215,7 @@ test('a read that waits does not keep the message in which it came', async () =>
   const before = await liveBytes();
   for (let id = 1; id <= 100; id++) {
     talker.post({ seenIndex: 1000, calls: [call(id, 'get', { key, stale: true }), padding] });
-    await talker.clock.pass(1);
+    await talker.clock.elapse(1);
   }
   assert.ok((await liveBytes()) - before < 10 * mebibyte);
   assert.equal(talker.errors(), []);

@@ -43,19 +43,19 @@ test('no read is older than what its client has seen, here or elsewhere', async 
   assert.ok(seen > 1, `the client was told that it has seen ${seen}`);
   talker.cluster.behind.set('a:1', 3);
   talker.say(call(2, 'getStream', { stale: true }), call(3, 'getStream'));
-  await talker.clock.pass(600);
+  await talker.clock.elapse(600);
   assert.equal(talker.errors(), [[2, 'BEHIND']]);
   // What the client brings from another server counts as much.
   talker.cluster.behind.clear();
   talker.post({ seenIndex: seen + 5, calls: [call(4, 'getStream', { stale: true })] });
-  await talker.clock.pass(600);
+  await talker.clock.elapse(600);
   assert.equal(talker.errors().at(-1), [4, 'BEHIND']);
 });
 
 test('no follow begins in a state that is older than what its client has seen', async () => {
   const talker = new Talker();
   talker.post({ seenIndex: 1000, calls: [call(1, 'follow'), call(2, 'followPrefix')] });
-  await talker.clock.pass(600);
+  await talker.clock.elapse(600);
   assert.equal(talker.errors().flat(), [1, 'BEHIND', 2, 'BEHIND']);
 });
 
@@ -63,9 +63,9 @@ test('a client has seen its write also if that has no session', async () => {
   const talker = new Talker();
   talker.cluster.behind.set('a:1', 1);
   talker.say({ ...talker.append(1, 'x'), session: 0 });
-  await talker.clock.pass(100);
+  await talker.clock.elapse(100);
   talker.say(call(2, 'getStream', { stale: true }));
-  await talker.clock.pass(600);
+  await talker.clock.elapse(600);
   assert.equal(talker.errors(), [[2, 'BEHIND']]);
 });
 
@@ -195,7 +195,7 @@ test('calls count with the memory that they take when they are decoded', async (
     await talker.settle();
     const { used } = talker.front.memory.usage();
     assert.ok(used > 60 * 500_000, `${used} bytes are counted`);
-    await talker.clock.pass(1000);
+    await talker.clock.elapse(1000);
     assert.equal([talker.results.length, talker.errors()], [60, []]);
   }
 });
@@ -301,7 +301,7 @@ test('streams over the limit of the server are rejected, but for a few of operat
   await talker.settle();
   assert.equal([second.errors(), third.errors()], [[], [[2, 'OVERLOADED']]]);
   talker.near.close();
-  await talker.clock.pass(200);
+  await talker.clock.elapse(200);
   const next = talker.anotherClient(call(1, 'read'));
   await talker.settle();
   assert.equal([third.isClosed, idsOf(next), next.errors()], [true, [1], []]);
@@ -333,7 +333,7 @@ test('calls go on after a message that sends the client away has had to wait', a
   await talker.settle();
   talker.far.space = 0;
   talker.cluster.leader = null;
-  await talker.clock.pass(2000);
+  await talker.clock.elapse(2000);
   talker.say(call(1, 'status'));
   await talker.settle();
   talker.far.drain();
@@ -371,7 +371,7 @@ test('a server shows it is alive while its client waits or follows, and only the
   const sendsInTenSeconds = async (...calls: BatchCall[]): Promise<number> => {
     await talker.exchange(...calls);
     const before = talker.far.sends;
-    await talker.clock.pass(10_000);
+    await talker.clock.elapse(10_000);
     return talker.far.sends - before;
   };
   assert.is(await sendsInTenSeconds(), 0);
@@ -427,27 +427,27 @@ const sentOn = [goAwayOf(noLeader, ['b:1'])];
 
 test('a server that led sends its clients elsewhere at once, and those who come', async () => {
   const talker = new Talker({ leaderlessMillisMax: 3000 });
-  await talker.clock.pass(2500);
+  await talker.clock.elapse(2500);
   talker.cluster.leader = null;
   talker.cluster.lastLeader = 'a:1';
-  await talker.clock.pass(600);
+  await talker.clock.elapse(600);
   assert.equal(talker.goAways, sentOn);
   const late = talker.anotherClient();
-  await talker.clock.pass(200);
+  await talker.clock.elapse(200);
   assert.equal(late.goAways, []);
-  await talker.clock.pass(400);
+  await talker.clock.elapse(400);
   assert.equal(late.goAways, sentOn);
-  await talker.clock.pass(10_000);
+  await talker.clock.elapse(10_000);
   assert.is(talker.goAways.length + late.goAways.length, 2, 'each is told once');
 });
 
 test('a server without a leader sends its clients elsewhere, once', async () => {
   const talker = new Talker({ leaderlessMillisMax: 3000 });
-  await talker.clock.pass(2500);
+  await talker.clock.elapse(2500);
   talker.cluster.leader = null;
-  await talker.clock.pass(2500);
+  await talker.clock.elapse(2500);
   assert.equal(talker.goAways, []);
-  await talker.clock.pass(10_000);
+  await talker.clock.elapse(10_000);
   assert.equal(talker.goAways, sentOn);
   assert.not.ok(talker.isClosed);
 });
@@ -467,7 +467,7 @@ test('costly calls of one message begin in separate turns, in their order', asyn
     tail(...args);
   };
   talker.say(...many(3, (id) => call(id, 'getStream')));
-  await clock.pass(50);
+  await clock.elapse(50);
   assert.is(events.join(' '), 'call turn call turn call turn');
   assert.equal(idsOf(talker), [1, 2, 3]);
 });

@@ -26,7 +26,7 @@ class Stage {
 
   async say(...calls: BatchCall[]): Promise<void> {
     this.talker.say(...calls);
-    await this.clock.pass(1);
+    await this.clock.elapse(1);
   }
 
   /** What was told: sequences of records, the first kept of an answer without, codes of errors. */
@@ -105,7 +105,7 @@ test('a follow that began at 0 without a record is overtaken like any other', as
   await stage.append(5);
   await stage.trim(4);
   stage.far.drain();
-  await stage.clock.pass(1);
+  await stage.clock.elapse(1);
   assert.equal(await stage.reported(), ['status', 'TRIMMED 4']);
 });
 

@@ -83,10 +83,10 @@ test('progress is reported to a watch that has all changes, and to no other', as
   await stage.told(watch(1, often), watch(2, often, 1), watch(3));
   for (const value of ['1', '2']) await stage.put(value);
   await stage.told();
-  await stage.clock.pass(100);
+  await stage.clock.elapse(100);
   assert.equal(await stage.told(), ['1: up to 3']);
   assert.equal(await stage.told({ id: 2, credit: 1000 }), ['2: 3']);
-  await stage.clock.pass(100);
+  await stage.clock.elapse(100);
   assert.equal(await stage.told(), ['1: up to 3', '2: up to 3']);
 });
 
@@ -102,7 +102,7 @@ test('no progress is reported to a watch that is behind, ahead, or within a revi
   const often = { progressMillis: 100 };
   await stage.told(watch(1, often), watch(2, { ...often, fromRevision: 7 }), watch(3, often));
   const afterTimer = async (): Promise<string[]> => {
-    await stage.clock.pass(100);
+    await stage.clock.elapse(100);
     return stage.told();
   };
   assert.equal(await afterTimer(), ['3: up to 5']);
@@ -117,7 +117,7 @@ test('with its stream a watch has ended', async () => {
   await stage.told(watch(1));
   const { keyChanges } = stage.cluster.machine;
   stage.far.end('connection reset');
-  await stage.clock.pass(10);
+  await stage.clock.elapse(10);
   for (let i = 0; i < 3; i++) await stage.put(`${i}`);
   await stage.clock.until(stage.writer.compact(4));
   stage.cluster.machine.sweep();

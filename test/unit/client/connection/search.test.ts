@@ -8,8 +8,8 @@ import * as assert from 'uvu/assert';
 import { QuorateError } from '../../../../src/base/errors.js';
 import { Rng } from '../../../../src/base/rng.js';
 import { Search, Targets } from '../../../../src/client/connection/search.js';
-import { VirtualClock } from '../../../support/client/virtual-clock.js';
 import { three } from '../../../support/client/world.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** What becomes of a dial: it is rejected; a server of another cluster answers; nobody accepts it;
  * it is accepted, and answered so many milliseconds later. */
@@ -17,7 +17,7 @@ type Fate = 'rejected' | 'foreign' | 'rejects' | 'ignored' | number;
 
 /** A search among three servers that writes down what it does. */
 function searching(fates: Readonly<Record<string, Fate>>) {
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const reported: string[] = [];
   const report = (what: string): void => void reported.push(`${clock.monotonicMillis()} ${what}`);
   const found = { address: null as string | null };
@@ -50,7 +50,7 @@ function searching(fates: Readonly<Record<string, Fate>>) {
 test('where nobody accepts the connection, the next server is dialled soon', async () => {
   const { clock, search, reported, found } = searching({ 'a:1': 'ignored', 'b:1': 3 });
   search.begin();
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.is(found.address, 'b:1');
   assert.equal(reported, ['0 dial a:1', '500 dial b:1', '503 give up a:1', '503 give up b:1']);
 });
@@ -58,7 +58,7 @@ test('where nobody accepts the connection, the next server is dialled soon', asy
 test('a busy server is waited for while others are dialled beside it, ever later', async () => {
   const { clock, search, reported, found } = searching({ 'a:1': 2000, 'b:1': 9000, 'c:1': 9000 });
   search.begin();
-  await clock.pass(9000);
+  await clock.elapse(9000);
   assert.is(found.address, 'a:1');
   assert.equal(reported.slice(0, 2), ['0 dial a:1', '1500 dial b:1']);
   assert.equal(
@@ -75,9 +75,9 @@ test('while all servers are busy, none is dialled twice', async () => {
     'c:1': 60_000,
   });
   search.begin();
-  await clock.pass(59_000);
+  await clock.elapse(59_000);
   assert.equal(reported, ['0 dial a:1', '1500 dial b:1', '4500 dial c:1']);
-  await clock.pass(2000);
+  await clock.elapse(2000);
   assert.is(found.address, 'a:1');
 });
 
@@ -88,9 +88,9 @@ test('a server that rejects costs no time, and a round without success is paused
     'c:1': 'rejected',
   });
   search.begin();
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.equal(reported, ['0 dial a:1', '0 dial b:1', '0 dial c:1']);
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   assert.ok(
     reported.length >= 3 * 10 && reported.length <= 3 * 25,
     `${reported.length} dials in 10 s`,
@@ -101,13 +101,13 @@ test('servers of another cluster are still known as such while they are busy', a
   const fates: Record<string, Fate> = { 'a:1': 'foreign', 'b:1': 'foreign', 'c:1': 'foreign' };
   const { clock, search } = searching(fates);
   search.begin();
-  await clock.pass(4000);
+  await clock.elapse(4000);
   assert.is(search.lostCluster, null, 'its own cluster may only be down');
   // The time limit of a request that began a moment before the search.
-  await clock.pass(990);
+  await clock.elapse(990);
   assert.is(search.lostCluster?.code, 'WRONG_CLUSTER');
   for (const address of three) fates[address] = 'ignored';
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   assert.is(search.lostCluster?.code, 'WRONG_CLUSTER');
 });
 
@@ -115,11 +115,11 @@ test('a search that nobody needs any more ends, and the next one begins at once'
   const { clock, search, reported, found } = searching({ 'a:1': 'ignored', 'b:1': 3 });
   search.begin();
   found.address = 'elsewhere';
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.equal(reported, ['0 dial a:1']);
   found.address = null;
   search.begin();
-  await clock.pass(10);
+  await clock.elapse(10);
   assert.is(found.address, 'b:1');
 });
 
@@ -134,7 +134,7 @@ test('a rejected secret is reported once every server has failed, and not before
       'c:1': last,
     });
     search.begin();
-    await clock.pass(200);
+    await clock.elapse(200);
     search.end();
     assert.is(reported.includes('0 another secret'), isReported);
   }

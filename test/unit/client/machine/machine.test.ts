@@ -58,7 +58,7 @@ test('all apply each command once and in one order, from the first initial state
     list.filter((at) => Number(at) % 2),
     items.filter((at) => at % 2),
   );
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   assert.equal([ann.state, bob.state, errors], [list, list, []]);
   assert.is(ann.metrics().checksTotal, 1);
 });
@@ -83,7 +83,7 @@ test('an apply that throws rejects its submit, and leaves the same state everywh
   const [ann, bob] = [await open('a', { apply }), await open('b', { apply })];
   assert.instance(await clock.until(ann.submit(1).catch((thrown) => thrown)), RangeError);
   await clock.until(bob.submit(2));
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   assert.equal([ann.state, bob.state, errors], [[1, 2], [1, 2], []]);
 });
 
@@ -94,7 +94,7 @@ test('an async apply, and a state that cannot be saved, end the participant', as
   const ann = await open('a', { apply: () => Promise.resolve() });
   const bob = await open('b', { apply: (list) => list.push(/x/) });
   await clock.until(bob.submit(1));
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.equal(errors, ['a BAD_REQUEST', 'b BAD_REQUEST']);
   assert.match((await errorOf(ann.read())).message, 'must be synchronous');
 });
@@ -102,11 +102,11 @@ test('an async apply, and a state that cannot be saved, end the participant', as
 test('a batch that is appended again after its session expired is applied once', async () => {
   const { clock, cluster, open, clientAt } = stage();
   const [ann, bob] = [await open('a'), await open('b')];
-  await clock.pass(5000);
+  await clock.elapse(5000);
   cluster.fate = () => 'mute';
   cluster.readError = () => error('NO_LEADER');
   const result = ann.submit('once');
-  await clock.pass(10);
+  await clock.elapse(10);
   const { machine, applied } = cluster;
   const [{ tag }] = applied.filter((one) => appends(one, 'once')) as [Command & { op: 'append' }];
   const meta = { index: machine.appliedIndex + 1, term: 1, timeMillis: machine.timeMillis };
@@ -114,7 +114,7 @@ test('a batch that is appended again after its session expired is applied once',
   cluster.skipIndex();
   cluster.fate = () => 'done';
   cluster.cut('a:1');
-  await clock.pass(1000);
+  await clock.elapse(1000);
   cluster.readError = null;
   assert.is(await clock.until(result), 1);
   assert.equal(await clock.until(bob.read()), ['once']);
@@ -128,12 +128,12 @@ test('a restore takes participants back, and they save nothing that is lost', as
   await clock.until(ann.submit('kept'));
   const backup = new MemoryBackup(cluster);
   await clock.until(ann.submit('lost'.repeat(300)));
-  await clock.pass(500);
+  await clock.elapse(500);
   const restored = new MemoryCluster(clock, ['a:1', 'b:1'], {}, backup);
   [restored.clusterId, restored.replaces] = ['1122334455667788', [backup.lost]];
   cluster.dial = (...given) => restored.dial(...given);
   cluster.cut('a:1');
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.is(await clock.until(ann.submit('new')), 2);
   assert.equal([(await open('b')).state, errors], [['kept', 'new'], []]);
 });
@@ -143,10 +143,10 @@ test('an idempotency key gives anybody the first result, until its time is over'
   const once = { idempotencyKey: 'k', idempotencyMillis: 60_000 };
   const ann = await open('a', { snapshotBytes: 1 });
   assert.equal(await clock.until(Promise.all([ann.submit(1, once), ann.submit(2, once)])), [1, 1]);
-  await clock.pass(5000);
+  await clock.elapse(5000);
   const bob = await open('b');
   assert.is(await clock.until(bob.submit(3, once)), 1);
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.is(await clock.until(bob.submit(4, once)), 2);
 });
 
@@ -158,10 +158,10 @@ test('a submit gets its result although its participant falls behind the trim', 
     return 'mute';
   };
   const late = ann.submit('late', { timeoutMillis: 60_000 });
-  await clock.pass(10);
+  await clock.elapse(10);
   cluster.fate = () => 'done';
   await clock.until(bob.submit('x'.repeat(3000)));
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.ok(Number(stream('log')?.firstSeq) > 3);
   cluster.revive('a:1');
   assert.is(await clock.until(late), 1);
@@ -197,7 +197,7 @@ test('a crash within a snapshot loses nothing, and the next snapshot cleans up',
     return 'done';
   };
   await clock.until(Promise.all([...'wxyz'].map((letter) => ann.submit(letter.repeat(300_000)))));
-  await clock.pass(3000);
+  await clock.elapse(3000);
   assert.equal([pieces, stream('log')?.firstSeq], [2, 1]);
   const bob = await open('b');
   await clock.until(bob.close());
@@ -230,7 +230,7 @@ for (const [begins, ends] of [
         await snapshots.encode(value, (line) => lines.push(line));
       }
       const saving = snapshots.save(lines, { seq: Number(which) + 1, version: 1 });
-      await clock.pass(10);
+      await clock.elapse(10);
       savers.set(which, () => {
         gate.abort();
         return saving;
@@ -247,7 +247,7 @@ test('a participant whose state is outvoted ends, and saves no snapshot', async 
   const [bob] = [await open('b'), await open('c')];
   (ann.state as unknown[]).push('changed outside of apply');
   await clock.until(bob.submit('x'.repeat(1000)));
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.equal([...new Set(errors)].sort(), ['a DAMAGED', 'b DAMAGED', 'c DAMAGED']);
   assert.match((await errorOf(ann.submit(1))).message, /diverged from that of host:\d, host:\d;/);
   assert.is(await clock.until(bob.submit(2)), 2);
@@ -264,7 +264,7 @@ test('with an apply that is not deterministic, all participants end', async () =
   })();
   await clock.until(both[0].submit(1));
   assert.is((await errorOf(clock.until(loop))).code, 'DAMAGED');
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.ok(both[0].signal.aborted);
 });
 
@@ -275,10 +275,10 @@ test('an old program runs beside a new one, and ends before a new command', asyn
     list.push(version === 1 ? _ : seq);
   const next = await open('b', { version: 2, apply, snapshotBytes: 1 });
   await clock.until(next.submit('old', { version: 1 }));
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.equal([(await open('c')).state, errors], [['old'], []]);
   await clock.until(next.submit('new'));
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.equal([old.state, next.state], [['old'], ['old', 2]]);
   assert.equal(errors.sort(), ['a UPGRADE_PENDING', 'c UPGRADE_PENDING']);
   assert.is((await errorOf(open('d'))).code, 'UPGRADE_PENDING');

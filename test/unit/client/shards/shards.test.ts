@@ -52,7 +52,7 @@ for (const count of [1, 3, 32, 101]) {
       const leaver = present.get(name);
       if (leaver === undefined) present.set(name, join(name));
       else if (present.delete(name)) await clock.until(leaver.shards.close());
-      await clock.pass(100);
+      await clock.elapse(100);
       const [now = '', ...others] = new Set([...present.values()].map(({ owners }) => owners()));
       assert.equal(others, []);
       assert.not.match(now, '-');
@@ -80,10 +80,10 @@ for (const closing of ['shards', 'client'] as const) {
     });
     await clock.until(first.shards.ready());
     const second = join('b');
-    await clock.pass(7000);
+    await clock.elapse(7000);
     assert.is(second.owners(), 'aaabbb');
     await clock.until(first[closing].close());
-    await clock.pass(1);
+    await clock.elapse(1);
     const gaps = starts
       .slice(6)
       .map(({ shard, atMillis }) => atMillis - (ends.get(shard) ?? Number.NaN));
@@ -96,10 +96,10 @@ for (const closing of ['shards', 'client'] as const) {
 test('a participant that is cut off loses its shards, is fenced, and joins again', async () => {
   const { clock, cluster, join, locks, errors } = stage(4);
   const [first, second] = [join('a'), join('b')];
-  await clock.pass(100);
+  await clock.elapse(100);
   const old = locks.get(first.owners().indexOf('a')) as ShardLock;
   cluster.kill('a:1');
-  await clock.pass(3000);
+  await clock.elapse(3000);
   assert.is(second.owners(), 'bbbb');
   assert.not.match(first.owners(), 'a');
   assert.is(
@@ -107,7 +107,7 @@ test('a participant that is cut off loses its shards, is fenced, and joins again
     'FENCED',
   );
   cluster.revive('a:1');
-  await clock.pass(10_000);
+  await clock.elapse(10_000);
   assert.is([...first.owners()].sort().join(''), 'aabb');
   assert.equal(
     errors.filter((line) => !line.startsWith('a - ')),
@@ -132,7 +132,7 @@ test('a handler that throws is called again, and its first work is stopped', asy
   join('a', (shard, _, signal) => {
     if (shard === 1 && signals.push(signal) < 3) throw new Error('no database');
   });
-  await clock.pass(60_000);
+  await clock.elapse(60_000);
   assert.equal(
     starts.map(({ atMillis }) => atMillis),
     [0, 0, 1000, 3000],
@@ -149,9 +149,9 @@ test('a handler that never ends loses its lock after stopMillis', async () => {
   const first = join('a', () => new Promise(() => {}), { stopMillis: 5000 });
   await clock.until(first.shards.ready());
   const second = join('b');
-  await clock.pass(4900);
+  await clock.elapse(4900);
   assert.is(second.owners(), 'aa');
-  await clock.pass(200);
+  await clock.elapse(200);
   assert.is(second.owners(), 'ab');
   await clock.until(first.client.close());
   assert.equal(errors, ['a 1 TIMEOUT', 'a 0 TIMEOUT']);
@@ -163,7 +163,7 @@ for (const prefix of ['shards/rooms//shard/', 'shards/rooms//participant/', 'sha
     const { client, shards } = join('a', (_, __, signal) => aborted(signal).then(() => sleep(700)));
     await clock.until(shards.ready());
     await clock.until(client.delete({ prefix }));
-    await clock.pass(1000);
+    await clock.elapse(1000);
     assert.equal(
       starts.map(({ atMillis }) => atMillis),
       [0, 700],
@@ -211,7 +211,7 @@ test('4,096 shards move in a few writes', async () => {
   await clock.until(join('a').shards.ready());
   const { revision } = cluster.machine;
   const { shards } = join('b');
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.equal([shards.metrics().owned, cluster.machine.revision - revision], [2048, 3]);
 });
 

@@ -264,7 +264,7 @@ class World {
 test('three that know one another found a cluster, each in the right order on disk', async () => {
   const world = new World({ a: 'bc', b: 'ac', c: 'ab' });
   await world.start();
-  await world.clock.pass(1500);
+  await world.clock.elapse(1500);
   world.cluster();
   assert.equal(
     world.hosts.map(({ place }) => place?.memberId),
@@ -285,19 +285,19 @@ test('with EXPECT=srv, a cluster is created by as many servers as the source lis
   await world.start();
   for (const answer of [source.answer, ['a:1'], ['a:1', 'b:1', 'c:1', 'd:1']]) {
     source.answer = answer;
-    await world.clock.pass(15_000);
+    await world.clock.elapse(15_000);
     for (const { signed } of world.hosts) assert.is(signed, null, String(answer));
   }
   assert.match(String(world.hosts[0]?.formation?.waitingFor()), /^3 of 4 bootstrap members/);
   source.answer = ['a:1', 'b:1', 'c:1'];
-  await world.clock.pass(15_000);
+  await world.clock.elapse(15_000);
   world.cluster();
 });
 
 test('addresses travel: a chain of acquaintances is enough', async () => {
   const world = new World({ a: '', b: 'a', c: 'b' });
   await world.start();
-  await world.clock.pass(3000);
+  await world.clock.elapse(3000);
   world.cluster();
 });
 
@@ -309,12 +309,12 @@ test('a neighbour that mDNS brings is no founder beside PEERS, though it wants t
   for (const host of all) {
     for (const { peerId, address } of all) host.formation?.discovered(peerId, [address]);
   }
-  await world.clock.pass(5000);
+  await world.clock.elapse(5000);
   for (const { place, name } of all) assert.is(place, null, name);
   // Else it would ask to join: anyone who wants to create with others joins what there is.
   await gossipPeer.crash();
   await c.start();
-  await world.clock.pass(3000);
+  await world.clock.elapse(3000);
   const ids = new Set([a, b, c].map(({ place }) => place?.clusterId));
   assert.is(ids.size, 1);
   assert.not.ok(ids.has(undefined));
@@ -323,7 +323,7 @@ test('a neighbour that mDNS brings is no founder beside PEERS, though it wants t
 test('two of three wait, and say for whom', async () => {
   const world = new World({ a: 'bc', b: 'ac' });
   await world.start();
-  await world.clock.pass(10_000);
+  await world.clock.elapse(10_000);
   for (const { formation, place } of world.hosts) {
     assert.is(place, null);
     assert.is(
@@ -347,7 +347,7 @@ test('a crash of anyone at any write, then a restart without a flag: one cluster
       const host = world.hosts.find(({ name }) => name === victim) as Host;
       host.stuckAt = stuckAt;
       await world.start();
-      await world.clock.pass(1500);
+      await world.clock.elapse(1500);
       await host.crash();
       host.stuckAt = '';
       // Who has signed needs no EXPECT any more, and no PEERS: it remembers.
@@ -355,9 +355,9 @@ test('a crash of anyone at any write, then a restart without a flag: one cluster
         host.expect = null;
         host.seeds = [];
       }
-      await world.clock.pass(500);
+      await world.clock.elapse(500);
       await host.start();
-      await world.clock.pass(3000);
+      await world.clock.elapse(3000);
       world.cluster();
       // It came in as the bootstrap member that it is, not as a joining server.
       assert.is(host.place?.memberId, 'abc'.indexOf(victim) + 1, `${victim} at ${stuckAt}`);
@@ -383,7 +383,7 @@ test('a dead record is given up: a new incarnation first, then another record', 
   for (const host of [a, b, c]) host.isKept = true;
   a.signed = { record, signatures: [signRecord(record, falseSigner('pa'))] };
   await world.start();
-  await world.clock.pass(5000);
+  await world.clock.elapse(5000);
   world.cluster();
   assert.is(a.writes[0], 'incarnation');
   assert.is.not(a.incarnation, incarnation);

@@ -10,12 +10,12 @@ import {
   type AddressProberDeps,
 } from '../../../../src/cluster/discovery/address-prober.js';
 import { HandshakeRejectedError } from '../../../../src/transport/transport.js';
-import { VirtualClock } from '../../../support/client/virtual-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { handshake } from './strangers.js';
 
 /** A network in which the host of an address says what happens there. */
 function stage(clusterId: string | null = null) {
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const dials: string[] = [];
   const ownKeys: string[] = [];
   const probe = async (address: string, signal: AbortSignal) => {
@@ -44,12 +44,12 @@ test('each answer has its kind, and is forgotten when no search names the addres
   const all = ['linked:1', 'rejects:1', 'program:1', 'self:1', 'closed:1', 'hangs:1'];
   const named = [...all];
   search(named);
-  await clock.pass(50);
+  await clock.elapse(50);
   const kinds = () => all.map((address) => prober.resultAt(address)?.kind);
   assert.equal(kinds(), ['accepted', 'rejected', 'foreign', 'ownKey', 'unreachable', undefined]);
   assert.equal(ownKeys, ['self:1']);
   named.length = 0;
-  await clock.pass(100);
+  await clock.elapse(100);
   assert.not(kinds().some(Boolean));
 });
 
@@ -62,7 +62,7 @@ for (const [who, clusterId, counts] of [
     const addresses = ['closed:1', 'hangs:1', 'linked:1'];
     search(addresses);
     search(addresses);
-    await clock.pass(9950);
+    await clock.elapse(9950);
     assert.equal(addresses.map(count), counts);
   });
 }
@@ -72,7 +72,7 @@ test('a long list is dialled in turn at a limited rate, and delays no other sear
   const many = Array.from({ length: 100 }, (_, port) => `closed:${port}`);
   search(many);
   search(['lost:1']);
-  await clock.pass(9950);
+  await clock.elapse(9950);
   assert.is(count('lost:1'), 20);
   assert.ok(many.every((address) => count(address) > 0));
   assert.ok(dials.length - 20 <= 116, `${dials.length} dials`);
@@ -81,9 +81,9 @@ test('a long list is dialled in turn at a limited rate, and delays no other sear
 test('after a stop nothing is dialled', async () => {
   const { clock, prober, search, dials } = stage();
   search(['closed:1']);
-  await clock.pass(50);
+  await clock.elapse(50);
   prober.stop();
-  await clock.pass(5000);
+  await clock.elapse(5000);
   assert.is(dials.length, 1);
 });
 

@@ -113,9 +113,9 @@ class Stage {
 test('alone it creates a cluster after about a second', async () => {
   const stage = new Stage();
   await stage.start();
-  await stage.clock.pass(1000);
+  await stage.clock.elapse(1000);
   assert.is(stage.createdAt, null);
-  await stage.clock.pass(1000);
+  await stage.clock.elapse(1000);
   assert.ok((stage.createdAt ?? 0) < 1500, `${stage.createdAt} ms`);
   assert.ok(stage.log.events.includes('found no other cluster; creating one'));
 });
@@ -124,13 +124,13 @@ test('a member that finds it within that second, and misses it, takes it in', as
   const stage = new Stage();
   await stage.start();
   const member = await stage.member('m1', 'c1', 'missedHere');
-  await stage.clock.pass(900);
+  await stage.clock.elapse(900);
   member.keep('new', ['s1:1']);
-  await stage.clock.pass(1000);
+  await stage.clock.elapse(1000);
   assert.equal(stage.asked, ['m1']);
   // No leader, say: it goes on asking, and never creates another cluster.
   await member.stop();
-  await stage.clock.pass(60_000);
+  await stage.clock.elapse(60_000);
   assert.is(stage.createdAt, null);
 });
 
@@ -153,7 +153,7 @@ for (const [what, usesMdns, relation, line] of rows) {
     const member = await stage.member('ann', 'c1', relation);
     if (usesMdns) stage.joiningServer?.discovered('ann', ['ann:1']);
     else member.keep('new', ['s1:1']);
-    await stage.clock.pass(2000);
+    await stage.clock.elapse(2000);
     assert.equal(
       [stage.createdAt !== null, stage.asked],
       line === second ? [true, []] : [false, ['ann']],
@@ -166,9 +166,9 @@ test('a server that never answers delays a new cluster by a few seconds only', a
   const stage = new Stage();
   await stage.start();
   stage.joiningServer?.discovered('of another secret', ['ann:1']);
-  await stage.clock.pass(3000);
+  await stage.clock.elapse(3000);
   assert.is(stage.joiningServer?.state, 'searching');
-  await stage.clock.pass(1000);
+  await stage.clock.elapse(1000);
   assert.ok(stage.createdAt !== null);
   assert.is(stage.joiningServer?.state, 'creating');
 });
@@ -180,7 +180,7 @@ test('a stranger who keeps announcing new servers delays a join by seconds only'
   stage.joiningServer?.discovered('ann', ['ann:1']);
   for (let second = 0; second < 10; second++) {
     stage.joiningServer?.discovered(`invented ${second}`, [`nowhere:${second + 1}`]);
-    await stage.clock.pass(1000);
+    await stage.clock.elapse(1000);
   }
   assert.is(stage.asked[0], 'ann');
 });
@@ -191,7 +191,7 @@ test('while a server of its name asks to join, it does not ask too', async () =>
   await stage.member('ann', 'c1', 'nameFree');
   await stage.member('s1', null, 'joining', 'twin');
   for (const peer of ['ann', 'twin']) stage.joiningServer?.discovered(peer, [`${peer}:1`]);
-  await stage.clock.pass(3000);
+  await stage.clock.elapse(3000);
   assert.equal(stage.asked, []);
 });
 
@@ -200,7 +200,7 @@ test('missed at another address it waits, and names both commands', async () => 
   await stage.start();
   const member = await stage.member('m1', 'c1c1c1c1c1', 'missedElsewhere');
   stage.joiningServer?.discovered('m1', ['m1:1']);
-  await stage.clock.pass(5000);
+  await stage.clock.elapse(5000);
   const waitingFor = String(stage.joiningServer?.waitingFor());
   assert.match(waitingFor, /a server named s1 is missed at another address/);
   assert.match(waitingFor, /join c1c1c1c1c1 \(m1 at m1:1\), add --peers m1:1 .*, add --leader/);
@@ -208,7 +208,7 @@ test('missed at another address it waits, and names both commands', async () => 
   await member.stop();
   await stage.member('ann', 'c2', 'nameFree');
   stage.joiningServer?.discovered('ann', ['ann:1']);
-  await stage.clock.pass(60_000);
+  await stage.clock.elapse(60_000);
   assert.is(stage.createdAt, null);
   assert.equal(stage.asked, []);
   assert.is(stage.joiningServer?.state, 'waiting', 'other servers must not wait for this one');
@@ -219,14 +219,14 @@ test('a member that is gone before it answers is looked for again', async () => 
   await stage.start();
   const member = await stage.member('m1', 'c1', null);
   stage.joiningServer?.discovered('m1', ['m1:1']);
-  await stage.clock.pass(1500);
+  await stage.clock.elapse(1500);
   assert.ok(member.isLinked('new'));
   await member.stop();
-  await stage.clock.pass(600);
+  await stage.clock.elapse(600);
   assert.is(stage.createdAt, null);
   const again = await stage.member('m1', 'c1', 'missedHere');
   again.keep('new', ['s1:1']);
-  await stage.clock.pass(2000);
+  await stage.clock.elapse(2000);
   assert.equal([stage.createdAt, stage.asked], [null, ['m1']]);
 });
 
@@ -236,7 +236,7 @@ test('a flood of forged announcements does not hide a member that opens a link',
   const member = await stage.member('m1', 'c1', 'missedHere');
   for (let n = 1; n <= 300; n++) stage.joiningServer?.discovered(`forged ${n}`, [`nowhere:${n}`]);
   member.keep('new', ['s1:1']);
-  await stage.clock.pass(10_000);
+  await stage.clock.elapse(10_000);
   assert.equal([stage.asked[0], stage.createdAt], ['m1', null]);
 });
 

@@ -94,14 +94,14 @@ class Stage {
   }
 
   pass(millis: number): Promise<void> {
-    return this.clock.pass(millis);
+    return this.clock.elapse(millis);
   }
 
   /** What a server at an address that asks for it is told. */
   async relationTo(address: string, name = 's1', seeds: string[] = []): Promise<ClusterRelation> {
     const requester = await this.joiningServer(address, name);
     requester.keep('self', this.#transport.addresses());
-    await this.clock.pass(20);
+    await this.clock.elapse(20);
     return this.missed(requester, seeds);
   }
 

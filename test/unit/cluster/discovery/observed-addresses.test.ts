@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Peers, peerProtocol } from '../../../../src/replica/links/peers.js';
 import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const handshake: Handshake = {
@@ -29,7 +29,7 @@ const arrived = (remoteAddress: string): LinkPath => {
 
 /** The peers of a server without links, and where it believes that it is reached. */
 function stage(members: readonly string[] = []) {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const believed: (readonly string[])[] = [];
   const transport = {
     self: 'self',

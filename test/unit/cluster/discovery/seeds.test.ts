@@ -17,7 +17,7 @@ import {
 } from '../../../../src/cluster/discovery/address-prober.js';
 import { PeerSearch, type PeerSearchDeps } from '../../../../src/cluster/discovery/peer-search.js';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import { VirtualClock } from '../../../support/client/virtual-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { ListedSource } from '../../../support/replica/listed-source.js';
 
 const nothing = (): void => {};
@@ -25,7 +25,7 @@ const away = new Error('away');
 
 /** One server on a network where nobody answers. */
 class Stage {
-  readonly clock = new VirtualClock();
+  readonly clock = new FakeClock();
   readonly warnings: string[] = [];
   readonly dials: string[] = [];
   readonly kept: string[] = [];
@@ -81,14 +81,14 @@ class Stage {
   async pass(millis: number): Promise<void> {
     for (let passed = 0; passed < millis; passed += 100) {
       this.seeds.refresh();
-      await this.clock.pass(100);
+      await this.clock.elapse(100);
     }
   }
 }
 
 test('a source is asked only during a search, and less and less often', async () => {
   const stage = new Stage(['a:1']);
-  await stage.clock.pass(60_000);
+  await stage.clock.elapse(60_000);
   assert.is(stage.source.questions.length, 0);
   await stage.pass(60_000);
   // After 0, 1, 3, 7, 15, 25, 35, 45 and 55 seconds.
@@ -139,10 +139,10 @@ for (const [what, answer] of [
   test(`no cluster may be created while a source ${what}`, async () => {
     const stage = new Stage(answer, ['a:1']);
     stage.formation({ createsWithoutPeers: true });
-    await stage.clock.pass(60_000);
+    await stage.clock.elapse(60_000);
     assert.is(stage.createsAfter, null);
     stage.source.answer = ['b:1'];
-    await stage.clock.pass(40_000);
+    await stage.clock.elapse(40_000);
     assert.ok(stage.createsAfter?.includes('b:1'), `it has dialled ${stage.createsAfter}`);
   });
 }
@@ -150,10 +150,10 @@ for (const [what, answer] of [
 test('with --leader it says what it waits for, and creates a cluster after 3 s', async () => {
   const stage = new Stage(['a:1']);
   const formation = stage.formation({ createsWithoutPeers: true });
-  await stage.clock.pass(2900);
+  await stage.clock.elapse(2900);
   assert.is(stage.createsAfter, null);
   assert.match(String(formation.waitingFor()), /a:1: silent.* 3 s after its start, it creates one/);
-  await stage.clock.pass(200);
+  await stage.clock.elapse(200);
   const warning = 'no peer has answered from a cluster; creating one, as --leader asks';
   assert.equal([stage.createsAfter?.[0], stage.warnings], ['a:1', [warning]]);
 });
@@ -162,7 +162,7 @@ test('a server whose source has no address yet ignores what mDNS finds', async (
   const stage = new Stage(away);
   const formation = stage.formation();
   formation.discovered('neighbour', ['neighbour:1']);
-  await stage.clock.pass(1000);
+  await stage.clock.elapse(1000);
   assert.equal([stage.dials, stage.kept], [[], []]);
   assert.is(formation.waitingFor(), 'the addresses of its peers');
 });
@@ -170,10 +170,10 @@ test('a server whose source has no address yet ignores what mDNS finds', async (
 test('a server that joins dials new addresses, and forgets the old ones', async () => {
   const stage = new Stage(['a:1']);
   const formation = stage.formation();
-  await stage.clock.pass(5000);
+  await stage.clock.elapse(5000);
   assert.is(formation.waitingFor(), 'a cluster to join (a:1: silent)');
   stage.source.answer = ['b:1'];
-  await stage.clock.pass(15_000);
+  await stage.clock.elapse(15_000);
   assert.is(formation.waitingFor(), 'a cluster to join (b:1: silent)');
 });
 
@@ -186,10 +186,10 @@ test('a restored server waits for its source, and then for the servers in it', a
   const formation = stage.formation({
     restored: { expect: null, start, saveGroup: nothing, join: nothing },
   });
-  await stage.clock.pass(5000);
+  await stage.clock.elapse(5000);
   assert.match(String(formation.waitingFor()), 'all its peers (list: away)');
   stage.source.answer = ['a:1'];
-  await stage.clock.pass(15_000);
+  await stage.clock.elapse(15_000);
   assert.match(String(formation.waitingFor()), 'all its peers (a:1: silent)');
   assert.not(isStarted);
 });
@@ -197,11 +197,11 @@ test('a restored server waits for its source, and then for the servers in it', a
 test('a member asks its source at its start, and again only without a leader', async () => {
   const stage = new Stage(['a:1']);
   stage.search().start();
-  await stage.clock.pass(30_000);
+  await stage.clock.elapse(30_000);
   assert.equal([stage.source.questions.length, stage.dials], [1, ['a:1']]);
   stage.source.answer = ['b:1'];
   stage.leader = 0;
-  await stage.clock.pass(10_000);
+  await stage.clock.elapse(10_000);
   assert.is(stage.dials.at(-1), 'b:1');
 });
 

@@ -5,13 +5,13 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { OtherClusters } from '../../../../src/cluster/gossip/other-clusters.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const foreign = { clusterName: 'main', clusterId: 'c2', name: 'x', addresses: ['a:1'] };
 
 function memory(clusterId: string | null = 'c1') {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const log = new EventLog();
   const others = new OtherClusters({
     clock,

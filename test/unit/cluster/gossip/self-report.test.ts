@@ -9,12 +9,12 @@ import type { VoterLinks } from '../../../../src/replica/consensus/round-trip-tr
 import type { WriteTimes } from '../../../../src/storage/log/log-store.js';
 import { WriteTimer } from '../../../../src/storage/log/write-timer.js';
 import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 /** A member whose disk, and whose standbys, a test moves. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly log = new EventLog();
   /** What gossip has, and the changes that the report made to it. */
   disk = 'well';

@@ -14,7 +14,7 @@ import { ControlRequests } from '../../../../src/cluster/operator/control-reques
 import { Refs } from '../../../../src/replica/consensus/driver.js';
 import type { Peers } from '../../../../src/replica/links/peers.js';
 import type { Transport } from '../../../../src/transport/transport.js';
-import { VirtualClock } from '../../../support/client/virtual-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 /** Who answers where: a cluster id, null for a server in none, undefined for nobody. The id
@@ -22,7 +22,7 @@ import { EventLog } from '../../../support/storage/wal-fixture.js';
 type Answers = Readonly<Record<string, string | null | undefined>>;
 
 function world(answers: Answers) {
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const asked: string[] = [];
   let foundNone = 0;
   const transport = {
@@ -62,7 +62,7 @@ function world(answers: Answers) {
   clusterJoin.start();
   const linkDown = (peer: string): void => requests.linkDown(peer);
   /** Lets the first dials end. */
-  const heard = (): Promise<void> => clock.pass(1);
+  const heard = (): Promise<void> => clock.elapse(1);
   return { clusterJoin, linkDown, clock, heard, asked, foundNone: () => foundNone };
 }
 
@@ -87,11 +87,11 @@ test('a member that is gone is not waited for: the next round asks again', async
   await heard();
   linkDown('peer of someone else');
   await heard();
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal(asked, ['peer of a:1'], 'still waiting');
   linkDown('peer of a:1');
   await heard();
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal(asked, ['peer of a:1', 'peer of a:1']);
 });
 
@@ -122,7 +122,7 @@ test('between two clusters it asks the operator, and no member', async () => {
 test('an address without any answer delays the join by half a second', async () => {
   const { clock, asked, heard } = world({ 'a:1': 'hangs', 'b:1': 'c1' });
   await heard();
-  await clock.pass(500);
+  await clock.elapse(500);
   assert.equal(asked, ['peer of b:1']);
 });
 
@@ -131,7 +131,7 @@ test('members are asked in turn, because one may not reach its leader', async ()
   await heard();
   linkDown('peer of a:1');
   await heard();
-  await clock.pass(1000);
+  await clock.elapse(1000);
   assert.equal(asked, ['peer of a:1', 'peer of b:1']);
 });
 

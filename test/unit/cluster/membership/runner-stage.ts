@@ -20,7 +20,7 @@ import {
   Refs,
   type RejectedRequest,
 } from '../../../../src/replica/consensus/driver.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { plainReport } from './planner-world.js';
 
 /** The length of a tick. */
@@ -35,7 +35,7 @@ interface ValueCondition {
 
 /** Member 1 leads these voters and learners; all answer and have the whole log. */
 export class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly runner: MembershipRunner;
   readonly proposed: string[] = [];
   readonly said: string[] = [];

@@ -13,7 +13,7 @@ import type { Reply } from '../../../../src/state/commands/commands.js';
 import { Machine } from '../../../../src/state/machine.js';
 import { type MachineVersions, machineVersions } from '../../../../src/state/versions.js';
 import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { configurationOf } from '../../../support/state/fixtures.js';
 import { base, EventLog } from '../../../support/storage/wal-fixture.js';
 
@@ -35,7 +35,7 @@ const register = encodeCommand({ op: 'registerSession' });
 
 /** The gate of member 1 of three; `known`: what each of them says that it knows. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly machine = new Machine(base);
   readonly known: (number | null)[];
   readonly commands: Uint8Array[] = [];

@@ -8,11 +8,11 @@ import { Rng } from '../../../../src/base/rng.js';
 import { Inbox } from '../../../../src/cluster/messages/inbox.js';
 import { type Miss, Outbox } from '../../../../src/cluster/messages/outbox.js';
 import type { MessageEnvelope } from '../../../../src/transport/messages/envelope-codec.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** A sender whose window holds `window` empty messages, and its receiver. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   /** The frames that are on their way. */
   readonly wire: MessageEnvelope[] = [];
   readonly got: number[] = [];

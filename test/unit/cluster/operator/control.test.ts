@@ -18,7 +18,7 @@ import { Refs } from '../../../../src/replica/consensus/driver.js';
 import { givenUpError } from '../../../../src/state/cluster/lifecycle.js';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { configurationOf } from '../../../support/state/fixtures.js';
 
 const book = [{ peerId: 'q1', addresses: ['10.0.0.1:5', '127.0.0.1:5'] }];
@@ -32,7 +32,7 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true, parts
   const learned: PeerAddresses[] = [];
   const peerHandshake = { memberId, clusterId: 'c1' };
   const deps = {
-    clock: new HandClock(),
+    clock: new FakeClock(),
     transport: {
       send: (_to: string, _channel: string, [frame]: readonly Uint8Array[]) => {
         reported.push(decodeControl(frame as Uint8Array));

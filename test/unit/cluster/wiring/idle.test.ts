@@ -9,7 +9,7 @@ import { Rng } from '../../../../src/base/rng.js';
 import type { Message } from '../../../../src/raft/messages.js';
 import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.js';
 import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { elect, loneCore, persistAll, report, sent } from '../../raft/lone-core.js';
 
 const tickMillis = 10;
@@ -29,7 +29,7 @@ function play({ seed, leads, sleeps }: Play) {
   const core = loneCore({ seed, options: { heartbeatTicks, electionTicksMin, electionTicksMax } });
   if (leads) elect(core);
   if (!sleeps) Object.defineProperty(core, 'idleTicks', { value: 1 });
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const [delayMillis, silentAtMillis] = [rng.between(1, 40), rng.between(2000, 2100)];
   const hear = (message: Message, afterMillis: number): void => {
     // Not at the time of a tick, where either may come first.
@@ -81,7 +81,7 @@ for (const leads of [false, true]) {
 
 test('with a long heartbeat interval, the parts of a member still see the time pass', () => {
   const options = { heartbeatTicks: 5, electionTicksMin: 15, electionTicksMax: 30 };
-  const [clock, core] = [new HandClock(), loneCore({ members: 1, options })];
+  const [clock, core] = [new FakeClock(), loneCore({ members: 1, options })];
   let ticks = 0;
   const events = { ticked: () => (ticks += 1), fatal: assert.unreachable };
   const deps = { core, store: {} as LogStore, clock, events: events as unknown as DriverEvents };
@@ -99,7 +99,7 @@ test('a leader whose thread is busy ends its pauses in time, whatever else it is
     electionTicksMax: 60,
     idlePauseTicks: 20,
   };
-  const [clock, core] = [new HandClock(), loneCore({ options })];
+  const [clock, core] = [new FakeClock(), loneCore({ options })];
   const appends = sent(persistAll(core, elect(core))).filter((one) => one.type === 'append');
   const { term, lastIndex: index } = core.status();
   for (const { to: from, sequence } of appends) {

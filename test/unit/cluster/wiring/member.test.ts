@@ -28,7 +28,7 @@ import {
   type TransferMessage,
 } from '../../../../src/transport/messages/transfer-codec.js';
 import { MemoryStore } from '../../../sim/env/memory-store.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Directory, Source } from '../../../support/replica/transfer-world.js';
 import { base } from '../../../support/storage/wal-fixture.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';
@@ -44,7 +44,7 @@ const place: Membership = {
 
 /** Member 2 of three, whose leader is member 1. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly log = new CollectedLog();
   readonly directory = new Directory();
   readonly source = new Source(20, 'state');

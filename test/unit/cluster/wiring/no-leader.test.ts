@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { Configuration } from '../../../../src/raft/types.js';
 import { LeaderTracker, whyNoLeader } from '../../../../src/replica/leader-tracker.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { configurationOf } from '../../../support/state/fixtures.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';
 
@@ -40,7 +40,7 @@ for (const [configuration, reachable, message] of reasons) {
 
 /** A server that looks once a tick, as a member has it do. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly log = new CollectedLog();
   reachable: readonly number[] = [];
   readonly leaders = new LeaderTracker({

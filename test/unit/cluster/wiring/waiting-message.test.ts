@@ -12,7 +12,7 @@ import {
 } from '../../../../src/cluster/bootstrap/cluster-formation.js';
 import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 // [seconds, the parts, said?], told one after the other
 const rows: readonly (readonly [string, readonly (readonly [number, string, boolean])[]])[] = [
@@ -92,7 +92,7 @@ test('what is remembered has a bound, and the oldest gives way', () => {
 });
 
 test('a newcomer whose address answers now this, now that, says so every ten seconds', async () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const said: number[] = [];
   let asked = 0;
   const probe = (): Promise<never> => {

@@ -26,7 +26,7 @@ import { numberKey, table, withPrefix } from '../../../../src/state/rows/tables.
 import { StateChunks } from '../../../../src/state/snapshots/state-codec.js';
 import type { DiskError } from '../../../../src/storage/disk/disk.js';
 import { MemoryStore } from '../../../sim/env/memory-store.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench as MachineBench, text } from '../../../support/state/fixtures.js';
 import { range, txn } from '../../../support/state/key-ops.js';
 import { stateHash } from '../../../support/state/state-hash.js';
@@ -56,7 +56,7 @@ class Bench {
   readonly store = new GuardedStore(this.engine);
   readonly rows = new Rows(this.store);
   readonly machine = new Machine(base, MachineParts.of(base, this.rows));
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   freeBytes = 1e12;
   readonly shortages: (string | null)[] = [];
   /** The checkpoints behind which the log may be compacted. */
@@ -301,7 +301,7 @@ test('damage that is met after a write, or after an answer of the disk, is not t
 });
 
 test('a row that the machine misses is not taken for damage that is being repaired', () => {
-  const [bench, clock] = [new MachineBench(), new HandClock()];
+  const [bench, clock] = [new MachineBench(), new FakeClock()];
   const rows = bench.machine.rows as Rows;
   bench.put('k', 'v'.repeat(10_000));
   for (const [name] of rowsIn(rows, withPrefix(table.values))) rows.delete(name);

@@ -6,13 +6,13 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { StoreError } from '../../../../src/base/store.js';
 import { StoreReserve } from '../../../../src/replica/checkpoints/store-reserve.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 const mebibyte = 2 ** 20;
 
 /** A store of 3 MiB, so with a reserve of 4 MiB and a margin of 1 MiB. Sizes are in MiB. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   disk = 100;
   used = 3;
   free = 0;

@@ -9,7 +9,7 @@ import type { CoreStatus } from '../../../../src/raft/core.js';
 import type { Index } from '../../../../src/raft/types.js';
 import { Compactor } from '../../../../src/replica/compaction/compactor.js';
 import type { IndexRange } from '../../../../src/storage/log/log-store.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, base } from '../../../support/state/fixtures.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 
@@ -18,7 +18,7 @@ type Follower = { state?: string; match: Index; ticksSinceContact?: number };
 /** A server whose log has a file for every hundred entries, a kilobyte each. */
 class Server {
   readonly bench = new Bench();
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   stateBytes = 0;
   persisted = 10_000;
   followers: Follower[] = [];

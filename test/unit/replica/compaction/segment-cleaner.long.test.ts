@@ -218,7 +218,7 @@ test('reads, trims and compactions at any moment of a copy find every kept recor
     disk.next = (count) => rng.below(Math.max(1, count));
     stage.cleaner.wake();
     for (let steps = seed * 2; steps > 0; steps--) {
-      if (disk.drain(1) + clock.turn() === 0) clock.fire();
+      if (disk.drain(1) + clock.endTurn() === 0) clock.fire();
     }
     if (seed % 2 === 0) stage.trim('s', 3);
     stage.beginRead((found) => reads.push(found));

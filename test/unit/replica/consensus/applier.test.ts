@@ -11,7 +11,7 @@ import { Applier } from '../../../../src/replica/consensus/applier.js';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import { Machine } from '../../../../src/state/machine.js';
 import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { base } from '../../../support/storage/wal-fixture.js';
 import { entry } from '../../raft/lone-core.js';
 
@@ -28,7 +28,7 @@ function record(index: number): Entry {
 
 /** An applier over a log of these entries; `inMemory`: the first index that is. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly machine = new Machine(base);
   readonly applied: number[] = [];
   readonly slices: number[] = [];

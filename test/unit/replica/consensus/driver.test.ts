@@ -11,11 +11,11 @@ import type { Input } from '../../../../src/raft/inputs.js';
 import type { Message } from '../../../../src/raft/messages.js';
 import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.js';
 import type { LogStore } from '../../../../src/storage/log/log-store.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** A driver over puppets. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly inputs: Input[] = [];
   readonly sent: number[] = [];
   readonly fatals: string[] = [];

@@ -10,11 +10,11 @@ import { mebibyte } from '../../../../src/base/text/units.js';
 import { type Driver, Refs } from '../../../../src/replica/consensus/driver.js';
 import { Reads } from '../../../../src/replica/consensus/reads.js';
 import { heapBytes } from '../../../support/api/live-memory.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** The barriers of a server that has applied up to index 10. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly asked: number[] = [];
   readonly opened: string[] = [];
   readonly reads: Reads;

@@ -14,7 +14,7 @@ import { Requests } from '../../../../src/replica/consensus/requests.js';
 import type { Admission } from '../../../../src/replica/health/state-quota.js';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { Reply } from '../../../../src/state/commands/commands.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { entry } from '../../raft/lone-core.js';
 
 const reply: Reply = { kind: 'closed', index: 9, term: 2 };
@@ -22,7 +22,7 @@ const command = encodeCommand({ op: 'closeSession', session: 1 });
 
 /** The requests of member 1. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly proposals: Proposal[] = [];
   readonly forwarded: number[] = [];
   readonly answers: string[] = [];

@@ -9,7 +9,7 @@ import {
   RoundTripTracker,
   type RoundTripTrackerDeps,
 } from '../../../../src/replica/consensus/round-trip-tracker.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { configurationOf } from '../../../support/state/fixtures.js';
 
 /** The round trips from p1, milliseconds. It has no link to other peers. */
@@ -65,7 +65,7 @@ for (const [what, configuration, measured, waits] of [
   ],
 ] as const) {
   test(`${waits ? 'the' : 'no'} proposals wait for a commit with ${what}`, () => {
-    const [clock, driver] = [new HandClock(), { input: () => {}, isThrifty: false }];
+    const [clock, driver] = [new FakeClock(), { input: () => {}, isThrifty: false }];
     const transport = { self: 'p1', isLinked: () => true, roundTripMillis: () => 0 };
     const tracker = new RoundTripTracker(10, { transport, clock, driver });
     tracker.configured(configuration);

@@ -9,7 +9,7 @@ import type { Configuration, MemberId } from '../../../../src/raft/types.js';
 import { DiskAlarm } from '../../../../src/replica/health/disk-alarm.js';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { Shortage } from '../../../../src/storage/log/log-store.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { configurationOf } from '../../raft/lone-core.js';
 
 /** A disk without space. */
@@ -36,7 +36,7 @@ export const longTrim = encodeCommand({
 
 /** The alarm of member 1 of some voters, among puppets. */
 export class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly alarm: DiskAlarm;
   readonly reported: DiskFitness[] = [];
   readonly said: string[] = [];

@@ -13,7 +13,7 @@ import type { Message } from '../../../../src/raft/messages.js';
 import type { MemberId } from '../../../../src/raft/types.js';
 import { Driver, type DriverEvents } from '../../../../src/replica/consensus/driver.js';
 import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { WalFixture } from '../../../support/storage/wal-fixture.js';
 import { configurationOf, entry, loneCore } from '../../raft/lone-core.js';
@@ -258,7 +258,7 @@ test('with one server lost the full one still votes, and the cluster can be read
 test('a vote waits for space, and heartbeats are answered meanwhile', () => {
   const fixture = new WalFixture(new MemoryDisk());
   const { store } = fixture.create();
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const sent: Message[] = [];
   const nothing = (): void => {};
   const events = {

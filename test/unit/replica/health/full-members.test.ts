@@ -5,11 +5,11 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { FullMembers, type FullMembersDeps } from '../../../../src/replica/health/full-members.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** Member 1 with a state of 1000 bytes, and what member 2 reports. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly core = { leader: 2 };
   readonly alarm = { isFull: true, isMajorityFull: false };
   readonly machine = {

@@ -14,7 +14,7 @@ import {
   type NotesStore,
   noNotes,
 } from '../../../../src/storage/codecs/notes-codec.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** A member whose log has entries of these terms, from index 1 on. Member 1 leads. */
 class Stage {
@@ -46,7 +46,7 @@ class Stage {
     const term = this.terms.at(-1) as number;
     const termAt = (index: number) => (index === 0 ? 0 : (this.terms[index - 1] ?? null));
     return new HistoryGuard(0, 0, {
-      clock: new HandClock(),
+      clock: new FakeClock(),
       self: this.#self,
       core: { term, leader: 1, lastIndex: this.terms.length, termAt },
       durableTerm: () => term,

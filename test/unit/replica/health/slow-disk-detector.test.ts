@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { SlowDiskDetector } from '../../../../src/cluster/gossip/self-report.js';
 import { WriteTimer } from '../../../../src/storage/log/write-timer.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 /** A second of a disk: so many writes, and how long they took together, milliseconds. */
 type Second = readonly [writes: number, millis: number];
@@ -82,7 +82,7 @@ const turnRows: readonly (readonly [string, readonly number[], string])[] = [
 
 for (const [what, turns, expected] of turnRows) {
   test(`${what}: ${expected}`, () => {
-    const clock = new HandClock();
+    const clock = new FakeClock();
     const timer = new WriteTimer(clock);
     const detector = new SlowDiskDetector();
     detector.sample(timer.times);

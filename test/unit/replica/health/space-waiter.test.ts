@@ -8,7 +8,7 @@ import type { LogBase, Membership } from '../../../../src/raft/types.js';
 import type { DataDirectory, OpenedLog } from '../../../../src/replica/data-directory.js';
 import { SpaceWaiter } from '../../../../src/replica/health/space-waiter.js';
 import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const [own, base, opened] = [{} as Membership, {} as LogBase, {} as OpenedLog];
@@ -16,7 +16,7 @@ const full = { code: 'ENOSPC', message: 'write: ENOSPC' };
 
 /** A directory on which every operation has the same outcome. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly log = new EventLog();
   readonly stopping = new AbortController();
   readonly outcomes: string[] = [];

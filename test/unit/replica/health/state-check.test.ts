@@ -10,7 +10,7 @@ import { StateCheck, StateHashing } from '../../../../src/replica/health/state-c
 import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
 import { Machine } from '../../../../src/state/machine.js';
 import type { MemberRecord, StateHash } from '../../../../src/transport/messages/member-record.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, configurationOf } from '../../../support/state/fixtures.js';
 import { base, EventLog } from '../../../support/storage/wal-fixture.js';
 
@@ -18,7 +18,7 @@ const other = 'f'.repeat(32);
 
 /** The check of member 1 of three, which leads. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly machine = new Machine(base);
   readonly log = new EventLog();
   readonly commands: string[] = [];
@@ -146,7 +146,7 @@ test('a leader asks for a check when the last one was long ago, anyone who asked
 test('a state is hashed as it was, a little at a time, while the machine goes on', () => {
   const bench = new Bench();
   for (let i = 0; i < 30_000; i++) bench.put(`key ${i}`, 'a value of some length, as values are');
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const hashes: (string | null)[] = [];
   const begin = (): StateHashing => {
     return new StateHashing(bench.machine, clock, (hash) => void hashes.push(hash));

@@ -10,7 +10,7 @@ import type { DiskSpace } from '../../../../src/replica/part-deps.js';
 import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { Command } from '../../../../src/state/commands/commands.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
 import { remove, txn } from '../../../support/state/key-ops.js';
 import {
@@ -27,7 +27,7 @@ const mebibyte = 1024 * 1024;
 /** A quota over a machine of its own. */
 class Stage {
   readonly bench = new Bench();
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly log = new EventLog();
   readonly quota: StateQuota;
   disk: DiskSpace | null = null;

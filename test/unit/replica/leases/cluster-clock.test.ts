@@ -7,8 +7,8 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClusterClock } from '../../../../src/replica/leases/cluster-clock.js';
 import { inMacroTask } from '../../../sim/env/scheduler.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { GossipWorld } from '../../../support/replica/gossip-world.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
 import { configurationOf } from '../../../support/state/fixtures.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 
@@ -16,7 +16,7 @@ const day = 86_400_000;
 
 /** Server p1, and how wrong the clocks of p1, p2 … are. */
 class Stage {
-  readonly own = new HandClock();
+  readonly own = new FakeClock();
   readonly log = new EventLog();
   readonly clock: ClusterClock;
   readonly ahead: number[];

@@ -11,12 +11,12 @@ import { isKeepalive } from '../../../../src/replica/consensus/requests.js';
 import { Keepalives } from '../../../../src/replica/leases/lease-manager.js';
 import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { Reply } from '../../../../src/state/commands/commands.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 const error = { code: 'NO_LEADER', message: 'none' } as const;
 
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly sent: { leases: readonly LeaseId[]; answer: (outcome: CommandOutcome) => void }[] = [];
   readonly answers: unknown[] = [];
   readonly keepalives = new Keepalives({

@@ -15,7 +15,7 @@ import type { Reply } from '../../../../src/state/commands/commands.js';
 import type { LeaseCommand } from '../../../../src/state/commands/lease-commands.js';
 import { Leases } from '../../../../src/state/leases/leases.js';
 import { MachineParts } from '../../../../src/state/machine.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { entry } from '../../raft/lone-core.js';
 
 const noKeys = new MachineParts().store;
@@ -26,7 +26,7 @@ type LogEntry = { readonly term: number; readonly command: LeaseCommand | null }
 
 /** One server: it applies the entries of `log` when it is told to. */
 class Server {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   leases = new Leases({
     store: noKeys,
     streams: { addTimeCheckpoint: () => {} },

@@ -13,7 +13,7 @@ import {
   type SelfIdentity,
 } from '../../../../src/replica/links/peers.js';
 import type { Handshake, LinkPath, Transport } from '../../../../src/transport/transport.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 const configuration: Configuration = {
@@ -49,7 +49,7 @@ const path: LinkPath = {
 
 /** The peers of member 1, which knows the configuration of index 3. */
 function book(
-  clock = new HandClock(),
+  clock = new FakeClock(),
   other: Partial<SelfIdentity> = {},
   addresses: readonly string[] = [],
   save: PeersDeps['save'] = () => {},
@@ -116,7 +116,7 @@ test('trap 23: a frame of another incarnation or key of a member is not taken', 
 });
 
 test('a handshake lives until its link is up, anyone who is let go meanwhile', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const peers = book(clock);
   peers.reconcile(configuration);
   peers.handshakeDone('peer9', { ...handshake, memberId: 9, incarnation: 'life9' }, path);
@@ -125,7 +125,7 @@ test('a handshake lives until its link is up, anyone who is let go meanwhile', (
 });
 
 test('a member that is let go and not linked is forgotten', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const peers = book(clock);
   peers.handshakeDone('peer2', handshake, path);
   const without = { ...configuration, members: configuration.members.filter(({ id }) => id !== 2) };
@@ -138,7 +138,7 @@ test('a member that is let go and not linked is forgotten', () => {
 });
 
 test('a handshake on a new connection outlives the end of the old one', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const peers = book(clock);
   const joiningServer = { ...handshake, memberId: 9, incarnation: 'life9' };
   peers.handshakeDone('peer9', joiningServer, path);
@@ -212,7 +212,7 @@ test('an address that two live members name leads to neither, so it is not told'
 test('loopback addresses are told to peers of this machine, and believed of them', () => {
   for (const isOnThisHost of [true, false]) {
     const way = { ...path, isOnThisHost };
-    const peers = book(new HandClock(), {}, ['10.0.0.1:5', '127.0.0.1:5']);
+    const peers = book(new FakeClock(), {}, ['10.0.0.1:5', '127.0.0.1:5']);
     const near = (port: number): string[] => (isOnThisHost ? [`127.0.0.1:${port}`] : []);
     assert.equal(peers.handshake('peer2', way).addresses, ['10.0.0.1:5', ...near(5)]);
     peers.handshakeDone('peer2', { ...handshake, addresses: ['10.0.0.2:6', '127.0.0.1:6'] }, way);
@@ -232,7 +232,7 @@ const former: readonly [string, string | null, RegExp | null][] = [
 
 test('who was put out of a cluster joins no other', () => {
   for (const [what, clusterId, why] of former) {
-    const peers = book(new HandClock(), { clusterId: null, memberId: null, formerClusterId: 'c1' });
+    const peers = book(new FakeClock(), { clusterId: null, memberId: null, formerClusterId: 'c1' });
     const answer = peers.handshakeDone('peer9', { ...handshake, memberId: 9, clusterId }, path);
     if (why === null) assert.is(answer, null, what);
     else assert.match(answer ?? '', why, what);
@@ -259,7 +259,7 @@ test('a full address book keeps its members, and takes new peers', () => {
 });
 
 test('members are saved before peers that have gone', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const saved: string[] = [];
   const peers = book(clock, {}, [], (all) => saved.push(...all.map(({ peerId }) => peerId)));
   for (const peer of ['gone', 'peer2']) peers.located(peer, [`${peer}:4001`]);
@@ -268,7 +268,7 @@ test('members are saved before peers that have gone', () => {
 });
 
 test('no timer that forgets a peer outlasts the stop', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const peers = book(clock);
   const before = clock.waiting;
   peers.linkDown('stranger1');

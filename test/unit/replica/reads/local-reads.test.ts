@@ -10,13 +10,13 @@ import type { Member } from '../../../../src/cluster/wiring/member.js';
 import type { Consistency } from '../../../../src/proto/client/client-messages.js';
 import { localReads } from '../../../../src/replica/reads/local-reads.js';
 import type { RangeOp, TxnOp } from '../../../../src/state/commands/key-commands.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench } from '../../../support/state/fixtures.js';
 import { range, txn } from '../../../support/state/key-ops.js';
 
 /** A server that has applied one put, and a barrier that opens by hand. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly bench = new Bench();
   /** What each barrier that was asked for allows, and how it is opened. */
   readonly barriers: { readonly age: number; readonly open: (error: ErrorInfo | null) => void }[] =

@@ -7,12 +7,12 @@ import * as assert from 'uvu/assert';
 import { StoreClosedError } from '../../../../src/base/store.js';
 import { guardedClock } from '../../../../src/replica/checkpoints/guarded-store.js';
 import { type LongRead, LongReads } from '../../../../src/replica/reads/long-read.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 
 /** Begins 30 reads of two steps. @param isWanted after all have begun */
 function run(secondStep: (read: LongRead<string>) => void, isWanted = true) {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const reads = new LongReads(guardedClock(clock, new EventLog()));
   const answers: string[] = [];
   let [begun, paused, pausedMax] = [0, 0, 0];
@@ -57,7 +57,7 @@ test('reads that nobody wants any more take no further step', () => {
 });
 
 test('a read that waits for a permit ends when it is not wanted any more', () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const reads = new LongReads(clock);
   const [ended, unwanted] = [[] as string[], new Set<string>()];
   const begin = (name: string): void =>

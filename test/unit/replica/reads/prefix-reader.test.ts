@@ -6,7 +6,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { PrefixSource } from '../../../../src/replica/reads/prefix-reader.js';
 import { StreamChanges } from '../../../../src/replica/reads/stream-changes.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, base, text } from '../../../support/state/fixtures.js';
 
 /** The position of the follow is the record of the fourth entry. */
@@ -32,7 +32,7 @@ function followed(applied: number): readonly string[] {
   const bench = new Bench();
   const value = { machine: bench.machine, records };
   const changes = new StreamChanges({
-    clock: new HandClock(),
+    clock: new FakeClock(),
     serving: () => ({ ok: true, value }),
   });
   changes.renewed(bench.machine);

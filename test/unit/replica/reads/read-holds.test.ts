@@ -16,7 +16,7 @@ import type { RangeOp } from '../../../../src/state/commands/key-commands.js';
 import { Machine, MachineParts } from '../../../../src/state/machine.js';
 import { Rows } from '../../../../src/state/rows/rows.js';
 import { MemoryStore } from '../../../sim/env/memory-store.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench } from '../../../support/state/fixtures.js';
 import { range, remove } from '../../../support/state/key-ops.js';
 import { base } from '../../../support/storage/wal-fixture.js';
@@ -26,7 +26,7 @@ const noViews = { endViews: () => {} };
 /** A server on which a list of `a`, `b` and `c` has begun. Then its revision was compacted. */
 class Stage {
   readonly #bench = new Bench();
-  readonly #clock = new HandClock();
+  readonly #clock = new FakeClock();
   readonly #holds = new ReadHolds(this.#bench.machine.keyChanges, {
     clock: this.#clock,
     rows: noViews,
@@ -122,7 +122,7 @@ const readers: Readonly<Record<string, Reader>> = {
     return () => !('code' in (scan.step(1000) as object));
   },
   'the state check': (machine) => {
-    const clock = new HandClock();
+    const clock = new FakeClock();
     const hashes: (string | null)[] = [];
     new StateHashing(machine, clock, (hash) => void hashes.push(hash));
     return () => {
@@ -144,7 +144,7 @@ const waits = [
 for (const [name, begin] of Object.entries(readers)) {
   test(`a hold ends within an hour, or when the disk is short: ${name}`, () => {
     for (const [minutes, freeBytes, isKept] of waits) {
-      const [bench, clock] = [new Bench(), new HandClock()];
+      const [bench, clock] = [new Bench(), new FakeClock()];
       const { machine } = bench;
       const holds = new ReadHolds(machine.keyChanges, {
         clock,
@@ -170,7 +170,7 @@ for (const [name, begin] of Object.entries(readers)) {
 }
 
 test('a view ends before the store fills the disk, and a younger one goes on', () => {
-  const [engine, clock] = [new MemoryStore(), new HandClock()];
+  const [engine, clock] = [new MemoryStore(), new FakeClock()];
   const rows = new GuardedStore(engine);
   const machine = new Machine(base, MachineParts.of(base, new Rows(rows)));
   const diskSpace = () => ({ totalBytes: 2 ** 40, freeBytes: 30e6 - engine.spareBytes });

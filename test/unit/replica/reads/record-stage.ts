@@ -12,7 +12,7 @@ import { encodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { Command } from '../../../../src/state/commands/commands.js';
 import { Machine } from '../../../../src/state/machine.js';
 import type { DiskError } from '../../../../src/storage/disk/disk.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { base } from '../../../support/storage/wal-fixture.js';
 import { entry } from '../../raft/lone-core.js';
 
@@ -35,7 +35,7 @@ export type Step =
 
 /** A log, a machine that has applied it, and a reader of both. */
 export class RecordStage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly machine = new Machine(base);
   readonly entries: Entry[] = [];
   /** Every record of the stream `s` that was ever appended. */

@@ -13,7 +13,7 @@ import {
   positionAfter,
   type TransferPosition,
 } from '../../../../src/transport/messages/transfer-position.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Source } from '../../../support/replica/transfer-world.js';
 import { base } from '../../../support/storage/wal-fixture.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';
@@ -23,7 +23,7 @@ const beginning: TransferPosition = { entriesAfter: 0, fileOffset: 0 };
 
 /** A server that makes backups of a log in memory. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly source = new Source(last, 'state');
   readonly backups: Backups;
   logBytes = 64e6;

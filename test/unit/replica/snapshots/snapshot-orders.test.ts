@@ -12,7 +12,7 @@ import {
   SnapshotOrders,
 } from '../../../../src/replica/snapshots/snapshot-orders.js';
 import type { TransferMessage } from '../../../../src/transport/messages/transfer-codec.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 const baseIndex = 100;
 const well: SenderReport = { zone: null, disk: 'well', localHealth: 0 };
@@ -21,7 +21,7 @@ const behind = { state: 'snapshot', match: 0, recentlyActive: true };
 
 /** Member 1 leads the voters 1 to 3. Members 6 and 7 are behind. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly progress = new Map([2, 3, 6, 7].map((id) => [id, id < 6 ? current : behind]));
   readonly reports = new Map([1, 2, 3, 6, 7].map((id) => [id, well]));
   /** The last message to each member. */

@@ -10,7 +10,7 @@ import { backupStatus } from '../../../../src/cluster/wiring/status.js';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
 import { Backups } from '../../../../src/server/backup/backups.js';
 import type { AgentReport, CommandOptions } from '../../../../src/server/backup/commands.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';
 
 interface Agent {
@@ -22,7 +22,7 @@ const ids = [1, 2, 3, 4];
 
 /** Four servers with `backup-to`; the first one leads. */
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly log = new CollectedLog();
   readonly agents = new Map<number, Agent>();
   /** What the agent of a server reports instead of success; null: nothing at all. */

@@ -7,7 +7,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
 import { CopyAlarm } from '../../../../src/server/data-directory/copy-alarm.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { EventLog } from '../../../support/storage/wal-fixture.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';
 
@@ -30,7 +30,7 @@ async function meeting(own: Seen, other: Seen): Promise<string> {
   const log = new EventLog();
   let ended = '';
   const watch = new CopyAlarm({
-    clock: new HandClock(),
+    clock: new FakeClock(),
     log,
     status: () => statusOf(own),
     ask: async () => statusOf({ id: 'other', ...other }),
@@ -77,7 +77,7 @@ const members = [
 ];
 
 function alarmed(isMember = true) {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const log = new CollectedLog();
   const ended: string[] = [];
   const alarm = new CopyAlarm({

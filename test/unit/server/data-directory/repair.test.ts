@@ -11,7 +11,7 @@ import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
 import type { ClusterStatus } from '../../../../src/proto/client/client-messages.js';
 import type { Membership } from '../../../../src/raft/types.js';
 import { setAsideIfClusterWorks } from '../../../../src/server/data-directory/repair.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { ListedSource } from '../../../support/replica/listed-source.js';
 import { CollectedLog } from '../../../support/transport/transport-world.js';
 
@@ -34,7 +34,7 @@ function statusOf(
 }
 
 class Stage {
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly log = new CollectedLog();
   readonly giveUp = new AbortController();
   /** By address; who is not in it does not answer. */

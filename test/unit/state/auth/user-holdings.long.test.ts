@@ -14,7 +14,7 @@ import { decodeCommand, encodeCommand } from '../../../../src/state/commands/com
 import type { Command, Reply } from '../../../../src/state/commands/commands.js';
 import { MachineRestoring } from '../../../../src/state/restoring.js';
 import { sessionsMax } from '../../../../src/state/sessions/sessions.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, outcome, text } from '../../../support/state/fixtures.js';
 import { put, remove } from '../../../support/state/key-ops.js';
 import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
@@ -141,7 +141,7 @@ for (const [name, orders] of Object.entries(rewrites)) {
 }
 
 test("a server's session repeats a write that must wait only twice a second", () => {
-  const [bench, clock] = [new Limited(limit), new HandClock()];
+  const [bench, clock] = [new Limited(limit), new FakeClock()];
   const execute: ReplicaApi['execute'] = (bytes, answer) => {
     bench.timeMillis = clock.monotonicMillis();
     const reply = bench.apply(decodeCommand(bytes));

@@ -12,7 +12,7 @@ import type { Command, Reply, StreamChange } from '../../../../src/state/command
 import type { Consume } from '../../../../src/state/commands/group-commands.js';
 import { Machine } from '../../../../src/state/machine.js';
 import { machineVersions } from '../../../../src/state/versions.js';
-import { VirtualClock } from '../../../support/client/virtual-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { base, outcome, restored } from '../../../support/state/fixtures.js';
 import { timeCheckpoint } from '../../../support/state/time-checkpoint.js';
 
@@ -178,7 +178,7 @@ test('the alarm names the group, warns once, and ends when the group has caught 
   const mails = new Mails(['send']);
   const warnings: unknown[] = [];
   const log = { info: () => {}, warn: (fields: object) => warnings.push(fields) } as never;
-  const alarm = new RetentionAlarm({ machine: mails.machine, clock: new VirtualClock(), log });
+  const alarm = new RetentionAlarm({ machine: mails.machine, clock: new FakeClock(), log });
   const line = (): string | null => {
     alarm.ticked();
     return alarm.line;

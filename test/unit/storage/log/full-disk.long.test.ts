@@ -223,9 +223,12 @@ test('a quota that the disk does not tell of: tries become rare, and the end is 
     fixture.append(store, [{ ...none, entries: [command(index++, 1, 1000)] }]);
   }
   assert.equal(fixture.reported, ['EDQUOT']);
-  for (let i = 0; i < 5; i++) fixture.look();
+  const pauses = Array.from({ length: 5 }, () => {
+    fixture.look();
+    return fixture.clock.delays;
+  });
   assert.is(tries, 6);
-  assert.equal(fixture.clock.pauses.slice(-5), [4000, 8000, 16_000, 32_000, 60_000]);
+  assert.equal(pauses.flat(), [4000, 8000, 16_000, 32_000, 60_000]);
   fixture.disk.faultAt = () => null;
   fixture.look();
   assert.equal(fixture.reported, ['EDQUOT', null]);

@@ -14,16 +14,16 @@ test('writes count from the disk taking them until they are on it', () => {
   const { store, fixture } = opened();
   assert.equal(store.writeTimes(), { count: 0, millis: 0 });
   store.append({ ...none, entries: commands(4, 4, 1, 100) }, () => {});
-  fixture.clock.nowMillis = 30;
+  fixture.clock.block(30);
   // It waits behind the first: its own time begins when the disk takes it.
   store.append({ ...none, entries: commands(5, 5, 1, 100) }, () => {});
   assert.equal(store.writeTimes(), { count: 1, millis: 30 });
   fixture.disk.drain(1);
   assert.equal(store.writeTimes(), { count: 2, millis: 30 });
-  fixture.clock.nowMillis = 45;
+  fixture.clock.block(15);
   assert.equal(store.writeTimes(), { count: 2, millis: 45 });
   fixture.settle();
-  fixture.clock.nowMillis = 1000;
+  fixture.clock.block(1000);
   assert.equal(store.writeTimes(), { count: 2, millis: 45 });
 });
 
@@ -32,7 +32,7 @@ test('the batch that proves the last one is a write like others', () => {
   store.append({ ...none, entries: commands(4, 4, 1, 100) }, () => {});
   fixture.settle();
   fixture.clock.fire();
-  fixture.clock.nowMillis = 7;
+  fixture.clock.block(7);
   fixture.settle();
   assert.equal(store.writeTimes(), { count: 2, millis: 7 });
 });

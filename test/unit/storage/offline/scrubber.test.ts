@@ -9,7 +9,7 @@ import * as assert from 'uvu/assert';
 import type { LogStore, ScrubFinding } from '../../../../src/storage/log/log-store.js';
 import { Scrubber } from '../../../../src/storage/offline/scrubber.js';
 import { segmentName } from '../../../../src/storage/segments/segment-header.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { MemoryDisk } from '../../../support/storage/memory-disk.js';
 import { base, checksum, commands, WalFixture } from '../../../support/storage/wal-fixture.js';
 
@@ -18,7 +18,7 @@ const minuteMillis = 60_000;
 /** A log that is open, and its scrubber. */
 class Stage {
   readonly disk = new MemoryDisk();
-  readonly clock = new HandClock();
+  readonly clock = new FakeClock();
   readonly wal = new WalFixture(this.disk, { directory: 'data/log', segmentBytesMax: 4096 });
   readonly store: LogStore;
   readonly scrubber: Scrubber;

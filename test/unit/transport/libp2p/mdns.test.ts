@@ -24,8 +24,8 @@ import { completeOptions } from '../../../../src/transport/libp2p/transport-opti
 import type { Greeting, Neighbour } from '../../../../src/transport/network/greeting.js';
 import type { Transport } from '../../../../src/transport/transport.js';
 import { testWith } from '../../../requirements.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 import { eventually } from '../../../support/process/eventually.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
 import {
   CollectedLog,
   Owner,
@@ -174,7 +174,7 @@ testAnywhere('a server with another secret is heard, but not dialled', async () 
 
 testAnywhere('it asks several times in the first seconds, and no more once it is stopped', () => {
   for (const stopMillis of [Number.POSITIVE_INFINITY, 2000]) {
-    const clock = new HandClock();
+    const clock = new FakeClock();
     const asked: number[] = [];
     const again = askAgain(clock, () => asked.push(clock.monotonicMillis()));
     for (let millis = 0; millis < 20_000; millis += 100) {
@@ -190,7 +190,7 @@ testAnywhere('it asks several times in the first seconds, and no more once it is
 });
 
 test('a lost answer costs a second, not an interval', async () => {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   let asked = 0;
   let isDeaf = true;
   const [old, young] = [peerIdOfKey(await generatePeerKey()), peerIdOfKey(await generatePeerKey())];

@@ -11,7 +11,7 @@ import * as assert from 'uvu/assert';
 import { nodeClock } from '../../../../src/base/node-clock.js';
 import { type Owner, SocketOwners } from '../../../../src/transport/network/socket-owners.js';
 import { ipv6, linux, testWith } from '../../../requirements.js';
-import { HandClock } from '../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 const loopback = endianness() === 'LE' ? '0100007F' : '7F000001';
 
@@ -24,7 +24,7 @@ function row(port: number, state: string, uid: number, inode: number): string {
 
 /** Owners whose readings give `tables` one after the other, and then nothing. */
 function stage(tables: (string | Error)[], millisPerRow = 0) {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const answers: Owner[] = [];
   const counts = { readings: 0 };
   function* read() {

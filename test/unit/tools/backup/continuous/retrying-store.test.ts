@@ -11,14 +11,14 @@ import * as assert from 'uvu/assert';
 import { runSnapshotCommand } from '../../../../../src/server/backup/commands.js';
 import type { ObjectStore } from '../../../../../src/tools/backup/continuous/object-store.js';
 import { RetryingStore } from '../../../../../src/tools/backup/continuous/retrying-store.js';
-import { VirtualClock } from '../../../../support/client/virtual-clock.js';
+import { FakeClock } from '../../../../support/fake-clock.js';
 
 const reset = Object.assign(new Error('aborted'), { code: 'ECONNRESET' });
 const never = () => new Promise<never>(() => {});
 const faults = { 'breaks off': () => Promise.reject(reset), stalls: never };
 
 function retrying(store: Partial<ObjectStore>) {
-  const clock = new VirtualClock();
+  const clock = new FakeClock();
   const until = <T>(work: Promise<T>): Promise<T> => clock.until(work, 3_600_000);
   const options = { location: 's3://b', clock };
   return { clock, until, store: new RetryingStore(store as ObjectStore, options) };

@@ -10,7 +10,7 @@ import * as assert from 'uvu/assert';
 import {
   dialHappyEyeballs,
 } from '../../../../../src/transport/libp2p/connections/happy-eyeballs.js';
-import { HandClock } from '../../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../../support/fake-clock.js';
 import { within } from '../../../../support/transport/transport-world.js';
 
 interface Dial {
@@ -23,7 +23,7 @@ interface Dial {
 }
 
 function stage(addresses: readonly string[], peer: string | null, otherDials = 0) {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   const dials: Dial[] = [];
   const unwanted: string[] = [];
   const dial = (target: Multiaddr, options: { signal: AbortSignal; onProgress: Progress }) =>

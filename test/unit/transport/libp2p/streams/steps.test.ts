@@ -6,11 +6,11 @@ import { setImmediate as microtasksDone } from 'node:timers/promises';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Steps } from '../../../../../src/transport/libp2p/streams/steps.js';
-import { HandClock } from '../../../../support/replica/hand-clock.js';
+import { FakeClock } from '../../../../support/fake-clock.js';
 
 /** Adds ten steps, each of which takes four milliseconds after its first `await`. */
 function tenSteps(bytes: number) {
-  const clock = new HandClock();
+  const clock = new FakeClock();
   // The clock's own `settle` would end several turns, without promises in between.
   const afterTurn: (() => void)[] = [];
   clock.afterTurn = (then) => void afterTurn.push(then);
