@@ -12,7 +12,7 @@ import type { Front } from '../api/common/front.js';
 import type { StoreFile } from '../api/etcd/etcd-context.js';
 import { GrpcFront } from '../api/http/grpc-front.js';
 import { HttpFront } from '../api/metrics/http-front.js';
-import { batchDefaults } from '../api/quorate/multiplexers.js';
+import { batchDefaults } from '../api/quorate/batch/multiplexers.js';
 import type { Log } from '../base/log.js';
 import type { Meters } from '../base/metrics/meters.js';
 import type { Usage } from '../base/metrics/usage.js';

@@ -1,5 +1,5 @@
 /**
- * One run of a server: its replica and its network, from opening the log until closing it. It
+ * One run of a server: its node and its network, from opening the log until closing it. It
  * contains no rules of the cluster, only the order of starts and stops, and the reactions to a
  * removal, a wrong state and a copied data directory. supervisor.ts may start several runs in one
  * process.
@@ -7,7 +7,7 @@
 
 import { randomInt } from 'node:crypto';
 import { EtcdUpkeep } from '../api/etcd/etcd-upkeep.js';
-import { serveStream } from '../api/quorate/stream-call.js';
+import { serveStream } from '../api/quorate/batch/stream-call.js';
 import { type Address, hostOf, portOf } from '../base/encoding/addresses.js';
 import type { Log } from '../base/log.js';
 import type { Usage } from '../base/metrics/usage.js';
@@ -15,7 +15,11 @@ import { backgroundClock, nodeClock } from '../base/node-clock.js';
 import { Rng } from '../base/rng.js';
 import type { Signer } from '../base/signer.js';
 import type { BootstrapPlan } from '../cluster/bootstrap/bootstrap-runner.js';
-import { Replica, type ReplicaDeps, type ReplicaOptions } from '../cluster/wiring/replica.js';
+import {
+  ClusterNode,
+  type ClusterNodeDeps,
+  type ClusterNodeOptions,
+} from '../cluster/wiring/cluster-node.js';
 import type { ClusterStatus } from '../proto/client/client-messages.js';
 import type { Membership } from '../raft/types.js';
 import { guardedClock } from '../replica/checkpoints/guarded-store.js';
@@ -51,8 +55,8 @@ import { Greeter } from './secret/greeter.js';
 import { isUndecided, type ServerSecret } from './secret/server-secret.js';
 import type { ServerConfig } from './settings/config.js';
 import { hashText, usesTls } from './settings/http-settings.js';
-import { memberOptions } from './settings/member-options.js';
 import { memoryBudget } from './settings/memory-budget.js';
+import { policyOf, replicaOptions } from './settings/replica-options.js';
 import { hasPeers, seedSources } from './settings/seed-sources.js';
 import { clusterNameDefault } from './settings/settings.js';
 import type { Handover, RunHints, ServerRun, ServerRunEnd } from './supervisor.js';
@@ -80,7 +84,7 @@ export interface RunDeps {
   readonly fronts: Fronts;
   readonly fleet: ServerFleet;
   /** The sources of what the status reports about repairs, backups, security and settings. */
-  readonly reports: Pick<ReplicaDeps, 'error' | 'backups' | 'security' | 'settings'>;
+  readonly reports: Pick<ClusterNodeDeps, 'error' | 'backups' | 'security' | 'settings'>;
 }
 
 /** Connects the parts of one run of a server. */
@@ -96,7 +100,7 @@ export class RunningServer implements ServerRun {
   readonly #log: Log;
   readonly #fatal: (reason: string) => void;
   readonly #transport: ReturnType<typeof createTransport>;
-  readonly #replica: Replica;
+  readonly #node: ClusterNode;
   readonly #upkeep: EtcdUpkeep;
   readonly #fronts: Fronts;
   /** The number of connected clients in this process. They have no socket, so no other part counts
@@ -138,8 +142,8 @@ export class RunningServer implements ServerRun {
     const copies = this.#copyAlarm();
     const disk = new DiskUse(config.data);
     this.#restored = this.#restoredDirectory();
-    this.#replica = new Replica(
-      { ...this.#replicaOptions(others, signer, deps.noted.hasLostData), run },
+    this.#node = new ClusterNode(
+      { ...this.#nodeOptions(others, signer, deps.noted.hasLostData), run },
       {
         clock: guardedClock(nodeClock, this.#log),
         rng,
@@ -166,16 +170,20 @@ export class RunningServer implements ServerRun {
         fatal: this.#fatal,
       },
     );
-    deps.fleet.attach(this.#replica);
-    this.#fronts.memory.replica = this.#replica.api;
-    for (const front of this.#fronts.all) front.serve(this.#replica.api);
-    if (config.secret === null) warnOfOpenPeers(this.#replica.api, this.#log);
+    deps.fleet.attach(this.#node);
+    this.#fronts.memory.replica = this.#node.api;
+    for (const front of this.#fronts.all) front.serve(this.#node.api);
+    if (config.secret === null) warnOfOpenPeers(this.#node.api, this.#log);
     const upkeep = { ...config, usesTls: usesTls(config), hash: hashText };
-    this.#upkeep = new EtcdUpkeep(upkeep, this.#replica.api, backgroundClock);
+    this.#upkeep = new EtcdUpkeep(upkeep, this.#node.api, backgroundClock);
     this.#upkeep.start();
   }
 
-  #replicaOptions(others: readonly string[], signer: Signer, hasLostData: boolean): ReplicaOptions {
+  #nodeOptions(
+    others: readonly string[],
+    signer: Signer,
+    hasLostData: boolean,
+  ): ClusterNodeOptions {
     const config = this.#config;
     const directory = this.#directory;
     const bootstrap = {
@@ -193,7 +201,8 @@ export class RunningServer implements ServerRun {
     const isNameBound =
       config.cluster !== null || former !== undefined || directory.signed !== null;
     return {
-      member: memberOptions(config, directory),
+      replica: replicaOptions(config, directory),
+      policy: policyOf(config),
       self: {
         clusterName: this.#clusterName,
         incarnation: directory.identity.incarnation,
@@ -234,7 +243,7 @@ export class RunningServer implements ServerRun {
       {
         ...this.#deps,
         clock: nodeClock,
-        seeds: () => this.#replica.seeds,
+        seeds: () => this.#node.seeds,
         ownPort: () =>
           this.addresses[0] === undefined ? this.#deps.port : portOf(this.addresses[0]),
         found: (secret) => {
@@ -295,7 +304,7 @@ export class RunningServer implements ServerRun {
       directory: this.#directory,
       log: this.#log,
       mayStart: () => !this.#deps.secret.isMissing,
-      started: (membership, opened) => this.#replica.found(membership, opened),
+      started: (membership, opened) => this.#node.found(membership, opened),
       setAside: (addresses) => {
         void this.#stop({ reason: 'evicted', message: 'stopped' }, addresses);
       },
@@ -307,7 +316,7 @@ export class RunningServer implements ServerRun {
     return new CopyAlarm({
       clock: nodeClock,
       log: this.#log,
-      status: () => this.#replica.api.status(),
+      status: () => this.#node.api.status(),
       ask: (address) => statusOf(this.#config, address),
       stop: (reason) => this.#stopAsCopy(reason),
     });
@@ -333,15 +342,15 @@ export class RunningServer implements ServerRun {
   }
 
   status(): ClusterStatus {
-    return this.#replica.api.status();
+    return this.#node.api.status();
   }
 
   isReady(): Promise<boolean> {
-    return isReady(this.#replica.api);
+    return isReady(this.#node.api);
   }
 
   usages(): readonly Usage[] {
-    const parts = [...this.#fronts.all, this.#replica.api, this.#transport, this.#deps.fleet];
+    const parts = [...this.#fronts.all, this.#node.api, this.#transport, this.#deps.fleet];
     return parts.flatMap((part) => part.usages?.() ?? []);
   }
 
@@ -368,25 +377,28 @@ export class RunningServer implements ServerRun {
       this.#log.info({}, 'giving up the unused cluster, because this server has peers');
       return 'gaveUp';
     }
-    await this.#startReplica(membership && opened && { membership, opened }, giveUp);
+    await this.#startNode(membership && opened && { membership, opened }, giveUp);
     const [address] = this.#config.advertise.length === 0 ? this.addresses : [];
     if (address !== undefined) this.#deps.port ||= portOf(address);
     this.#greeter.start();
     return 'started';
   }
 
-  async #startReplica(member: Parameters<Replica['start']>[0], giveUp: AbortSignal): Promise<void> {
+  async #startNode(
+    member: Parameters<ClusterNode['start']>[0],
+    giveUp: AbortSignal,
+  ): Promise<void> {
     if (member !== null) {
       const { membership, opened } = member;
       if (this.#restored !== null) {
         this.#restored.hold(opened);
-        return this.#replica.start(null);
+        return this.#node.start(null);
       }
       if (this.#directory.identity.restored !== undefined) {
         const save = () => promised((done) => this.#directory.saveMembership(membership, done));
         await whenSpace(save, { clock: nodeClock, log: this.#log }, giveUp);
       }
-      return this.#replica.start({ membership, opened });
+      return this.#node.start({ membership, opened });
     }
     const { leader, mdns, host, port } = this.#config;
     // No cluster can find a server whose port changes at each start, unless mDNS announces it. So
@@ -394,9 +406,9 @@ export class RunningServer implements ServerRun {
     const isUnknown = port === 0 && !mdns;
     if (this.#createsAlone && (leader || isUnknown)) {
       for (const one of [{ host, port }, ...this.#httpListen]) await checkPort(one.host, one.port);
-      return this.#replica.start(await this.#found(giveUp));
+      return this.#node.start(await this.#found(giveUp));
     }
-    return this.#replica.start(null);
+    return this.#node.start(null);
   }
 
   /** Releases the resources of a failed start. */
@@ -405,7 +417,7 @@ export class RunningServer implements ServerRun {
     this.#greeter.stop();
     for (const front of this.#fronts.all) front.leave();
     this.#upkeep.stop();
-    await Promise.all([this.#restored?.close(), this.#replica.stop().catch(() => {})]);
+    await Promise.all([this.#restored?.close(), this.#node.stop().catch(() => {})]);
     this.#loopDelay.stop();
   }
 
@@ -425,12 +437,12 @@ export class RunningServer implements ServerRun {
   async #stopOnce(end: Omit<ServerRunEnd, 'others'>, more: readonly string[]): Promise<void> {
     this.#endWaits();
     this.#greeter.stop();
-    // The replica reports a removal in the middle of applying the log, and must not stop there.
+    // The node reports a removal in the middle of applying the log, and must not stop there.
     await Promise.resolve();
     this.#upkeep.stop();
-    const others = [...more, ...this.#replica.api.otherAddresses()];
+    const others = [...more, ...this.#node.api.otherAddresses()];
     for (const front of this.#fronts.all) front.leave();
-    await Promise.all([this.#restored?.close(), this.#replica.stop()]);
+    await Promise.all([this.#restored?.close(), this.#node.stop()]);
     this.#loopDelay.stop();
     if (end.reason === 'stopped') this.#log.info({}, end.message);
     this.#end({ ...end, others });
@@ -439,7 +451,7 @@ export class RunningServer implements ServerRun {
   async #handOver({ leave, timeUp }: Handover): Promise<void> {
     this.#endWaits();
     await this.#founding;
-    await Promise.race([new Promise<void>((done) => this.#replica.handOver(leave, done)), timeUp]);
+    await Promise.race([new Promise<void>((done) => this.#node.handOver(leave, done)), timeUp]);
     const { members, self } = this.status();
     if (leave && !this.#hasLeft && self.memberId !== null && members.length > 1) {
       this.#log.warn({}, 'this server could not leave the cluster, and stays a member');
@@ -469,7 +481,7 @@ export class RunningServer implements ServerRun {
   #create(): void {
     if (this.#stopping !== null) return;
     this.#founding = this.#found(this.#ending.signal).then(
-      ({ membership, opened }) => this.#replica.found(membership, opened),
+      ({ membership, opened }) => this.#node.found(membership, opened),
       (error: unknown) => {
         if (this.#ending.signal.aborted && shortageIn(error) !== null) return;
         this.#fatal(`the cluster could not be created: ${(error as Error).message}`);

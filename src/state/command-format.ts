@@ -12,7 +12,7 @@ import {
   type Variant,
   type Variants,
 } from '../base/encoding/format.js';
-import type { SessionTag } from '../base/session-tag.js';
+import type { SessionTag } from '../base/sessions/session-tag.js';
 
 /**
  * The effect of a command on disk and memory use. When space runs out, a leader must still accept

@@ -12,7 +12,7 @@ import { assert } from '../base/assert.js';
 import type { KeyResult, StreamState } from '../base/data.js';
 import type { ErrorInfo } from '../base/errors.js';
 import { keyAnswerBytesMax } from '../base/limits.js';
-import type { SessionTag } from '../base/session-tag.js';
+import type { SessionTag } from '../base/sessions/session-tag.js';
 import type { Configuration, ConfigurationAt, Index, LogBase, Term } from '../raft/types.js';
 import { Auth } from './auth/auth.js';
 import { LeaseHolders } from './auth/lease-holders.js';

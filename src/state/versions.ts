@@ -1,8 +1,8 @@
 /**
  * Versions of the state machine, which define how log entries are applied. Every server reports the
  * newest version that it supports. When all members support a new version, the leader activates
- * that version by a log entry (cluster/membership/planner/versions.ts). Only then are its commands
- * accepted (cluster/membership/version-gate.ts). So an older server never gets an entry that it
+ * that version by a log entry (state/cluster/version-outlook.ts). Only then are its commands
+ * accepted (replica/consensus/version-gate.ts). So an older server never gets an entry that it
  * does not know; if such an entry arrives anyway, the server stops instead of applying it.
  *
  * A new command declares its version in its format (`since`). Where the behaviour of an existing

@@ -135,7 +135,7 @@ export const bootstrapMutants: readonly Mutant[] = [
   {
     name: 'admitted-after-giving-up',
     file: 'src/cluster/operator/control.ts',
-    from: "if (member.machine.stage === 'givenUp') return reject(givenUpError);",
+    from: "if (replica.machine.stage === 'givenUp') return reject(givenUpError);",
     to: '',
     killer: {
       file: 'unit/cluster/operator/control.test.ts',

@@ -141,7 +141,7 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'behind-counts-as-told',
     traps: [54],
-    file: 'src/api/quorate/watch-method.ts',
+    file: 'src/api/quorate/methods/watch-method.ts',
     from: 'late.has(id) || ',
     to: '',
     killer: { file: 'unit/api/quorate/watch.test.ts', test: 'is behind, ahead, or within' },

@@ -176,7 +176,7 @@ export const lockMutants: readonly Mutant[] = [
   },
   {
     name: 'holders-disagree',
-    file: 'src/api/quorate/lock-methods.ts',
+    file: 'src/api/quorate/methods/lock-methods.ts',
     from: "return { op: 'txn', compares, success, failure: [] };",
     to: "return { op: 'txn', compares: compares.slice(9), success, failure: [] };",
     killer: {

@@ -143,7 +143,7 @@ export const membershipMutants: readonly Mutant[] = [
   },
   {
     name: 'abandoned-change-believed',
-    file: 'src/cluster/wiring/member.ts',
+    file: 'src/replica/replica.ts',
     from: 'configurations.at(-2)',
     to: 'configurations.at(-1)',
     killer: {

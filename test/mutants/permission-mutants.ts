@@ -394,7 +394,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-foreign-session',
-    file: 'src/api/quorate/sessions.ts',
+    file: 'src/api/quorate/batch/sessions.ts',
     from: 'authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ??\n      (owns(this.#backend, principal, session) ? null : foreignSession);',
     to: 'authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ?? null;',
     killer: { file: 'integration/access/logins.long.test.ts', test: 'idempotency key of another' },
@@ -402,7 +402,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'auth-session-unchecked-while-off',
-    file: 'src/api/quorate/sessions.ts',
+    file: 'src/api/quorate/batch/sessions.ts',
     from: 'if (principal.isRoot || session === opened.get(principal)) return true;',
     to: 'if (principal.isRoot || replica.auth?.state.tokenKey == null) return true;',
     killer: { file: 'unit/api/auth/gate.test.ts', test: 'cut off while' },
@@ -618,7 +618,7 @@ export const permissionMutants: readonly Mutant[] = [
   },
   {
     name: 'console-ignores-acl',
-    file: 'src/api/quorate/znode-methods.ts',
+    file: 'src/api/quorate/methods/znode-methods.ts',
     from: 'return isAuthenticated || allows(',
     to: 'return true || allows(',
     killer: { file: 'integration/console/access.long.test.ts', test: 'the ACL of a znode' },

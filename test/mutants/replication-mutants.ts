@@ -170,10 +170,10 @@ export const replicationMutants: readonly Mutant[] = [
   {
     name: 'version-raised-without-all',
     traps: [46],
-    file: 'src/cluster/membership/planner/versions.ts',
+    file: 'src/state/cluster/version-outlook.ts',
     from: '  const common = Math.min(...known);\n',
     to: '  const common = known.toSorted((a, b) => b - a)[known.length >> 1] as number;\n',
-    killer: { file: 'unit/cluster/membership/version-gate.test.ts', test: 'trap 46' },
+    killer: { file: 'unit/replica/consensus/version-gate.test.ts', test: 'trap 46' },
     why: 'a new machine version stops the members that are not upgraded yet',
   },
   {

@@ -168,7 +168,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'unknown-outcome-written-again',
-    file: 'src/proto/client/session-sender.ts',
+    file: 'src/base/sessions/session-sender.ts',
     from: 'const writes = this.writes.drain();\n    for (const write of writes) if',
     to: 'const writes = this.writes.drain();\n    for (const write of writes) write.mayBeApplied = write.isApplied;\n    for (const write of writes) if',
     killer: {
@@ -187,7 +187,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'doubtful-write-renumbered',
-    file: 'src/proto/client/session-sender.ts',
+    file: 'src/base/sessions/session-sender.ts',
     from: "else if (errorTable[code].retry === 'session') write.mayBeApplied = true;",
     to: '',
     killer: { file: 'unit/api/common/server-session.test.ts', test: 'fails only with TIMEOUT' },
@@ -203,7 +203,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'doubtful-sequence-reused',
-    file: 'src/proto/client/session-sender.ts',
+    file: 'src/base/sessions/session-sender.ts',
     from: 'isSkipped && at >= unusedFrom',
     to: 'isSkipped',
     killer: {
@@ -230,7 +230,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'batch-skip-writes',
-    file: 'src/api/quorate/sessions.ts',
+    file: 'src/api/quorate/batch/sessions.ts',
     from: 'item.skip ? noKeys : method.write.command(this.request as never)',
     to: 'method.write.command(this.#decoded() as never)',
     killer: { file: 'unit/api/quorate/sessions.test.ts', test: 'a skip uses up its number' },
@@ -249,7 +249,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'client-writes-in-a-session-of-the-server',
-    file: 'src/api/quorate/sessions.ts',
+    file: 'src/api/quorate/batch/sessions.ts',
     from: ' && !owner.isHeldByServer',
     to: '',
     killer: {
@@ -308,7 +308,7 @@ export const requestMutants: readonly Mutant[] = [
   },
   {
     name: 'renewal-in-the-queue',
-    file: 'src/api/quorate/multiplexer.ts',
+    file: 'src/api/quorate/batch/multiplexer.ts',
     from: 'this.#beginPriorities(nowMillis);',
     to: '{}',
     killer: { file: 'sim/scenarios/overload.long.test.ts', test: 'write at once' },

@@ -185,7 +185,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: 'if (from !== this.#choice.sender) {',
     to: 'if (from === 0) {',
     killer: {
-      file: 'unit/cluster/wiring/member.test.ts',
+      file: 'unit/replica/replica.test.ts',
       test: 'only the leader can order a snapshot',
     },
     why: 'a server that no leader has named can replace the state of a member',
@@ -195,7 +195,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/member-snapshots.ts',
     from: 'if (this.#isMember(from)) this.#senders',
     to: 'this.#senders',
-    killer: { file: 'unit/cluster/wiring/member.test.ts', test: 'and to no other server' },
+    killer: { file: 'unit/replica/replica.test.ts', test: 'and to no other server' },
     why: 'a server that is no member can read all data',
   },
   {
@@ -223,7 +223,7 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/replica/snapshots/member-snapshots.ts',
     from: 'const { clusterId, base, version } = header;',
     to: 'const { clusterId, base, version } = header;\n    if (!base.configuration.voters.includes(identity.memberId)) return null;',
-    killer: { file: 'unit/cluster/wiring/member.test.ts', test: 'trap 10' },
+    killer: { file: 'unit/replica/replica.test.ts', test: 'trap 10' },
     why: 'an outgoing voter rejects snapshots, so the change of voters never ends',
   },
   {
@@ -232,7 +232,7 @@ export const snapshotMutants: readonly Mutant[] = [
     from: 'if (clusterId !== identity.clusterId) {',
     to: "if (clusterId === '') {",
     killer: {
-      file: 'unit/cluster/wiring/member.test.ts',
+      file: 'unit/replica/replica.test.ts',
       test: 'a snapshot of another cluster is rejected',
     },
     why: 'a member takes over the state of another cluster',

@@ -1,7 +1,7 @@
 /**
  * Waits for a lock or a leadership. Each waiter has a key in a queue that the servers keep
- * (api/quorate/lock-methods.ts), under a lease of its own. If the client loses its place in the
- * queue, it joins again at the end.
+ * (api/quorate/methods/lock-methods.ts), under a lease of its own. If the client loses its place
+ * in the queue, it joins again at the end.
  *
  * Invariant: a waiter is only reported as the holder while its lease is certainly valid. Source:
  * docs/adr/0021.

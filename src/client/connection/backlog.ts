@@ -8,8 +8,8 @@
 
 import { Queue } from '../../base/collections/queue.js';
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
+import { NumberedWrite } from '../../base/sessions/session-sender.js';
 import { callOf, type EncodedCall, methods } from '../../proto/client/api.js';
-import { NumberedWrite } from '../../proto/client/session-sender.js';
 import type { ClientSettings } from '../options.js';
 import { AbortWatch, abortReason } from '../support/abort.js';
 import type { Receiver, Reply } from './link.js';

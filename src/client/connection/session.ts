@@ -11,8 +11,8 @@ import type { Clock, Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import { type ErrorInfo, errorTable, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
+import { SessionSender } from '../../base/sessions/session-sender.js';
 import { methods, responseOf } from '../../proto/client/api.js';
-import { SessionSender } from '../../proto/client/session-sender.js';
 import type { ClientSettings } from '../options.js';
 import {
   Backlog,

@@ -10,12 +10,12 @@
 
 import { describeCluster } from '../../proto/client/cluster-advice.js';
 import { peerProtocol } from '../../replica/links/peers.js';
+import type { Replica } from '../../replica/replica.js';
 import { encodeCommand } from '../../state/commands/command-codec.js';
 import type { ProbedServer, Search } from '../discovery/address-prober.js';
 import type { Seeds } from '../discovery/seeds.js';
 import type { OtherClusters } from '../gossip/other-clusters.js';
 import type { JoinDeps } from '../join/join-deps.js';
-import type { Member } from '../wiring/member.js';
 import { givesUpFor } from './rules/giving-up.js';
 
 /** The start options that decide whether a server may give up its unused cluster. */
@@ -29,7 +29,7 @@ export interface UnusedClusterOptions {
 export interface UnusedClusterDeps extends Omit<JoinDeps, 'send' | 'requests' | 'fatal'> {
   readonly seeds: Pick<Seeds, 'areGiven'>;
   readonly others: Pick<OtherClusters, 'addresses'>;
-  readonly member: () => Member;
+  readonly replica: () => Replica;
   /**
    * Called when the cluster is given up: the server must start over with an empty data directory.
    * @param addresses where the server has found other clusters
@@ -65,7 +65,7 @@ export class UnusedCluster implements Search {
   /** Whether the cluster has been used. A member that joined counts as proof, because its state
    * machine looks unused until it has applied the log. */
   get #isUsed(): boolean {
-    const { identity, machine } = this.#deps.member();
+    const { identity, machine } = this.#deps.replica();
     return identity.joinIndex > 0 || machine.stage === 'used';
   }
 
@@ -90,11 +90,11 @@ export class UnusedCluster implements Search {
   }
 
   poll(): void {
-    const { prober, peers, transport, member, gaveUp } = this.#deps;
+    const { prober, peers, transport, replica, gaveUp } = this.#deps;
     if (this.#isUsed) {
       prober.remove(this);
       peers.clusterUsed();
-    } else if (member().machine.stage === 'givenUp') {
+    } else if (replica().machine.stage === 'givenUp') {
       prober.remove(this);
       gaveUp(this.#found().map(({ address }) => address));
     } else if (!this.#isProposing) {
@@ -118,10 +118,10 @@ export class UnusedCluster implements Search {
   }
 
   #giveUp({ clusterId, address, handshake }: FoundServer): void {
-    const { member, log } = this.#deps;
+    const { replica, log } = this.#deps;
     this.#isProposing = true;
     // A failure needs no retry here, because a later round of the search decides again.
-    member().requests.executeHere(encodeCommand({ op: 'giveUp' }), (outcome) => {
+    replica().requests.executeHere(encodeCommand({ op: 'giveUp' }), (outcome) => {
       this.#isProposing = false;
       if (!outcome.ok || outcome.value.kind !== 'givenUp') return;
       const cluster = describeCluster({ clusterId, address, server: handshake.name });

@@ -12,12 +12,12 @@
  */
 
 import { formatAddress, hostOf, isLoopbackHost, portOf } from '../../base/encoding/addresses.js';
+import type { Replica } from '../../replica/replica.js';
 import type { Tombstone } from '../../state/snapshots/state-rows.js';
 import type { ClusterRelation } from '../../transport/messages/discovery-answers.js';
 import type { PeerId } from '../../transport/transport.js';
 import type { JoinDeps } from '../join/join-deps.js';
 import type { HealthSource } from '../membership/member-tracker.js';
-import type { Member } from '../wiring/member.js';
 import type { Search } from './address-prober.js';
 import type { Seeds } from './seeds.js';
 
@@ -34,14 +34,14 @@ const evictedMax = 8;
 
 export interface LostMembersDeps extends Pick<JoinDeps, 'prober' | 'transport' | 'peers'> {
   /** Returns this server's Raft core and state machine. */
-  readonly member: () => Seeking;
+  readonly replica: () => Seeking;
   readonly gossip: HealthSource;
   /** The addresses that this server was started with (the setting PEERS). */
   readonly seeds: Seeds;
 }
 
 /** The parts of a member that the search reads. */
-type Seeking = Pick<Member, 'core' | 'machine'>;
+type Seeking = Pick<Replica, 'core' | 'machine'>;
 
 /** A member, or an evicted server, that the cluster may have lost. */
 type Lost = Pick<Tombstone, 'peerId' | 'name'>;
@@ -55,7 +55,7 @@ export class LostMembers implements Search {
 
   addresses(): readonly string[] {
     const { peers, seeds } = this.#deps;
-    const member = this.#deps.member();
+    const member = this.#deps.replica();
     // Evicted servers are no members any more, so it is enough if the leader looks for them.
     const isLeader = member.core.status().role === 'leader';
     const lost = [...peers.lost(), ...(isLeader ? evicted(member) : [])];
@@ -71,7 +71,7 @@ export class LostMembers implements Search {
    */
   async relationTo(requester: PeerId, seeds: readonly string[]): Promise<ClusterRelation> {
     const { peers, prober } = this.#deps;
-    const member = this.#deps.member();
+    const member = this.#deps.replica();
     const name = peers.peerHandshake(requester)?.name;
     if (name === undefined) return 'unrelated';
     const { members } = member.core.status().configuration;

@@ -107,8 +107,8 @@ export class PeerSearch implements Search {
 
   /** All known addresses, if there has been no leader for a while. */
   #whileLeaderless(): readonly string[] {
-    const { clock, peers, log, seeds, member } = this.#deps;
-    if (member().core.leader !== noMember) {
+    const { clock, peers, log, seeds, replica } = this.#deps;
+    if (replica().core.leader !== noMember) {
       this.#leaderlessSince = null;
       this.#isReported = false;
       return [];

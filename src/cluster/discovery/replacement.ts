@@ -8,20 +8,20 @@
 
 import { describeCluster } from '../../proto/client/cluster-advice.js';
 import type { Peers } from '../../replica/links/peers.js';
+import type { Replica } from '../../replica/replica.js';
 import type { Handshake, PeerId } from '../../transport/transport.js';
-import type { Member } from '../wiring/member.js';
 import type { ProbedServer } from './address-prober.js';
 
 /** Halts a member if the dialled server has taken the place of its cluster. */
 export function haltIfReplaced(
-  member: Member | null,
+  replica: Replica | null,
   { address, handshake }: ProbedServer,
   peers: Pick<Peers, 'addressesOf' | 'silentForMillis'>,
 ): void {
   const { clusterId, name: server, replaces } = handshake;
-  if (member === null || clusterId === null) return;
-  if (!replaces?.clusterIds.includes(member.identity.clusterId)) return;
-  const isInPlace = member.core.configuration.members.some(({ peerId }) => {
+  if (replica === null || clusterId === null) return;
+  if (!replaces?.clusterIds.includes(replica.identity.clusterId)) return;
+  const isInPlace = replica.core.configuration.members.some(({ peerId }) => {
     return peers.silentForMillis(peerId) > 0 && peers.addressesOf(peerId).includes(address);
   });
   if (!isInPlace) return;
@@ -29,13 +29,13 @@ export function haltIfReplaced(
     `this cluster was replaced by cluster ${describeCluster({ clusterId, server, address })}, so ` +
     'it accepts no writes. Stop this server, move its data directory away, and start it with ' +
     `--peers ${address}`;
-  member.halt({ kind: 'replaced', reason });
+  replica.halt({ kind: 'replaced', reason });
 }
 
 /** Halts a member if another member has found the replacement, which not all may reach. */
-export function haltIfTold(member: Member | null, peer: PeerId, handshake: Handshake): void {
+export function haltIfTold(replica: Replica | null, peer: PeerId, handshake: Handshake): void {
   const { whyReplaced: reason, clusterId } = handshake;
-  if (reason === undefined || clusterId !== member?.identity.clusterId) return;
-  const isMember = member.core.configuration.members.some(({ peerId }) => peerId === peer);
-  if (isMember) member.halt({ kind: 'replaced', reason });
+  if (reason === undefined || clusterId !== replica?.identity.clusterId) return;
+  const isMember = replica.core.configuration.members.some(({ peerId }) => peerId === peer);
+  if (isMember) replica.halt({ kind: 'replaced', reason });
 }

@@ -1,13 +1,9 @@
 /**
- * The timing of gossip, and its interfaces to the rest of the replica.
+ * The timing of gossip, and its interfaces to the rest of the node.
  */
 
 import type { Rng } from '../../base/rng.js';
 import type { Signer } from '../../base/signer.js';
-import type { Configuration } from '../../raft/types.js';
-import type { DiskNews } from '../../replica/health/disk-alarm.js';
-import type { RecordSource, StateHash } from '../../transport/messages/member-record.js';
-import type { HealthSource } from '../membership/member-tracker.js';
 
 /** The timing of gossip's failure detector. With these values, a cluster of five declares a member
  * dead within three seconds. All waits grow when this server's own health is bad (Lifeguard). */
@@ -24,7 +20,7 @@ export const gossipTiming = {
   compareMillis: 10_000,
 } as const;
 
-/** What a replica provides to its gossip. */
+/** What a node provides to its gossip. */
 export interface GossipPorts {
   readonly signer: Signer;
   /** Gossip's own random generator, so that gossip does not influence the random numbers of
@@ -34,13 +30,4 @@ export interface GossipPorts {
   readonly loopDelayMillis: () => number;
   /** How full the disk is, in percent; null: unknown. @default unknown */
   readonly diskPercent?: () => number | null;
-}
-
-/** The part of gossip that a member's consensus code reads from, and reports to. */
-export interface GossipOfMembers extends Omit<HealthSource, 'record'>, DiskNews, RecordSource {
-  /** Tells gossip the active Raft configuration, whose members it is to watch. */
-  configured(configuration: Configuration): void;
-  /** Publishes the hash of this server's state at a log entry, so that members can compare
-   * states. */
-  stateHash(reported: StateHash): void;
 }

@@ -20,17 +20,18 @@ import type { Configuration, MemberId, MemberInfo } from '../../raft/types.js';
 import { ClusterClock } from '../../replica/leases/cluster-clock.js';
 import type { Peers } from '../../replica/links/peers.js';
 import { ProbeGraph } from '../../replica/links/probe-topology.js';
+import type { GossipOfReplica } from '../../replica/replica.js';
 import { decodeGossip, type GossipBody } from '../../transport/messages/gossip-codec.js';
 import type {
   MemberRecord,
-  RecordSource,
   SignedRecord,
   StateHash,
 } from '../../transport/messages/member-record.js';
 import { decodeSignedRecord, encodeSignedRecord } from '../../transport/messages/record-codec.js';
 import type { PeerId, Transport } from '../../transport/transport.js';
+import type { HealthSource } from '../membership/member-tracker.js';
 import type { GossipStatus } from '../membership/planner/plan.js';
-import { type GossipOfMembers, type GossipPorts, gossipTiming } from './gossip-options.js';
+import { type GossipPorts, gossipTiming } from './gossip-options.js';
 import { AntiEntropy, GossipSender, shuffled, Updates } from './gossip-sender.js';
 import type { OtherClusters } from './other-clusters.js';
 import { Prober } from './prober.js';
@@ -67,7 +68,7 @@ export interface GossipDeps extends GossipPorts {
 }
 
 /** One server's gossip: spreads the members' signed records, and detects failures (SWIM). */
-export class Gossip implements GossipOfMembers, RecordSource {
+export class Gossip implements GossipOfReplica, HealthSource {
   /** The members' clocks, as measured by probes. */
   readonly clock: ClusterClock;
   readonly #deps: GossipDeps;

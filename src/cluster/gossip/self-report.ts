@@ -8,9 +8,10 @@ import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { DiskFitness } from '../../proto/client/problems.js';
 import type { ScrubReport } from '../../replica/health/scrub-report.js';
+import type { Replica } from '../../replica/replica.js';
 import type { WriteTimes } from '../../storage/log/log-store.js';
-import type { MemberRecord } from '../../transport/messages/member-record.js';
-import type { Member } from '../wiring/member.js';
+import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.js';
+import type { MembershipRunner } from '../membership/membership-runner.js';
 import type { Gossip } from './gossip.js';
 
 /** The interval between two samples of this member's disk and round-trip times, milliseconds. */
@@ -42,16 +43,16 @@ export interface SelfReportDeps {
    * @default not reported
    */
   readonly settings?: string | undefined;
-  /** Returns this server's member; null: the server is in no cluster yet. */
-  readonly member: () => Reported | null;
+  /** Returns this server's replica; null: the server is in no cluster yet. */
+  readonly replica: () => Reported | null;
 }
 
-/** The parts of a member that `SelfReport` reads. */
-type Reported = Pick<Member, 'writeTimes' | 'standbys'> & {
-  readonly membership: Pick<Member['membership'], 'isLeading' | 'unhealthy'>;
-  readonly roundTrips: Pick<Member['roundTrips'], 'links'>;
-  readonly alarm: Pick<Member['alarm'], 'line'>;
-  readonly fullMembers: Pick<Member['fullMembers'], 'sample'>;
+/** The parts of a replica that `SelfReport` reads. */
+type Reported = Pick<Replica, 'writeTimes' | 'durableTerm'> & {
+  readonly membership: Pick<MembershipRunner, 'isLeading' | 'unhealthy' | 'standbys'>;
+  readonly roundTrips: Pick<Replica['roundTrips'], 'links'>;
+  readonly alarm: Pick<Replica['alarm'], 'line'>;
+  readonly fullMembers: Pick<Replica['fullMembers'], 'sample'>;
   readonly snapshots: { readonly scrub: Pick<ScrubReport, 'isUnfitToLead'> };
 };
 
@@ -83,19 +84,20 @@ export class SelfReport {
 
   #sample(): void {
     this.#deps.gossip.clock.look();
-    const member = this.#deps.member();
-    if (member === null) return;
-    this.#sampleDisk(member);
+    const replica = this.#deps.replica();
+    if (replica === null) return;
+    this.#sampleDisk(replica);
     const { gossip, backups, settings } = this.#deps;
-    const { majorityMillis, unlinkedVoters } = member.roundTrips.links();
-    this.#sampleRoundTrip(majorityMillis, member.membership.isLeading);
+    const { majorityMillis, unlinkedVoters } = replica.roundTrips.links();
+    this.#sampleRoundTrip(majorityMillis, replica.membership.isLeading);
+    const ids = replica.membership.standbys().slice(0, standbysMax);
     gossip.updateRecord({
-      standbys: member.standbys(),
-      unhealthy: member.membership.unhealthy(),
+      standbys: ids.length === 0 ? null : { term: replica.durableTerm, ids },
+      unhealthy: replica.membership.unhealthy(),
       writeMillis: this.#writeMillis,
       majorityMillis: this.#majorityMillis,
       unlinkedVoters,
-      ...member.fullMembers.sample(),
+      ...replica.fullMembers.sample(),
       ...backups?.(),
       ...(settings !== undefined && { settings }),
     });
@@ -125,18 +127,18 @@ export class SelfReport {
     this.#majorityMillis = steady(this.#majorityMillis ?? 0, leads ? ofLeader : ofFollower);
   }
 
-  #sampleDisk(member: Reported): void {
+  #sampleDisk(replica: Reported): void {
     const { log, gossip } = this.#deps;
-    const times = member.writeTimes();
-    const isFull = member.alarm.line !== null;
+    const times = replica.writeTimes();
+    const isFull = replica.alarm.line !== null;
     // The disk alarm reports a full disk. Writes wait for space meanwhile, so their times say
     // nothing about the disk's speed.
     if (isFull) this.#logged = 'well';
     if (isFull) return this.#disk.reset(times);
     const { fitness: pace, writeMillis } = this.#disk.sample(times);
     this.#writeMillis = writeMillis < usualMillis ? 0 : steady(this.#writeMillis, writeMillis);
-    const fitness = member.snapshots.scrub.isUnfitToLead ? 'failed' : pace;
-    // The disk's state is published at each sample, not only when it changes here: a member that a
+    const fitness = replica.snapshots.scrub.isUnfitToLead ? 'failed' : pace;
+    // The disk's state is published at each sample, not only when it changes here: a replica that a
     // snapshot has replaced never takes back what it reported.
     gossip.disk(fitness);
     if (fitness === this.#logged) return;

@@ -24,6 +24,7 @@ import {
 import type { Outcome } from '../../replica/api.js';
 import type { Driver, RejectedRequest } from '../../replica/consensus/driver.js';
 import type { PartDeps } from '../../replica/part-deps.js';
+import type { MembershipChanges, Replica } from '../../replica/replica.js';
 import { type MemberRecord, standbysMax } from '../../transport/messages/member-record.js';
 import { type Answer, LeaderTransfer } from './leader-transfer.js';
 import { HealthReporter, MemberTracker, type MemberTrackerDeps } from './member-tracker.js';
@@ -63,8 +64,11 @@ export interface MembershipDeps
   readonly joinBytes: () => number;
 }
 
+/** A replica whose members this runner changes. */
+export type ClusterReplica = Replica<MembershipRunner>;
+
 /** Carries out the membership changes of one server while it leads. */
-export class MembershipRunner {
+export class MembershipRunner implements MembershipChanges {
   readonly #self: MemberId;
   readonly #deps: MembershipDeps;
   #leading = false;

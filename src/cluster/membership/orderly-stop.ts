@@ -14,7 +14,7 @@ import { type MemberId, type MemberInfo, noMember } from '../../raft/types.js';
 import type { Transport } from '../../transport/transport.js';
 import type { Gossip } from '../gossip/gossip.js';
 import type { Control } from '../operator/control.js';
-import type { Member } from '../wiring/member.js';
+import type { ClusterReplica } from './membership-runner.js';
 
 /** The longest time from the call of a stop to the end of its handover, milliseconds. With the
  * three seconds for closing, this fits the ten seconds of grace that Docker gives. */
@@ -29,7 +29,7 @@ export interface OrderlyStopDeps {
   readonly gossip: Pick<Gossip, 'record' | 'announceStop'>;
   readonly control: Pick<Control, 'askToStop' | 'administer'>;
   /** Returns this server's member; null while the server is in no cluster. */
-  readonly member: () => Member | null;
+  readonly replica: () => ClusterReplica | null;
 }
 
 /** The handover of one stopping server. Its caller limits the time. */
@@ -74,27 +74,28 @@ export class OrderlyStop {
 
   #poll(): void {
     this.#timer = this.#deps.clock.after(askEveryMillis, () => this.#poll());
-    const member = this.#deps.member();
-    if (member === null || member.halted || member.stopped?.code === 'STOPPING') return this.stop();
-    const { configuration, leader: id } = member.core;
+    const replica = this.#deps.replica();
+    if (replica === null || replica.halted || replica.stopped?.code === 'STOPPING')
+      return this.stop();
+    const { configuration, leader: id } = replica.core;
     const leader = configuration.members.find((one) => one.id === id && this.#isReached(one));
-    if (!this.#hasMajority(member, leader !== undefined)) return this.stop();
-    if (leader !== undefined) this.#ask(member, leader);
+    if (!this.#hasMajority(replica, leader !== undefined)) return this.stop();
+    if (leader !== undefined) this.#ask(replica, leader);
     // The successor to which this server has just given the leadership may need its vote.
-    else if (!member.membership.isTransferring && !this.#hasWork(member)) this.stop();
+    else if (!replica.membership.isTransferring && !this.#hasWork(replica)) this.stop();
   }
 
-  #ask(member: Member, leader: MemberInfo): void {
+  #ask(replica: ClusterReplica, leader: MemberInfo): void {
     const { clock, control, gossip } = this.#deps;
     const waitedMillis = Math.round(clock.monotonicMillis() - this.#begunAt);
-    if (leader.id === member.identity.memberId) {
+    if (leader.id === replica.identity.memberId) {
       this.#hadTurn = true;
-      if (member.membership.mayExit(leader.id, waitedMillis)) this.stop();
+      if (replica.membership.mayExit(leader.id, waitedMillis)) this.stop();
       return;
     }
     if (this.#asked === leader.id) return;
     const record = gossip.record(leader.peerId);
-    if (record !== null && record.phase === undefined) return this.#takeOver(member, leader.id);
+    if (record !== null && record.phase === undefined) return this.#takeOver(replica, leader.id);
     this.#asked = leader.id;
     control.askToStop(leader.id, waitedMillis, (mayExit) => {
       if (this.#asked === leader.id) this.#asked = noMember;
@@ -104,10 +105,10 @@ export class OrderlyStop {
 
   /** A leader of version 0.1.0 moves no vote for a stopping server. So a voter asks it once for the
    * leadership, and then takes the steps itself. */
-  #takeOver(member: Member, leader: MemberId): void {
-    const { memberId } = member.identity;
-    const votes = isVoter(member.core.configuration, memberId);
-    if (this.#hadTurn || !votes || !this.#hasWork(member)) return this.stop();
+  #takeOver(replica: ClusterReplica, leader: MemberId): void {
+    const { memberId } = replica.identity;
+    const votes = isVoter(replica.core.configuration, memberId);
+    if (this.#hadTurn || !votes || !this.#hasWork(replica)) return this.stop();
     this.#hadTurn = true;
     this.#asked = leader;
     const name = memberReference(memberId);
@@ -117,7 +118,7 @@ export class OrderlyStop {
   }
 
   /** Whether a leader might change anything for this server. */
-  #hasWork({ core: { configuration }, identity }: Member): boolean {
+  #hasWork({ core: { configuration }, identity }: ClusterReplica): boolean {
     if (this.#leaves) return true;
     const mayTakeVote = (one: MemberInfo): boolean => {
       const record = this.#deps.gossip.record(one.peerId);
@@ -130,7 +131,7 @@ export class OrderlyStop {
 
   /** Whether enough voters run to make a decision. With a leader, a missing link proves nothing,
    * because the leader may reach that voter. */
-  #hasMajority({ core: { configuration } }: Member, hasLeader: boolean): boolean {
+  #hasMajority({ core: { configuration } }: ClusterReplica, hasLeader: boolean): boolean {
     const runs = configuration.members.map(
       (one) => [one.id, hasLeader ? !this.#hasStopped(one) : this.#isReached(one)] as const,
     );

@@ -12,6 +12,7 @@ import { type Index, type MemberId, noMember } from '../../raft/types.js';
 import type { OperatorAnswer, Outcome, ReplicaApi } from '../../replica/api.js';
 import type { Refs } from '../../replica/consensus/driver.js';
 import type { Peers } from '../../replica/links/peers.js';
+import { stopping } from '../../replica/replica.js';
 import { givenUpError } from '../../state/cluster/lifecycle.js';
 import type { Tombstone } from '../../state/snapshots/state-rows.js';
 import {
@@ -27,7 +28,7 @@ import type {
   DiscoveryReply,
 } from '../../transport/messages/peer-messages.js';
 import type { PeerId, Transport } from '../../transport/transport.js';
-import { type Member, stopping } from '../wiring/member.js';
+import type { ClusterReplica } from '../membership/membership-runner.js';
 import { ControlRequests, type ControlResponse } from './control-requests.js';
 import { executeAsLeader } from './leader-operations.js';
 
@@ -52,7 +53,7 @@ export interface ControlDeps {
   readonly peers: Peers;
   readonly refs: Refs;
   /** Returns this server's member; null while the server is in no cluster. */
-  readonly member: () => Member | null;
+  readonly replica: () => ClusterReplica | null;
   /** Receives messages between bootstrap members. */
   readonly bootstrap: (peer: PeerId, message: BootstrapMessage) => void;
   /** Answers the discovery query of a server that looks for a cluster. `seeds` are that server's
@@ -86,8 +87,8 @@ export class Control {
     this.#deps = deps;
     this.requests = new ControlRequests(deps.clock, deps.refs, (...args) => this.send(...args));
     this.memberMethods.set(stopMethod, ([tenths = 0], from) => {
-      const member = deps.member();
-      const mayExit = member?.stopped === null && member.membership.mayExit(from, tenths * 100);
+      const replica = deps.replica();
+      const mayExit = replica?.stopped === null && replica.membership.mayExit(from, tenths * 100);
       return Uint8Array.of(Number(mayExit));
     });
   }
@@ -105,7 +106,7 @@ export class Control {
   // ---- the transport's events ----
 
   linkUp(peer: PeerId): void {
-    if (this.#deps.member() === null || this.#isReportedRemoved(peer)) return;
+    if (this.#deps.replica() === null || this.#isReportedRemoved(peer)) return;
     this.send(peer, { type: 'peers', peers: this.#deps.peers.addressesOfMembers() });
   }
 
@@ -156,10 +157,10 @@ export class Control {
    * is in no cluster. */
   #query(peer: PeerId, message: JoinRequest | LeaderRequest): void {
     const { ref } = message;
-    const member = this.#deps.member();
-    if (member === null) this.send(peer, { type: 'rejected', ref, error: notMember });
-    else if (message.type === 'join') this.#join(member, peer, message);
-    else this.#answerAsLeader(member, peer, message);
+    const replica = this.#deps.replica();
+    if (replica === null) this.send(peer, { type: 'rejected', ref, error: notMember });
+    else if (message.type === 'join') this.#join(replica, peer, message);
+    else this.#answerAsLeader(replica, peer, message);
   }
 
   /** Notifies the servers that the committed configuration at this log index has removed. */
@@ -202,9 +203,9 @@ export class Control {
 
   #removesSelf(request: OperatorRequest): boolean {
     if (request.type !== 'leave' && request.type !== 'removeMember') return false;
-    const member = this.#deps.member();
-    const meant = membersMeantBy(request.name, member?.core.status().configuration.members ?? []);
-    return !('code' in meant) && meant.length === 1 && meant[0]?.id === member?.identity.memberId;
+    const replica = this.#deps.replica();
+    const meant = membersMeantBy(request.name, replica?.core.status().configuration.members ?? []);
+    return !('code' in meant) && meant.length === 1 && meant[0]?.id === replica?.identity.memberId;
   }
 
   /** Returns an answer that is passed on only if `removed` has not answered before. */
@@ -226,14 +227,14 @@ export class Control {
     answer: OperatorAnswer<Method>,
   ): void {
     if (this.#stopped) return answer({ ok: false, error: stopping });
-    const member = this.#deps.member();
-    if (member === null) return answer({ ok: false, error: notMember });
-    const { role, leader } = member.core.status();
-    if (role === 'leader') return executeAsLeader(member, request, answer);
+    const replica = this.#deps.replica();
+    if (replica === null) return answer({ ok: false, error: notMember });
+    const { role, leader } = replica.core.status();
+    if (role === 'leader') return executeAsLeader(replica, request, answer);
     const peer = leader === noMember ? undefined : this.#deps.peers.peerOf(leader);
     if (peer !== undefined && this.#forward(peer, request, answer)) return;
     if (this.#deps.clock.monotonicMillis() >= giveUpAt) {
-      return answer({ ok: false, error: member.links.noLeader() });
+      return answer({ ok: false, error: replica.links.noLeader() });
     }
     this.#deps.clock.after(leaderPollMillis, () => this.#administerBy(request, giveUpAt, answer));
   }
@@ -254,13 +255,17 @@ export class Control {
     });
   }
 
-  #answerAsLeader(member: Member, peer: PeerId, { ref, method, request }: LeaderRequest): void {
+  #answerAsLeader(
+    replica: ClusterReplica,
+    peer: PeerId,
+    { ref, method, request }: LeaderRequest,
+  ): void {
     const reject = this.#rejecter(peer, ref);
     // Forwarded requests are taken only from servers of this cluster. The sender's idea of the
     // leader may be outdated.
-    if (this.#deps.peers.peerHandshake(peer)?.clusterId !== member.identity.clusterId) return;
-    if (member.core.status().role !== 'leader') return reject(notLeader);
-    executeAsLeader(member, operatorCodec.decodeRequest(method, request), (outcome) => {
+    if (this.#deps.peers.peerHandshake(peer)?.clusterId !== replica.identity.clusterId) return;
+    if (replica.core.status().role !== 'leader') return reject(notLeader);
+    executeAsLeader(replica, operatorCodec.decodeRequest(method, request), (outcome) => {
       if (!outcome.ok) return reject(outcome.error);
       const response = operatorCodec.encodeResponse(method, outcome.value);
       if (response.length > responseBytesMax) return reject(tooLarge);
@@ -296,7 +301,7 @@ export class Control {
   /** Answers a peer's request about this server, but only if the peer is a member. Other servers
    * have links too, and must learn nothing about the clients. */
   #answerMember(peer: PeerId, { ref, name, request }: MemberRequest): void {
-    const members = this.#deps.member()?.core.configuration.members ?? [];
+    const members = this.#deps.replica()?.core.configuration.members ?? [];
     const asker = members.find(({ peerId }) => peerId === peer);
     const serve = this.memberMethods.get(name);
     if (serve !== undefined && asker !== undefined) {
@@ -306,44 +311,44 @@ export class Control {
 
   // ---- joining ----
 
-  #join(member: Member, peer: PeerId, request: JoinRequest): void {
+  #join(replica: ClusterReplica, peer: PeerId, request: JoinRequest): void {
     const { ref } = request;
     const reject = this.#rejecter(peer, ref);
-    const { role, leader } = member.core.status();
-    if (role === 'leader') return this.#admit(member, peer, request);
+    const { role, leader } = replica.core.status();
+    if (role === 'leader') return this.#admit(replica, peer, request);
     const leaderPeer = leader === noMember ? undefined : this.#deps.peers.peerOf(leader);
-    if (leaderPeer === undefined || leaderPeer === peer) return reject(member.links.noLeader());
+    if (leaderPeer === undefined || leaderPeer === peer) return reject(replica.links.noLeader());
     const passed = this.#ask(
       leaderPeer,
       (own) => ({ ...request, ref: own }),
       (message) => this.send(peer, { ...message, ref }),
     );
-    if (!passed) reject(member.links.noLeader());
+    if (!passed) reject(replica.links.noLeader());
   }
 
-  #admit(member: Member, peer: PeerId, request: JoinRequest): void {
+  #admit(replica: ClusterReplica, peer: PeerId, request: JoinRequest): void {
     const { ref, member: joiningServer, machineVersion } = request;
     const peerHandshake = this.#deps.peers.peerHandshake(peer);
     // A join request must come from the new server itself, or through a member of this cluster.
     const trusted =
-      peer === joiningServer.peerId || peerHandshake?.clusterId === member.identity.clusterId;
+      peer === joiningServer.peerId || peerHandshake?.clusterId === replica.identity.clusterId;
     if (!trusted) return;
     const reject = this.#rejecter(peer, ref);
-    const problem = member.versions.validateJoiningServer(machineVersion);
+    const problem = replica.versions.validateJoiningServer(machineVersion);
     if (problem !== null) return reject(problem);
-    member.membership.join(joiningServer, (outcome) => {
+    replica.membership.join(joiningServer, (outcome) => {
       if (!outcome.ok) return reject(outcome.error);
       // This is checked after the admission is applied, because the command `giveUp` may be just
       // before the admission in the log. The new server would otherwise become a member of a
       // cluster whose leader deletes its log.
-      if (member.machine.stage === 'givenUp') return reject(givenUpError);
+      if (replica.machine.stage === 'givenUp') return reject(givenUpError);
       this.send(peer, {
         type: 'joined',
         ref,
-        clusterId: member.identity.clusterId,
+        clusterId: replica.identity.clusterId,
         memberId: outcome.value,
-        base: member.origin,
-        lastIndex: member.core.status().lastIndex,
+        base: replica.origin,
+        lastIndex: replica.core.status().lastIndex,
         peers: this.#deps.peers.addressesOfMembers(),
       });
     });
@@ -372,7 +377,7 @@ export class Control {
   // ---- removal ----
 
   #tombstones(): readonly Tombstone[] {
-    return this.#deps.member()?.machine.members.tombstones ?? [];
+    return this.#deps.replica()?.machine.members.tombstones ?? [];
   }
 
   /** Tells a peer that it was removed, if its handshake has the id of a removed member. Returns
@@ -390,9 +395,9 @@ export class Control {
   }
 
   #reportedRemoved(peer: PeerId, { memberId, index, mayRejoin }: Removed): void {
-    const member = this.#deps.member();
-    if (member?.identity.memberId !== memberId) return;
-    const { identity, core } = member;
+    const replica = this.#deps.replica();
+    if (replica?.identity.memberId !== memberId) return;
+    const { identity, core } = replica;
     const { configuration, configurationIndex } = core.status();
     // Trust only members of the cluster, and only removals after this server's admission.
     const known = configuration.members.some(({ peerId }) => peerId === peer);

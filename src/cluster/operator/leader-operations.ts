@@ -9,10 +9,10 @@ import type { LeaderMethod, OperatorRequest } from '../../proto/client/operator-
 import { type MemberId, noMember } from '../../raft/types.js';
 import type { OperatorAnswer } from '../../replica/api.js';
 import { type Answer, leadsNow } from '../membership/leader-transfer.js';
-import type { Member } from '../wiring/member.js';
+import type { ClusterReplica } from '../membership/membership-runner.js';
 
 type Operation<Method extends LeaderMethod> = (
-  leader: Member,
+  leader: ClusterReplica,
   request: OperatorRequest<Method>,
   answer: OperatorAnswer<Method>,
 ) => void;
@@ -34,7 +34,7 @@ const operations: { readonly [Method in LeaderMethod]: Operation<Method> } = {
 
 /** Executes a request on the member that leads. `answer` is called once. */
 export function executeAsLeader<Method extends LeaderMethod>(
-  leader: Member,
+  leader: ClusterReplica,
   request: OperatorRequest<Method>,
   answer: OperatorAnswer<Method>,
 ): void {
@@ -42,7 +42,7 @@ export function executeAsLeader<Method extends LeaderMethod>(
 }
 
 function changeMember(
-  leader: Member,
+  leader: ClusterReplica,
   request: OperatorRequest<'leave' | 'removeMember' | 'drain' | 'undrain'>,
   answer: OperatorAnswer<'leave'>,
 ): void {
@@ -53,7 +53,7 @@ function changeMember(
   else membership.remove(member, request.force, withMessage(answer));
 }
 
-function transfer(leader: Member, to: string, answer: Answer<string>): void {
+function transfer(leader: ClusterReplica, to: string, answer: Answer<string>): void {
   const { core, membership } = leader;
   if (to === '') return membership.transfer(noMember, answer);
   const member = findMember(leader, to);
@@ -72,7 +72,7 @@ function transfer(leader: Member, to: string, answer: Answer<string>): void {
 }
 
 function canStop(
-  leader: Member,
+  leader: ClusterReplica,
   { names, zone }: OperatorRequest<'canStop'>,
   answer: OperatorAnswer<'canStop'>,
 ): void {
@@ -88,7 +88,7 @@ function withMessage(answer: OperatorAnswer<'leave'>): Answer<string> {
 }
 
 /** Finds the member that an operator means, by its name or its id. */
-function findMember({ core }: Member, named: string): MemberId | ErrorInfo {
+function findMember({ core }: ClusterReplica, named: string): MemberId | ErrorInfo {
   const { members } = core.status().configuration;
   const found = membersMeantBy(named, members);
   if ('code' in found) return found;
@@ -104,7 +104,7 @@ function findMember({ core }: Member, named: string): MemberId | ErrorInfo {
 
 /** How many log entries each member is behind the leader. Members with a match index of 0 are left
  * out: the leader has not heard from them yet, so their lag is unknown. */
-function lagsOf({ core }: Member) {
+function lagsOf({ core }: ClusterReplica) {
   const { progress, lastIndex } = core.status();
   return [...progress]
     .filter(([, { match }]) => match > 0)

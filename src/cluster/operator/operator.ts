@@ -19,8 +19,9 @@ import {
 } from '../../proto/client/operator-methods.js';
 import { noMember } from '../../raft/types.js';
 import type { OperatorAnswer, Outcome } from '../../replica/api.js';
+import type { Replica } from '../../replica/replica.js';
 import { encodeCommand } from '../../state/commands/command-codec.js';
-import type { Member } from '../wiring/member.js';
+import type { ActivePolicy } from '../membership/active-policy.js';
 import type { Control } from './control.js';
 
 /** How many times a change of the policy is tried if concurrent changes get into the log first. */
@@ -31,7 +32,8 @@ const waitLimitMillis = 2000;
 
 export interface OperatorDeps {
   readonly control: Control;
-  readonly member: () => Member | null;
+  readonly replica: () => Replica | null;
+  readonly policy: ActivePolicy;
   readonly status: () => ClusterStatus;
 }
 
@@ -49,18 +51,18 @@ export class Operator {
     answer: OperatorAnswer<Method>,
   ): void;
   perform(request: OperatorRequest, answer: OperatorAnswer<OperatorMethod>): void {
-    const member = this.#deps.member();
-    if (member === null) return answer({ ok: false, error: this.#notMember() });
+    const replica = this.#deps.replica();
+    if (replica === null) return answer({ ok: false, error: this.#notMember() });
     const invalid = validateNames(request);
     if (invalid !== null) return answer({ ok: false, error: invalid });
     const { control } = this.#deps;
     switch (request.type) {
       case 'history':
-        return read(member, () => ({ rows: historyOf(member) }), answer);
+        return read(replica, () => ({ rows: historyOf(replica) }), answer);
       case 'getPolicy':
-        return read(member, () => member.policy.report(), answer);
+        return read(replica, () => this.#deps.policy.report(), answer);
       case 'setPolicy':
-        return this.#setPolicy(member, request.text, policyAttemptsMax, answer);
+        return this.#setPolicy(replica, request.text, policyAttemptsMax, answer);
       case 'why':
         return this.#why(request, answer);
       case 'plan':
@@ -92,24 +94,24 @@ export class Operator {
   }
 
   #setPolicy(
-    member: Member,
+    replica: Replica,
     text: string,
     attempts: number,
     answer: OperatorAnswer<'setPolicy'>,
   ): void {
     const reject = (error: ErrorInfo): void => answer({ ok: false, error });
-    member.reads.barrier((error) => {
+    replica.reads.barrier((error) => {
       if (error !== null) return reject(error);
-      const validated = member.policy.validate(text, this.#deps.status().members);
+      const validated = this.#deps.policy.validate(text, this.#deps.status().members);
       if (!validated.ok) return reject({ code: 'BAD_REQUEST', message: validated.error });
       const { settings } = validated;
-      const expectedIndex = member.machine.policy().index;
+      const expectedIndex = replica.machine.policy().index;
       const command = encodeCommand({ op: 'setPolicy', words: settings, expectedIndex });
-      member.requests.execute(command, (outcome) => {
+      replica.requests.execute(command, (outcome) => {
         if (!outcome.ok) return reject(outcome.error);
         const reply = outcome.value;
         if (reply.kind === 'rejected' && reply.error.code === 'CONFLICT' && attempts > 1) {
-          return this.#setPolicy(member, text, attempts - 1, answer);
+          return this.#setPolicy(replica, text, attempts - 1, answer);
         }
         if (reply.kind === 'rejected') return reject(reply.error);
         const message = `the policy is set by log entry ${reply.index}: ${text.trim()}`;
@@ -154,14 +156,14 @@ export class Operator {
  * this server answers from its local state, because operators need an answer most when the cluster
  * does not work.
  */
-function read<T>(member: Member, response: () => T, answer: (outcome: Outcome<T>) => void): void {
+function read<T>(replica: Replica, response: () => T, answer: (outcome: Outcome<T>) => void): void {
   const report = (): void => answer({ ok: true, value: response() });
-  if (member.core.leader === noMember) report();
-  else member.reads.barrier(report);
+  if (replica.core.leader === noMember) report();
+  else replica.reads.barrier(report);
 }
 
 /** The configurations that this server has applied, with member names. */
-function historyOf({ machine }: Member): readonly HistoryRow[] {
+function historyOf({ machine }: Replica): readonly HistoryRow[] {
   const names = machine.members.names();
   const named = (ids: readonly number[]): readonly string[] =>
     ids.map((id) => names.get(id) ?? `member ${id}`);

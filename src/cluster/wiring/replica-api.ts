@@ -10,17 +10,17 @@ import type { CommandOutcome, Outcome, ReplicaApi, ReplicaDetails } from '../../
 import type { LeaderTracker } from '../../replica/leader-tracker.js';
 import type { Peers } from '../../replica/links/peers.js';
 import { type LocalReadsDeps, localReads } from '../../replica/reads/local-reads.js';
+import type { Replica } from '../../replica/replica.js';
 import type { ChangeNotifier } from '../../replica/watches/change-notifier.js';
 import type { Transport } from '../../transport/transport.js';
 import type { Gossip } from '../gossip/gossip.js';
 import type { Control } from '../operator/control.js';
 import type { Operator } from '../operator/operator.js';
-import type { Member } from './member.js';
 
 export interface ReplicaApiDeps extends LocalReadsDeps {
-  readonly serving: () => Outcome<Member>;
+  readonly serving: () => Outcome<Replica>;
   /** Null while this server is in no cluster. */
-  readonly member: () => Member | null;
+  readonly replica: () => Replica | null;
   /** The error for requests while this server is in no cluster. */
   readonly notMember: () => ErrorInfo;
   readonly isEarly: () => boolean;
@@ -41,7 +41,7 @@ export interface ReplicaApiDeps extends LocalReadsDeps {
 
 /** Builds the `ReplicaApi` through which the protocol front ends use this server's replica. */
 export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
-  const { member, peers } = deps;
+  const { replica, peers } = deps;
   return {
     ...localReads(deps),
     ...subscriptions(deps.changes),
@@ -57,42 +57,42 @@ export function replicaApi(deps: ReplicaApiDeps): ReplicaApi {
       return peers.self.memberId;
     },
     get term() {
-      return member()?.durableTerm ?? 0;
+      return replica()?.durableTerm ?? 0;
     },
     get appliedIndex() {
-      return member()?.machine.appliedIndex ?? 0;
+      return replica()?.machine.appliedIndex ?? 0;
     },
     get revision() {
-      return member()?.machine.revision ?? 0;
+      return replica()?.machine.revision ?? 0;
     },
     get auth() {
-      return member()?.machine.auth ?? null;
+      return replica()?.machine.auth ?? null;
     },
     get znodes() {
-      const now = member();
+      const now = replica();
       return now?.stopped === null ? now.machine.znodes : null;
     },
     get isStateFull() {
-      return member()?.quota.isFull === true;
+      return replica()?.quota.isFull === true;
     },
     get isBehindSnapshot() {
-      return (member()?.snapshots.receiver.acceptedIndex ?? 0) > this.appliedIndex;
+      return (replica()?.snapshots.receiver.acceptedIndex ?? 0) > this.appliedIndex;
     },
     get isBehindJoin() {
-      return member()?.isBehindJoin === true;
+      return replica()?.isBehindJoin === true;
     },
     get isApplying() {
-      return member()?.isApplying === true;
+      return replica()?.isApplying === true;
     },
     get isDrained() {
-      const { members = [] } = member()?.core.configuration ?? {};
+      const { members = [] } = replica()?.core.configuration ?? {};
       return members.some(({ id, drained }) => drained === true && id === peers.self.memberId);
     },
     get isStopping() {
       return deps.isStopping();
     },
     get state() {
-      return member()?.machine ?? null;
+      return replica()?.machine ?? null;
     },
     get longOutages() {
       return deps.leaders.longOutages;
@@ -131,21 +131,21 @@ function subscriptions(changes: ChangeNotifier) {
 }
 
 function reports(deps: ReplicaApiDeps) {
-  const { member, peers, transport } = deps;
+  const { replica, peers, transport } = deps;
   return {
     status: deps.status,
     roster: deps.roster,
     details: () => detailsOf(deps),
-    usages: () => member()?.usages() ?? [],
+    usages: () => replica()?.usages() ?? [],
     // A server that joins again after an eviction has set its users aside, but still has metrics of
     // their requests. So authentication counts as pending, not as off.
     isAuthPending: () =>
-      member()?.pendingAuth.isPending ?? peers.self.formerClusterId !== undefined,
+      replica()?.pendingAuth.isPending ?? peers.self.formerClusterId !== undefined,
     leaderless: () => deps.leaders.leaderless(),
-    noLeader: () => member()?.links.noLeader() ?? deps.notMember(),
+    noLeader: () => replica()?.links.noLeader() ?? deps.notMember(),
     serverHello: () => {
       const { name: server, clusterName: cluster, clusterId } = peers.self;
-      const replaces = member()?.core.status().configuration.replaces ?? [];
+      const replaces = replica()?.core.status().configuration.replaces ?? [];
       return { server, cluster, clusterId, replaces };
     },
     otherAddresses: () =>
@@ -155,9 +155,9 @@ function reports(deps: ReplicaApiDeps) {
   } satisfies Partial<ReplicaApi>;
 }
 
-function detailsOf({ member, gossip, transport, changes }: ReplicaApiDeps): ReplicaDetails {
+function detailsOf({ replica, gossip, transport, changes }: ReplicaApiDeps): ReplicaDetails {
   const diskOf = (peerId: string): number | null => gossip.record(peerId)?.diskPercent ?? null;
-  const peers = (member()?.core.status().configuration.members ?? [])
+  const peers = (replica()?.core.status().configuration.members ?? [])
     .filter(({ peerId }) => peerId !== transport.self)
     .map(({ id, name, peerId }) => ({
       memberId: id,
@@ -166,7 +166,7 @@ function detailsOf({ member, gossip, transport, changes }: ReplicaApiDeps): Repl
       suspectedBy: gossip.suspectedBy(peerId),
       diskPercent: diskOf(peerId),
     }));
-  const machine = member()?.machine;
+  const machine = replica()?.machine;
   const [keys, streams] = [machine?.keyCount ?? 0, machine?.streams.size ?? 0];
   return { keys, streams, watches: changes.watchCount, diskPercent: diskOf(transport.self), peers };
 }

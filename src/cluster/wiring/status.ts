@@ -13,8 +13,8 @@ import { whyNoLeader } from '../../replica/leader-tracker.js';
 import type { Peers } from '../../replica/links/peers.js';
 import type { MemberRecord, RecordSource } from '../../transport/messages/member-record.js';
 import type { HealthSource } from '../membership/member-tracker.js';
+import type { ClusterReplica } from '../membership/membership-runner.js';
 import { toleranceOf } from '../membership/planner/tolerance.js';
-import type { Member } from './member.js';
 
 /** In the status, a member without a link for this long counts as dead, or as suspect if gossip has
  * it as alive, milliseconds. */
@@ -28,7 +28,7 @@ export interface StatusSources {
   readonly clock: { offsetMillis(peerId: string): number | null };
   readonly selfPeerId: string;
   /** This server's member; null while the server is in no cluster. */
-  readonly member: Member | null;
+  readonly replica: ClusterReplica | null;
   /** What a server that is in no cluster waits for, one line; null: nothing. */
   readonly waitingFor: string | null;
   readonly otherClusters: ClusterStatus['otherClusters'];
@@ -46,10 +46,10 @@ export interface StatusSources {
 
 /** The status as this server sees it. */
 export function clusterStatus(sources: StatusSources): ClusterStatus {
-  const { member, error } = sources;
-  const seen = member === null ? statusWithoutCluster(sources) : statusOfMember(member, sources);
+  const { replica, error } = sources;
+  const seen = replica === null ? statusWithoutCluster(sources) : statusOfMember(replica, sources);
   const status = withSpaceWaiters(seen, sources.peers);
-  if (member?.halted) return afterStop(status, member.halted.reason);
+  if (replica?.halted) return afterStop(status, replica.halted.reason);
   if (error === null) return sources.isStopped ? afterStop(status, status.self.alarm) : status;
   const waitingFor = 'a leader of its cluster, to join again';
   return { ...status, leader: null, self: { ...status.self, waitingFor, alarm: error } };
@@ -84,7 +84,7 @@ function afterStop(last: ClusterStatus, alarm: string | null): ClusterStatus {
   return { ...last, ...tolerance, leader: null, members, self };
 }
 
-function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
+function statusOfMember(own: ClusterReplica, sources: StatusSources): ClusterStatus {
   const { self, ...common } = statusWithoutCluster(sources);
   const core = own.core.status();
   const { configuration } = core;
@@ -122,13 +122,13 @@ function statusOfMember(own: Member, sources: StatusSources): ClusterStatus {
 }
 
 /** The most serious alarm that needs an operator. */
-function alarmOf({ alarm, states, snapshots, quota, retention }: Member): string | null {
+function alarmOf({ alarm, states, snapshots, quota, retention }: ClusterReplica): string | null {
   // A stream that is held back may be why the quota is full, so the two alarms come together.
   const ofData = [quota.line, retention.line].filter((line) => line !== null).join('; ') || null;
   return alarm.line ?? states.line ?? snapshots.scrub.line ?? snapshots.receiver.line ?? ofData;
 }
 
-function scrubOf({ snapshots }: Member): ClusterStatus['self']['scrub'] {
+function scrubOf({ snapshots }: ClusterReplica): ClusterStatus['self']['scrub'] {
   const { status } = snapshots.scrub;
   if (status === null) return null;
   const { bytes, total, rounds } = status;
@@ -175,7 +175,7 @@ function statusWithoutCluster(sources: StatusSources): ClusterStatus {
 function memberStatus(
   member: MemberInfo,
   { standbys, unhealthy }: Verdicts,
-  { core, own, sources }: { core: CoreStatus; own: Member; sources: StatusSources },
+  { core, own, sources }: { core: CoreStatus; own: ClusterReplica; sources: StatusSources },
 ): MemberStatus {
   const { peers, gossip, selfPeerId } = sources;
   const { id, name, peerId } = member;
@@ -270,7 +270,7 @@ interface Verdicts extends Pick<MemberRecord, 'unhealthy'> {
 /** The standbys and the unhealthy members, as the leader sees them. Other servers take both from
  * the leader's gossip record. Without a leader there are no standbys. */
 function verdictsOf(
-  { membership }: Member,
+  { membership }: ClusterReplica,
   { role, leader, term, configuration }: CoreStatus,
   gossip: RecordSource,
 ): Verdicts {

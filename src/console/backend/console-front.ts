@@ -15,7 +15,6 @@ import type { Front } from '../../api/common/front.js';
 import type { Call, Service, UnaryMethod } from '../../api/grpc/methods.js';
 import { type Exchange, isForConsole } from '../../api/http/http-exchange.js';
 import { answerJson, type JsonGatewayDeps, sendError } from '../../api/http/json-gateway.js';
-import { browsing, errorOf } from '../../api/quorate/browsing.js';
 import {
   badRequest,
   failure,
@@ -24,7 +23,8 @@ import {
   orFail,
   shortText,
 } from '../../api/quorate/calls.js';
-import { memberCall } from '../../api/quorate/member-calls.js';
+import { browsing, errorOf } from '../../api/quorate/methods/browsing.js';
+import { memberCall } from '../../api/quorate/methods/member-calls.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { loginBytesMax } from '../../base/limits.js';

@@ -4,8 +4,13 @@
 
 import type { Handlers } from '../../api/auth/guarded-calls.js';
 import { statusFor } from '../../api/common/api.js';
-import { type BrowsingDeps, browsing, nameOf, rowsMax } from '../../api/quorate/browsing.js';
-import type { MemberAnswers } from '../../api/quorate/member-calls.js';
+import {
+  type BrowsingDeps,
+  browsing,
+  nameOf,
+  rowsMax,
+} from '../../api/quorate/methods/browsing.js';
+import type { MemberAnswers } from '../../api/quorate/methods/member-calls.js';
 import type {
   ConsoleDefinition,
   LoadRequest,

@@ -10,9 +10,9 @@
 
 import { createHash } from 'node:crypto';
 import { type Call, isFull, type UnaryMethod } from '../../api/grpc/methods.js';
-import { errorOf } from '../../api/quorate/browsing.js';
 import { badRequest, failure } from '../../api/quorate/calls.js';
-import { Slices } from '../../api/quorate/slices.js';
+import { errorOf } from '../../api/quorate/methods/browsing.js';
+import { Slices } from '../../api/quorate/methods/slices.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { type Query, Update } from '../../proto/generated/quorate/console/v1/console.js';

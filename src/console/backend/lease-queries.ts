@@ -6,9 +6,9 @@
  */
 
 import { etcdQueueOf, etcdSuffixOf, type LockQueue } from '../../api/common/lock-turn.js';
-import { browsing, nameOf, rowsMax, type View } from '../../api/quorate/browsing.js';
-import { queueOf } from '../../api/quorate/lock-methods.js';
-import { Slices } from '../../api/quorate/slices.js';
+import { browsing, nameOf, rowsMax, type View } from '../../api/quorate/methods/browsing.js';
+import { queueOf } from '../../api/quorate/methods/lock-methods.js';
+import { Slices } from '../../api/quorate/methods/slices.js';
 import { unlessThrown } from '../../base/errors.js';
 import { type LeaseId, leaseIdOf64 } from '../../base/lease-id.js';
 import { byteText, fromUtf8Text, textBytes } from '../../base/text/byte-text.js';

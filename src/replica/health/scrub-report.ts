@@ -1,5 +1,5 @@
 /**
- * Handles damage on the disk, found by the scrubber (storage/offline/scrubber.ts) or while sending
+ * Handles damage on the disk, found by the scrubber (storage/log/scrubber.ts) or while sending
  * a snapshot. The member logs each damaged place once, shows the damage in its status while it
  * exists, and writes a checkpoint: compaction then drops the damaged entries before the checkpoint.
  *

@@ -42,8 +42,8 @@ import { attempted, diskErrorOf, logErrorText, promised } from '../../storage/di
 import { NodeDisk } from '../../storage/disk/node-disk.js';
 import { newestConfiguration } from '../../storage/log/log-store.js';
 import { createWal, type OpenedWal, openWal } from '../../storage/log/open-wal.js';
+import { Scrubber } from '../../storage/log/scrubber.js';
 import type { WalDeps } from '../../storage/log/wal-options.js';
-import { Scrubber } from '../../storage/offline/scrubber.js';
 import { openIncoming } from '../../storage/snapshots/incoming-files.js';
 import { installSnapshot } from '../../storage/snapshots/installing.js';
 import type { IncomingSnapshot, SnapshotOffer } from '../../storage/snapshots/snapshot-store.js';

@@ -8,7 +8,7 @@
 
 import type { Log } from '../../base/log.js';
 import { nodeClock } from '../../base/node-clock.js';
-import type { ReplicaOptions } from '../../cluster/wiring/replica.js';
+import type { ClusterNodeOptions } from '../../cluster/wiring/cluster-node.js';
 import type { Membership } from '../../raft/types.js';
 import { closeOpened, type OpenedLog } from '../../replica/data-directory.js';
 import type { Step } from '../../storage/disk/disk.js';
@@ -43,9 +43,9 @@ export function looksForOthers(config: ServerConfig, { identity }: OpenDirectory
  * servers were restored too. */
 export class RestoredDirectory {
   /** The options with which the replica looks for other restored servers. */
-  readonly options: Required<Pick<ReplicaOptions, 'seeds' | 'restored'>>;
+  readonly options: Required<Pick<ClusterNodeOptions, 'seeds' | 'restored'>>;
   /** The field that tells peers, in this server's handshakes, what it has restored. */
-  readonly self: Pick<ReplicaOptions['self'], 'restored'>;
+  readonly self: Pick<ClusterNodeOptions['self'], 'restored'>;
   readonly #membership: Membership;
   readonly #deps: RestoredDirectoryDeps;
   /** The restored log; null while it is closed, and after it was handed to the running member. */

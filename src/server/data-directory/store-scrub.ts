@@ -5,7 +5,7 @@
 
 import type { Log } from '../../base/log.js';
 import type { GuardedStore } from '../../replica/checkpoints/guarded-store.js';
-import type { StoreScrub } from '../../storage/offline/scrubber.js';
+import type { StoreScrub } from '../../storage/log/scrubber.js';
 import type { LmdbStore } from '../../storage/store/lmdb-store.js';
 
 /** Makes the function that checks all of `engine` for damage, and reports damage to `store`, the

@@ -8,7 +8,7 @@ import { isPlain } from '../../base/arguments.js';
 import { invalidInput, QuorateError } from '../../base/errors.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import { MemberEvents } from '../../client/readers/member-watch.js';
-import type { Replica } from '../../cluster/wiring/replica.js';
+import type { ClusterNode } from '../../cluster/wiring/cluster-node.js';
 import type { ClusterMember } from '../../proto/client/member-events.js';
 import { type Tags, whyNoTags } from '../../proto/client/tags.js';
 import { signalOption } from '../readiness.js';
@@ -18,7 +18,7 @@ import type { Fleet } from './fleet.js';
 import { Messages, type MessagesDeps } from './messages.js';
 
 /** The parts of a server's run that its fleet uses. */
-type Run = Pick<Replica, 'roster' | 'messenger' | 'setTags'>;
+type Run = Pick<ClusterNode, 'roster' | 'messenger' | 'setTags'>;
 
 export class ServerFleet {
   /** The methods for the program. */

@@ -16,7 +16,7 @@ import type {
 import { joinBytes } from '../../base/encoding/join-bytes.js';
 import { invalidInput, QuorateError } from '../../base/errors.js';
 import { keyBytesMax } from '../../base/limits.js';
-import type { SessionTag } from '../../base/session-tag.js';
+import type { SessionTag } from '../../base/sessions/session-tag.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
 import {
   type Access,

@@ -11,7 +11,7 @@ import { ByteWriter } from '../../base/encoding/byte-writer.js';
 import { bodyReader, encode } from '../../base/encoding/format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
 import { commandBytesMax } from '../../base/limits.js';
-import type { SessionTag } from '../../base/session-tag.js';
+import type { SessionTag } from '../../base/sessions/session-tag.js';
 import { sessionTag } from '../command-format.js';
 import { commandFormats } from '../formats.js';
 import type { AuthChange } from './auth-commands.js';

@@ -14,7 +14,7 @@ import type {
   TxnResult,
 } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { SessionTag } from '../../base/session-tag.js';
+import type { SessionTag } from '../../base/sessions/session-tag.js';
 import type { Index, Term } from '../../raft/types.js';
 import type { ZnodeCommand, ZnodeReply } from '../zookeeper/znode-commands.js';
 import type { AuthReply, ChangeAuth } from './auth-commands.js';

@@ -8,7 +8,7 @@
 import type { KeyRange, SortTarget } from '../../base/data.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
 import type { LeaseId } from '../../base/lease-id.js';
-import type { SessionTag } from '../../base/session-tag.js';
+import type { SessionTag } from '../../base/sessions/session-tag.js';
 import { utf8Bytes } from '../../base/text/utf8.js';
 
 /** Writes one key. */

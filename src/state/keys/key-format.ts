@@ -27,7 +27,7 @@ import {
 } from '../../base/encoding/format.js';
 import { error } from '../../base/encoding/rejection-format.js';
 import { batchRecordsMax, commandBytesMax, counterMax, keyBytesMax } from '../../base/limits.js';
-import type { SessionTag } from '../../base/session-tag.js';
+import type { SessionTag } from '../../base/sessions/session-tag.js';
 import { type CommandFormats, logPosition, sessionTag } from '../command-format.js';
 import type { KeyReply, PutReply, WriteOnce } from '../commands/commands.js';
 import type {

@@ -13,7 +13,7 @@ import { assert } from '../../base/assert.js';
 import type { KeyResult, KeyValue } from '../../base/data.js';
 import { decode, encode } from '../../base/encoding/format.js';
 import type { ErrorInfo } from '../../base/errors.js';
-import type { SessionTag } from '../../base/session-tag.js';
+import type { SessionTag } from '../../base/sessions/session-tag.js';
 import type { Index } from '../../raft/types.js';
 import type { Caller, SessionCaller } from '../commands/auth-commands.js';
 import type { SessionCommand } from '../commands/cluster-commands.js';

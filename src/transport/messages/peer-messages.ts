@@ -112,7 +112,7 @@ export function controlSchema({ line, list }: Limits, base: Schema<LogBase>) {
     of('joined', { ref, clusterId: hexId, memberId: positive, base, lastIndex: counter, peers }),
     // An operator's request, on its way to the leader (operator-codec.ts).
     of('leaderRequest', { ref, method: v.picklist(leaderMethods), request: bytes }),
-    // A call that each member answers for itself (api/quorate/member-calls.ts).
+    // A call that each member answers for itself (api/quorate/methods/member-calls.ts).
     of('memberRequest', { ref, name, request: bytes }),
     // A `leaderRequest` or a `memberRequest` has succeeded.
     of('response', { ref, response: bytes }),

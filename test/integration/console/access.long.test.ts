@@ -4,9 +4,9 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { Slices } from '../../../src/api/quorate/slices.js';
-import { scan } from '../../../src/api/quorate/tree-methods.js';
-import type { Walk } from '../../../src/api/quorate/znode-methods.js';
+import { Slices } from '../../../src/api/quorate/methods/slices.js';
+import { scan } from '../../../src/api/quorate/methods/tree-methods.js';
+import type { Walk } from '../../../src/api/quorate/methods/znode-methods.js';
 import { silentLog } from '../../../src/base/log.js';
 import { nodeClock } from '../../../src/base/node-clock.js';
 import { connect } from '../../../src/client/connect.js';

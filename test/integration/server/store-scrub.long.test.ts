@@ -12,7 +12,7 @@ import { nodeClock } from '../../../src/base/node-clock.js';
 import { GuardedStore } from '../../../src/replica/checkpoints/guarded-store.js';
 import { storeScrub } from '../../../src/server/data-directory/store-scrub.js';
 import { NodeDisk } from '../../../src/storage/disk/node-disk.js';
-import { Scrubber } from '../../../src/storage/offline/scrubber.js';
+import { Scrubber } from '../../../src/storage/log/scrubber.js';
 import { openStore } from '../../../src/storage/store/lmdb-store.js';
 import { within } from '../../support/process/servers.js';
 import { close, newDirectory, numbered, write } from '../../support/storage/store-fixture.js';

@@ -6,7 +6,7 @@
  */
 
 import type { Clock } from '../../../src/base/clock.js';
-import type { Replica } from '../../../src/cluster/wiring/replica.js';
+import type { ClusterNode } from '../../../src/cluster/wiring/cluster-node.js';
 import {
   type ClusterMember,
   type MemberEvent,
@@ -31,21 +31,21 @@ export class MemberEventsChecker {
   readonly events: MemberEvent[] = [];
   /** The present value of the server's tag. */
   tag = '';
-  readonly #replica: Replica;
+  readonly #node: ClusterNode;
   readonly #clock: Clock;
   readonly #told = new ToldMembers();
   #isPaused = false;
 
-  constructor(replica: Replica, clock: Clock) {
-    this.#replica = replica;
+  constructor(node: ClusterNode, clock: Clock) {
+    this.#node = node;
     this.#clock = clock;
-    replica.roster.onChanged(() => this.#read());
+    node.roster.onChanged(() => this.#read());
     this.changeTag();
   }
 
   changeTag(): void {
     this.tag = `${this.#clock.wallMillis()}`;
-    this.#replica.setTags({ at: this.tag });
+    this.#node.setTags({ at: this.tag });
   }
 
   /**
@@ -72,7 +72,7 @@ export class MemberEventsChecker {
   }
 
   #read(): void {
-    const { members } = this.#replica.roster;
+    const { members } = this.#node.roster;
     while (members.ok && !this.#isPaused) {
       const event = this.#told.next(members.value);
       if (event === null) return;

@@ -17,7 +17,7 @@ import type {
 import { givesUpAtStart } from '../../../src/cluster/bootstrap/rules/giving-up.js';
 import { checkUnused, mayBeUnused } from '../../../src/cluster/bootstrap/unused-log.js';
 import { handOverMillisMax } from '../../../src/cluster/membership/orderly-stop.js';
-import { Replica } from '../../../src/cluster/wiring/replica.js';
+import { ClusterNode } from '../../../src/cluster/wiring/cluster-node.js';
 import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { LogBase, Membership } from '../../../src/raft/types.js';
 import type { ReplicaApi } from '../../../src/replica/api.js';
@@ -121,8 +121,8 @@ export class SimServer {
   isStarting = true;
   replica: ReplicaApi | null = null;
   memberEvents: MemberEventsChecker | null = null;
-  messenger: Replica['messenger'] | null = null;
-  #replica: Replica | null = null;
+  messenger: ClusterNode['messenger'] | null = null;
+  #node: ClusterNode | null = null;
   /** The log that was opened last. */
   store: OpenedWal['store'] | null = null;
   readonly #plan: ServerPlan;
@@ -158,31 +158,31 @@ export class SimServer {
   stop(leaves = false): void {
     if (this.#stopping) return;
     this.#stopping = true;
-    const replica = this.#replica;
-    if (replica === null) return this.#deps.events.ended('stopped', 'before it was up');
+    const node = this.#node;
+    if (node === null) return this.#deps.events.ended('stopped', 'before it was up');
     let isClosed = false;
     const next = (): void => {
       if (isClosed) return;
       isClosed = true;
       late.cancel();
       for (const front of this.#fronts) front.leave();
-      replica.stop().then(
+      node.stop().then(
         () => this.#deps.events.ended('stopped', 'stopped'),
         (error: unknown) => this.#fail(String(error)),
       );
     };
     const late = this.#deps.process.after(handOverMillisMax, next);
-    replica.handOver(leaves, next);
+    node.handOver(leaves, next);
   }
 
   /** Hands over as for a stop, but keeps running. */
   handOver(done: () => void): void {
     const { process } = this.#deps;
-    process.after(0, () => this.#replica?.handOver(false, done));
+    process.after(0, () => this.#node?.handOver(false, done));
   }
 
   /** As in server.ts: it ends in order, after its directory is marked. The repair needs that. */
-  #distrusted(replica: Replica, reason: string): void {
+  #distrusted(node: ClusterNode, reason: string): void {
     const { disk, process } = this.#deps;
     process.isDistrusted = true;
     queueMicrotask(() => {
@@ -191,7 +191,7 @@ export class SimServer {
     if (this.#stopping) return;
     this.#stopping = true;
     disk.syncDirectory(directory, () => {
-      replica.stop().then(
+      node.stop().then(
         () => this.#fail(reason),
         (error: unknown) => this.#fail(`it cannot stop for its repair: ${(error as Error).name}`),
       );
@@ -199,7 +199,7 @@ export class SimServer {
   }
 
   /** As in supervisor.ts: the log is closed first, and then the identity is replaced. */
-  #gaveUp(replica: Replica, addresses: readonly string[]): void {
+  #gaveUp(node: ClusterNode, addresses: readonly string[]): void {
     if (this.#stopping) return;
     this.#stopping = true;
     const { events } = this.#deps;
@@ -210,7 +210,7 @@ export class SimServer {
         else events.ended('gaveUp', 'it has given up its cluster');
       });
     };
-    replica.stop().then(reset, (error: unknown) => this.#fail(String(error)));
+    node.stop().then(reset, (error: unknown) => this.#fail(String(error)));
   }
 
   #loaded(identity: Identity): void {
@@ -260,9 +260,10 @@ export class SimServer {
     });
     const clock = process;
     const { incarnation } = identity;
-    const replica = new Replica(
+    const node = new ClusterNode(
       {
-        member: { ...swarm, versions },
+        replica: { ...swarm, versions },
+        policy: swarm.policy,
         self: { clusterName, incarnation, name, version: 'sim' },
         seeds,
         ...this.#plan.place,
@@ -286,46 +287,44 @@ export class SimServer {
           loopDelayMillis: this.#deps.loopDelayMillis ?? (() => 0),
         },
         takeClusterName: () => this.#fail('all simulated clusters have one name'),
-        gaveUp: (addresses) => this.#gaveUp(replica, addresses),
+        gaveUp: (addresses) => this.#gaveUp(node, addresses),
         otherMembers: (members) => this.#deps.events.otherMembers?.(members),
         create: () => {
           if (!this.#deps.events.wouldCreate()) return;
-          this.#found(transport.self, ({ membership, opened }) =>
-            replica.found(membership, opened),
-          );
+          this.#found(transport.self, ({ membership, opened }) => node.found(membership, opened));
         },
         removed: () => {
           this.#deps.events.removed();
           this.stop();
         },
         copyDetected: (_peer, { reason }) => this.#fail(reason),
-        distrusted: (reason) => this.#distrusted(replica, reason),
+        distrusted: (reason) => this.#distrusted(node, reason),
         fatal: (reason) => this.#fail(reason),
       },
     );
-    if (this.#plan.isOld) rejectNewerCommands(replica.api);
-    const others = new SimFronts(swarm.faults, replica.api, this.#deps);
-    const execute = replica.api.execute.bind(replica.api);
-    replica.api.execute = (...args) => {
+    if (this.#plan.isOld) rejectNewerCommands(node.api);
+    const others = new SimFronts(swarm.faults, node.api, this.#deps);
+    const execute = node.api.execute.bind(node.api);
+    node.api.execute = (...args) => {
       process.spend('write');
       execute(...args);
     };
     const front = new ApiFront({ log }, process.workClock, others.authorizer);
-    front.serve(replica.api);
+    front.serve(node.api);
     transport.onClient = (stream) => front.accept(stream, stream.client);
     this.#fronts = [front, others];
-    this.#replica = replica;
-    this.replica = replica.api;
-    this.memberEvents = new MemberEventsChecker(replica, clock);
-    this.messenger = replica.messenger;
-    const go = (member: Parameters<Replica['start']>[0]): void => {
+    this.#node = node;
+    this.replica = node.api;
+    this.memberEvents = new MemberEventsChecker(node, clock);
+    this.messenger = node.messenger;
+    const go = (member: Parameters<ClusterNode['start']>[0]): void => {
       this.isStarting = false;
-      replica.start(member).catch((error: unknown) => this.#fail(String(error)));
+      node.start(member).catch((error: unknown) => this.#fail(String(error)));
     };
     const { membership } = identity;
     if (membership !== null) {
       this.#openAtStart(membership, (opened) => {
-        if (opened === null) this.#gaveUp(replica, []);
+        if (opened === null) this.#gaveUp(node, []);
         else go({ membership, opened });
       });
     } else if (seeds.length > 0 || signed !== null || this.#plan.looksFirst) go(null);

@@ -11,7 +11,7 @@ import { storeScrub } from '../../../src/server/data-directory/store-scrub.js';
 import type { DiskError } from '../../../src/storage/disk/disk.js';
 import type { Scrub, ScrubFinding } from '../../../src/storage/log/log-store.js';
 import type { OpenedWal } from '../../../src/storage/log/open-wal.js';
-import { Scrubber } from '../../../src/storage/offline/scrubber.js';
+import { Scrubber } from '../../../src/storage/log/scrubber.js';
 import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
 import type { SimDisk } from './sim-disk.js';
 import { type SimStore, type StoreWatcher, simStoreDirectory } from './sim-store.js';

@@ -2,7 +2,7 @@
  * Operations of the machine in the words of callers, and back as the client reads them.
  */
 
-import { Operations, rangeOf } from '../../../src/api/quorate/operations.js';
+import { Operations, rangeOf } from '../../../src/api/quorate/methods/operations.js';
 import type { KeyRange } from '../../../src/base/data.js';
 import { takes } from '../../../src/client/arguments.js';
 import type {

@@ -4,7 +4,7 @@
 
 import * as fc from 'fast-check';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../../src/base/errors.js';
-import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
 import { leaderMethods } from '../../../src/proto/client/operator-methods.js';
 import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { Message } from '../../../src/raft/messages.js';

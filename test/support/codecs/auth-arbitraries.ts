@@ -3,7 +3,7 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
 import {
   type AuthChange,
   type AuthError,

@@ -3,7 +3,7 @@
  */
 
 import fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
 import type {
   ClusterReply,
   GiveUp,

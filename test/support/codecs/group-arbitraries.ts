@@ -3,7 +3,7 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
 import type { GroupCommand, GroupReply } from '../../../src/state/commands/group-commands.js';
 import type { StateRow } from '../../../src/state/snapshots/state-rows.js';
 import { counter, line, positive, withAdded } from './basic-arbitraries.js';

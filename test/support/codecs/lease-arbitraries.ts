@@ -3,7 +3,7 @@
  */
 
 import * as fc from 'fast-check';
-import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
 import type { LeaseCommand, LeaseReply } from '../../../src/state/commands/lease-commands.js';
 import type { StateRow } from '../../../src/state/snapshots/state-rows.js';
 import { counter, leaseId, positive } from './basic-arbitraries.js';

@@ -3,7 +3,7 @@
  */
 
 import { PackedRows } from '../../../src/base/encoding/packed-rows.js';
-import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
 import type { Configuration, LogBase, MemberId } from '../../../src/raft/types.js';
 import type { Command, Reply } from '../../../src/state/commands/commands.js';
 import { Machine } from '../../../src/state/machine.js';

@@ -7,7 +7,7 @@ import * as assert from 'uvu/assert';
 import { AssertionError } from '../../../src/base/assert.js';
 import { batchRecordsMax, commandBytesMax, keyBytesMax } from '../../../src/base/limits.js';
 import { Rng } from '../../../src/base/rng.js';
-import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
 import { decodeCommand, encodeCommand } from '../../../src/state/commands/command-codec.js';
 import type { Command } from '../../../src/state/commands/commands.js';
 import { Machine } from '../../../src/state/machine.js';

@@ -4,7 +4,7 @@
  */
 
 import type { Rng } from '../../../src/base/rng.js';
-import type { SessionTag } from '../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../src/base/sessions/session-tag.js';
 import type { Configuration } from '../../../src/raft/types.js';
 import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.js';
 import type { DeleteRangeOp, WriteOp } from '../../../src/state/commands/key-commands.js';

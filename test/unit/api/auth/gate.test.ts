@@ -12,7 +12,7 @@ import { ServerSession } from '../../../../src/api/common/server-session.js';
 import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
 import { watchService } from '../../../../src/api/etcd/watch-service.js';
 import type { Call, Method, StreamMethod, UnaryMethod } from '../../../../src/api/grpc/methods.js';
-import { browsing } from '../../../../src/api/quorate/browsing.js';
+import { browsing } from '../../../../src/api/quorate/methods/browsing.js';
 import type { Clock } from '../../../../src/base/clock.js';
 import { silentLog } from '../../../../src/base/log.js';
 import { StoreClosedError } from '../../../../src/base/store.js';

@@ -12,8 +12,8 @@ import { etcdErrors } from '../../../../src/api/etcd/etcd-errors.js';
 import { WholeRanges, withWholeRanges } from '../../../../src/api/etcd/whole-ranges.js';
 import type { ErrorInfo } from '../../../../src/base/errors.js';
 import { mebibyte } from '../../../../src/base/text/units.js';
-import type { Member } from '../../../../src/cluster/wiring/member.js';
 import { localReads } from '../../../../src/replica/reads/local-reads.js';
+import type { Replica } from '../../../../src/replica/replica.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench, text } from '../../../support/state/fixtures.js';
 import { put, range, remove, txn } from '../../../support/state/key-ops.js';
@@ -34,7 +34,7 @@ function answered(barrier: ErrorInfo | null): string {
     machine: follower.machine,
     reads: { within },
     stopped: null,
-  } as unknown as Member;
+  } as unknown as Replica;
   const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
   const context = { replica, clock, options: { responseBytesMax: 1e8 } } as unknown as EtcdContext;
   const result = replyOf(leader.apply({ ...op, tag: null }), 'txn');
@@ -59,7 +59,7 @@ test('if the range cannot be read, the outcome of the write is reported as unkno
 test('writes that wait for their turn count for their client, until they leave', () => {
   const [bench, clock] = [new Bench(), new FakeClock()];
   for (const key of 'abcdefg') bench.put(key, 'v'.repeat(1_000_000));
-  const value = { machine: bench.machine, stopped: null } as unknown as Member;
+  const value = { machine: bench.machine, stopped: null } as unknown as Replica;
   const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
   const ranges = new WholeRanges({ replica, clock, options: { responseBytesMax: 1e8 } } as never);
   const account = new ClientMemory(clock, 48 * mebibyte).open(() => assert.unreachable());
@@ -88,7 +88,7 @@ test('writes that wait for their turn count for their client, until they leave',
 test('a range above the limits fails a read, also after a wait, but never a write', () => {
   const [bench, clock] = [new Bench(), new FakeClock()];
   for (const key of 'abcdefgh') bench.put(key, 'v'.repeat(1_000_000));
-  const value = { machine: bench.machine, stopped: null } as unknown as Member;
+  const value = { machine: bench.machine, stopped: null } as unknown as Replica;
   const replica = localReads({ clock, serving: () => ({ ok: true, value }) });
   const ranges = new WholeRanges({ replica, clock, options: { responseBytesMax: 5e6 } } as never);
   const read = txn([], [range('a', { end: text('z') })]);

@@ -4,8 +4,8 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { mostSpecific, prefixesOf } from '../../../../src/api/quorate/prefixes.js';
-import { topReport } from '../../../../src/api/quorate/top-report.js';
+import { mostSpecific, prefixesOf } from '../../../../src/api/quorate/methods/prefixes.js';
+import { topReport } from '../../../../src/api/quorate/methods/top-report.js';
 import {
   Activity,
   type ClientMeter,

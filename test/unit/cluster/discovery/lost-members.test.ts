@@ -8,9 +8,9 @@ import * as assert from 'uvu/assert';
 import { AddressProber } from '../../../../src/cluster/discovery/address-prober.js';
 import { LostMembers } from '../../../../src/cluster/discovery/lost-members.js';
 import { Seeds } from '../../../../src/cluster/discovery/seeds.js';
-import type { Member } from '../../../../src/cluster/wiring/member.js';
 import type { MemberInfo } from '../../../../src/raft/types.js';
 import { Peers } from '../../../../src/replica/links/peers.js';
+import type { Replica } from '../../../../src/replica/replica.js';
 import type { Tombstone } from '../../../../src/state/snapshots/state-rows.js';
 import type { ClusterRelation } from '../../../../src/transport/messages/discovery-answers.js';
 import type { Transport } from '../../../../src/transport/transport.js';
@@ -57,14 +57,14 @@ class Stage {
     const book = [{ peerId: 'old', addresses: lostAt.split(',') }];
     const self = { ...handshake, name: 's2', clusterId: 'c1', memberId: 2, machineVersion: 1 };
     this.#peers = new Peers(self, book, { transport, clock, log, save: () => {} });
-    const member = {
+    const replica = {
       core: { status: () => ({ role: 'leader', configuration: { members: this.members } }) },
       machine: { members: this },
-    } as unknown as Member;
+    } as unknown as Replica;
     this.#prober = new AddressProber({ transport, peers: this.#peers, clock, ownKeyAt: () => {} });
     this.lost = new LostMembers({
       prober: this.#prober,
-      member: () => member,
+      replica: () => replica,
       transport,
       peers: this.#peers,
       gossip: noGossip,

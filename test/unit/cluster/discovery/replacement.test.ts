@@ -7,21 +7,21 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ProbedServer } from '../../../../src/cluster/discovery/address-prober.js';
 import { haltIfReplaced } from '../../../../src/cluster/discovery/replacement.js';
-import type { Member } from '../../../../src/cluster/wiring/member.js';
+import type { Replica } from '../../../../src/replica/replica.js';
 
 function halts(address: string, replaced: string, silentMillis: number): boolean {
   let isHalted = false;
-  const member = {
+  const replica = {
     identity: { clusterId: 'old' },
     core: { configuration: { members: [{ peerId: 'p' }] } },
     halt: () => {
       isHalted = true;
     },
-  } as unknown as Member;
+  } as unknown as Replica;
   const handshake = { clusterId: 'new', name: 'a', replaces: { clusterIds: [replaced] } };
   const server = { address, peer: 'p', handshake } as unknown as ProbedServer;
   const peers = { addressesOf: () => ['a:1'], silentForMillis: () => silentMillis };
-  haltIfReplaced(member, server, peers);
+  haltIfReplaced(replica, server, peers);
   return isHalted;
 }
 

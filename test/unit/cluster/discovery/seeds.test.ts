@@ -58,7 +58,7 @@ class Stage {
       transport: { probe, keep, addresses: () => [] },
       peers: { self, keepForNow: nothing, unlinkedAddresses: () => [], lost: () => [] },
       others: { takeDials: () => [] },
-      member: () => ({ core: { leader: this.leader, status: () => ({ role: 'follower' }) } }),
+      replica: () => ({ core: { leader: this.leader, status: () => ({ role: 'follower' }) } }),
       create: () => {
         this.createsAfter ??= [...this.dials];
       },

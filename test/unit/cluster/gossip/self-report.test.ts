@@ -24,7 +24,11 @@ class Stage {
   readonly said: Partial<MemberRecord>[] = [];
   unhealthy: MemberRecord['unhealthy'] = [];
   links: VoterLinks = { majorityMillis: null, unlinkedVoters: 0 };
-  readonly membership = { isLeading: true, unhealthy: () => this.unhealthy };
+  readonly membership = {
+    standbys: () => this.ids,
+    isLeading: true,
+    unhealthy: () => this.unhealthy,
+  };
   loopDelayMillis = 0;
   isMember = true;
   ids: readonly number[] = [];
@@ -41,14 +45,14 @@ class Stage {
         return isDamaged();
       },
     };
-    const member = {
+    const replica = {
       writeTimes: () => this.times,
       alarm: this.alarm,
       fullMembers: { sample: () => ({}) },
       snapshots: { scrub },
       membership: this.membership,
       roundTrips: { links: () => this.links },
-      standbys: () => (this.ids.length === 0 ? null : { term: 3, ids: this.ids }),
+      durableTerm: 3,
     };
     this.report = new SelfReport({
       clock,
@@ -65,7 +69,7 @@ class Stage {
         clock: { look: () => {} },
       },
       loopDelayMillis: () => this.loopDelayMillis,
-      member: () => (this.isMember ? member : null),
+      replica: () => (this.isMember ? replica : null),
     });
     this.report.start();
   }

@@ -9,12 +9,12 @@ import * as assert from 'uvu/assert';
 import type { PeerAddresses } from '../../../../src/base/encoding/address-list.js';
 import { Rng } from '../../../../src/base/rng.js';
 import { Control, type ControlDeps } from '../../../../src/cluster/operator/control.js';
-import type { Member } from '../../../../src/cluster/wiring/member.js';
 import type {
   LeaderMethod,
   OperatorRequest,
 } from '../../../../src/proto/client/operator-methods.js';
 import { Refs } from '../../../../src/replica/consensus/driver.js';
+import type { Replica } from '../../../../src/replica/replica.js';
 import { givenUpError } from '../../../../src/state/cluster/lifecycle.js';
 import { decodeControl, encodeControl } from '../../../../src/transport/messages/control-codec.js';
 import type { ControlMessage } from '../../../../src/transport/messages/peer-messages.js';
@@ -48,8 +48,8 @@ function stage(peer: string, memberId: number | null, isOnThisHost = true, parts
       learn: (peers: readonly PeerAddresses[]) => learned.push(...peers),
     },
     refs: new Refs(new Rng(1)),
-    member: () =>
-      ({ machine: { members: { tombstones: [tombstone] } }, ...parts }) as unknown as Member,
+    replica: () =>
+      ({ machine: { members: { tombstones: [tombstone] } }, ...parts }) as unknown as Replica,
   };
   const control = new Control(deps as unknown as ControlDeps);
   return { control, reported, learned, peerHandshake, peer, clock: deps.clock };

@@ -10,13 +10,13 @@ import { ActivePolicy } from '../../../../src/cluster/membership/active-policy.j
 import { defaultPolicy } from '../../../../src/cluster/membership/planner/policy.js';
 import type { Control } from '../../../../src/cluster/operator/control.js';
 import { Operator } from '../../../../src/cluster/operator/operator.js';
-import type { Member } from '../../../../src/cluster/wiring/member.js';
 import type { ClusterStatus, MemberStatus } from '../../../../src/proto/client/client-messages.js';
 import type {
   OperatorRequest,
   OperatorResponse,
 } from '../../../../src/proto/client/operator-methods.js';
 import type { Outcome } from '../../../../src/replica/api.js';
+import type { Replica } from '../../../../src/replica/replica.js';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
 import { Bench, configurationOf } from '../../../support/state/fixtures.js';
 
@@ -43,7 +43,6 @@ class Stage {
     const { machine } = this.bench;
     const own = {
       machine,
-      policy: new ActivePolicy(defaultPolicy, () => machine.policy()),
       core: { leader: 0 },
       reads: {
         barrier: (opened: (error: typeof noLeader | null) => void) => {
@@ -61,6 +60,7 @@ class Stage {
       },
     };
     this.operator = new Operator({
+      policy: new ActivePolicy(defaultPolicy, () => machine.policy()),
       control: {
         administer: (
           request: OperatorRequest,
@@ -70,9 +70,9 @@ class Stage {
           answer(this.leaderSays);
         },
       } as unknown as Control,
-      member: () => {
+      replica: () => {
         own.core.leader = this.hasLeader ? 1 : 0;
-        return this.isMember ? (own as unknown as Member) : null;
+        return this.isMember ? (own as unknown as Replica) : null;
       },
       status: () => ({ ...status, self: { ...status.self, leaderless: this.leaderless } }),
     });

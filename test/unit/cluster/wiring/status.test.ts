@@ -6,7 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { durationText } from '../../../../src/base/text/units.js';
-import type { Member } from '../../../../src/cluster/wiring/member.js';
+import type { ClusterReplica } from '../../../../src/cluster/membership/membership-runner.js';
 import { clusterStatus, type StatusSources } from '../../../../src/cluster/wiring/status.js';
 import type {
   ClusterStatus,
@@ -87,7 +87,7 @@ function statusOf(
   return clusterStatus({
     peers: peers as unknown as Peers,
     selfPeerId: self,
-    member: member as unknown as Member,
+    replica: member as unknown as ClusterReplica,
     waitingFor: null,
     otherClusters: [],
     leaderless: { millis: 40, lastLeader: 'n2' },
@@ -354,7 +354,7 @@ test('what gossip has sent is told, in a cluster and on the way to one', () => {
   const { self } = clusterStatus({
     peers: peers as unknown as Peers,
     selfPeerId: 'p1',
-    member: null,
+    replica: null,
     waitingFor: 'a cluster',
     leaderless: null,
     gossipSent: { frames: 2, bytes: 30 },

@@ -6,9 +6,9 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import type { ErrorInfo } from '../../../../src/base/errors.js';
-import type { Member } from '../../../../src/cluster/wiring/member.js';
 import type { Consistency } from '../../../../src/proto/client/client-messages.js';
 import { localReads } from '../../../../src/replica/reads/local-reads.js';
+import type { Replica } from '../../../../src/replica/replica.js';
 import type { RangeOp, TxnOp } from '../../../../src/state/commands/key-commands.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 import { Bench } from '../../../support/state/fixtures.js';
@@ -29,10 +29,15 @@ class Stage {
     const within = (age: number, open: (error: ErrorInfo | null) => void): void =>
       void this.barriers.push({ age, open });
     const { machine } = this.bench;
-    const member = { machine, reads: { within }, stopped: null, isBehindJoin } as unknown as Member;
+    const replica = {
+      machine,
+      reads: { within },
+      stopped: null,
+      isBehindJoin,
+    } as unknown as Replica;
     this.reads = localReads({
       clock: this.clock,
-      serving: () => ({ ok: true, value: member }),
+      serving: () => ({ ok: true, value: replica }),
     });
   }
 

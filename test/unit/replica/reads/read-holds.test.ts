@@ -7,11 +7,11 @@ import * as assert from 'uvu/assert';
 import { etcdStorage } from '../../../../src/api/etcd/files/etcd-storage.js';
 import { QuorateError } from '../../../../src/base/errors.js';
 import { ViewEndedError } from '../../../../src/base/store.js';
-import type { Member } from '../../../../src/cluster/wiring/member.js';
 import { GuardedStore } from '../../../../src/replica/checkpoints/guarded-store.js';
 import { StateHashing } from '../../../../src/replica/health/state-check.js';
 import { localReads } from '../../../../src/replica/reads/local-reads.js';
 import { ReadHolds } from '../../../../src/replica/reads/read-holds.js';
+import type { Replica } from '../../../../src/replica/replica.js';
 import type { RangeOp } from '../../../../src/state/commands/key-commands.js';
 import { Machine, MachineParts } from '../../../../src/state/machine.js';
 import { Rows } from '../../../../src/state/rows/rows.js';
@@ -37,8 +37,8 @@ class Stage {
   constructor(idleMillis = 0) {
     const bench = this.#bench;
     const { machine } = bench;
-    const member = { machine, holds: this.#holds, stopped: null } as unknown as Member;
-    const serving = () => ({ ok: true, value: member }) as const;
+    const replica = { machine, holds: this.#holds, stopped: null } as unknown as Replica;
+    const serving = () => ({ ok: true, value: replica }) as const;
     this.#reads = localReads({ clock: this.#clock, serving });
     for (const key of ['a', 'b', 'c']) bench.put(key, `old ${key}`);
     for (let millis = 0; millis <= idleMillis; millis += 20_000) {

@@ -5,7 +5,7 @@
 import * as fc from 'fast-check';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { SessionTag } from '../../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../../src/base/sessions/session-tag.js';
 import type { Reply } from '../../../../src/state/commands/commands.js';
 import { MachineRestoring } from '../../../../src/state/restoring.js';
 import { table } from '../../../../src/state/rows/tables.js';

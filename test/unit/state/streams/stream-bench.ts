@@ -2,7 +2,7 @@
  * What tests of streams share: the commands in few words, on a machine of their own.
  */
 
-import type { SessionTag } from '../../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../../src/base/sessions/session-tag.js';
 import type { Reply, StreamChange } from '../../../../src/state/commands/commands.js';
 import type { AppendConditions } from '../../../../src/state/commands/key-commands.js';
 import { Bench } from '../../../support/state/fixtures.js';

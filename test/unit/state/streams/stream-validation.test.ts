@@ -5,7 +5,7 @@
 
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import type { SessionTag } from '../../../../src/base/session-tag.js';
+import type { SessionTag } from '../../../../src/base/sessions/session-tag.js';
 import type { StreamChange } from '../../../../src/state/commands/commands.js';
 import type { AppendConditions } from '../../../../src/state/commands/key-commands.js';
 import { stateHash } from '../../../support/state/state-hash.js';

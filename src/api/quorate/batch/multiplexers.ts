@@ -1,0 +1,190 @@
+/**
+ * All streams of the method Batch at one replica: their limits, and the one timer that checks them.
+ */
+
+import type { Timer } from '../../../base/clock.js';
+import type { ErrorInfo } from '../../../base/errors.js';
+import type { Log } from '../../../base/log.js';
+import { Meters } from '../../../base/metrics/meters.js';
+import type { Usage } from '../../../base/metrics/usage.js';
+import { Pacer } from '../../../base/pacer.js';
+import type { BatchResponse } from '../../../proto/generated/quorate/v1/quorate.js';
+import { ClientLimit } from '../../admission/client-limit.js';
+import type { Backend } from '../../common/api.js';
+import { Redirects } from '../../common/redirects.js';
+import type { Call, Service } from '../../grpc/methods.js';
+import { grpcError } from '../calls.js';
+import type { BatchMethod } from './batched-call.js';
+import { Multiplexer, type MultiplexerDeps } from './multiplexer.js';
+
+/** The limits for the clients of Batch. */
+export interface BatchOptions {
+  /** The most Batch streams. A few more are let in, and serve only operators. @default 10000 */
+  readonly clientsMax?: number;
+  /** How many streams beyond `clientsMax` are let in for operators. @default 32 */
+  readonly operatorsMax?: number;
+  /** The most open requests of one stream. Further requests get OVERLOADED. @default 8192 */
+  readonly inflightRequestsMax?: number;
+  /** The most reads of one Batch stream that the replica works on at once, by weight: a read of one
+   * key or of the state of a record stream weighs 1, and any other read 8. Further reads wait in
+   * order.
+   * @default 64 */
+  readonly readWeightMax?: number;
+  /** The most follows and other waiting calls of one Batch stream. A server checks each followed
+   * record stream whenever it has applied an entry.
+   * @default 1000 */
+  readonly followsMax?: number;
+  /** The most watches of one Batch stream. @default 100000 */
+  readonly watchesMax?: number;
+  /** How long this server may have no leader before it sends its clients away, milliseconds.
+   * @default 900 */
+  readonly leaderlessMillisMax?: number;
+}
+
+/** The defaults of all limits for the clients of Batch. */
+export const batchDefaults: Required<BatchOptions> = {
+  clientsMax: 10_000,
+  operatorsMax: 32,
+  // This limit is well above what our own client has in flight: 1,024 commands, and their repeated
+  // copies.
+  inflightRequestsMax: 8192,
+  readWeightMax: 64,
+  followsMax: 1000,
+  watchesMax: 100_000,
+  leaderlessMillisMax: 900,
+};
+
+/** How often the Batch streams are checked for keepalives, time limits and redirects,
+ * milliseconds. */
+const checkMillis = 100;
+
+const stopping: ErrorInfo = { code: 'STOPPING', message: 'this server is stopping' };
+
+const needsProof: ErrorInfo = {
+  code: 'UNAUTHENTICATED',
+  message:
+    'no user can log in here: use the secret (--secret-file) without TLS options, or a client certificate',
+};
+
+const tooMany: ErrorInfo = {
+  code: 'OVERLOADED',
+  message: 'this server has too many clients: use another server, or end some clients',
+};
+
+/** The log and the metrics that the Batch streams use, besides their `Backend`. */
+export interface MultiplexersDeps {
+  readonly log: Log;
+  /** Counts the calls for the metrics. @default they are counted where nobody reads them */
+  readonly meters?: Meters | undefined;
+}
+
+/** Serves all streams of the method Batch at one replica. */
+export class Multiplexers {
+  readonly #settings: Required<BatchOptions>;
+  readonly #deps: MultiplexerDeps & MultiplexersDeps;
+  readonly #methods = new Map<string, BatchMethod>();
+  readonly #redirects: Redirects;
+  /** Spreads keepalives over several turns of the event loop, so that keepalives for thousands of
+   * clients do not delay Raft's heartbeats. */
+  readonly #keepalivePacer: Pacer;
+  readonly #stopChecks: () => void;
+  /** The open streams, each with the time at which it began, monotonic milliseconds. */
+  readonly #open = new Map<Multiplexer, number>();
+  #timer: Timer | null = null;
+  #rejected = 0;
+
+  constructor(backend: Backend, options: BatchOptions, deps: MultiplexersDeps) {
+    const settings = { ...batchDefaults, ...options };
+    this.#settings = settings;
+    this.#deps = {
+      ...backend,
+      ...deps,
+      methods: this.#methods,
+      readWeightMax: settings.readWeightMax,
+      limits: {
+        requests: new ClientLimit('client-requests', settings.inflightRequestsMax),
+        follows: new ClientLimit('client-follows', settings.followsMax),
+        watches: new ClientLimit('client-watches', settings.watchesMax),
+      },
+      ended: (multiplexer) => this.#open.delete(multiplexer),
+    };
+    const { replica, clock } = backend;
+    const { leaderlessMillisMax } = settings;
+    this.#keepalivePacer = new Pacer(clock);
+    this.#redirects = new Redirects({ replica, clock, log: deps.log, leaderlessMillisMax });
+    // This listener must run before the listeners of single calls, which would fail each watch for
+    // good. A client whose stream ends logs in again, and resumes its watches.
+    this.#stopChecks = replica.onAuthChanged(() => {
+      for (const multiplexer of [...this.#open.keys()]) multiplexer.authChanged();
+    });
+  }
+
+  /** Registers the methods of a service that have one request, so that Batch streams can carry
+   * their calls. */
+  carry(service: Service): void {
+    const meterOf = (this.#deps.meters ?? new Meters(this.#deps.clock)).protocol('batch');
+    for (const [name, method] of Object.entries(service)) {
+      if (!('handle' in method)) continue;
+      this.#methods.set(name, {
+        ...method,
+        // The meter is created lazily, so that a method appears in the metrics only after its first
+        // call.
+        get meter() {
+          return meterOf(name);
+        },
+      });
+    }
+  }
+
+  /** Serves a new stream of the method Batch, or fails it if the client cannot be let in. */
+  open(call: Call<BatchResponse>): Multiplexer {
+    const { clientsMax, operatorsMax } = this.#settings;
+    const { size } = this.#open;
+    if (call.client.needsLogin && !this.#deps.authorizer.mayHaveUsers)
+      call.fail(grpcError(needsProof));
+    else if (size >= clientsMax + operatorsMax) {
+      this.#deps.log.warn({ streams: size }, 'client rejected: too many client connections');
+      this.#rejected += 1;
+      call.fail(grpcError(tooMany));
+    }
+    const multiplexer = new Multiplexer(call, this.#deps, size >= clientsMax ? clientsMax : null);
+    if (call.isClosed) return multiplexer;
+    this.#open.set(multiplexer, this.#deps.clock.monotonicMillis());
+    if (this.#timer === null) this.#checkLater();
+    return multiplexer;
+  }
+
+  usages(): readonly Usage[] {
+    const all = [...this.#open.keys()];
+    const [used, limit] = [all.length, this.#settings.clientsMax];
+    return [
+      { name: 'client-streams', unit: 'items', used, limit, overflows: this.#rejected },
+      ...(['requests', 'follows', 'watches'] as const).map((kind) =>
+        this.#deps.limits[kind].usage(all.map(({ open }) => open[kind])),
+      ),
+    ];
+  }
+
+  /** Sends all clients to other servers. */
+  leave(): void {
+    const addresses = this.#deps.replica.otherAddresses();
+    this.#stopChecks();
+    this.#timer?.cancel();
+    for (const multiplexer of [...this.#open.keys()]) multiplexer.goAway(stopping, addresses, true);
+  }
+
+  #checkLater(): void {
+    const { clock } = this.#deps;
+    this.#timer = clock.after(checkMillis, () => {
+      this.#timer = null;
+      const nowMillis = clock.monotonicMillis();
+      for (const [multiplexer, cameAt] of this.#open) {
+        if (multiplexer.needsKeepalive(nowMillis))
+          this.#keepalivePacer.run(() => multiplexer.keepAlive());
+        multiplexer.check(nowMillis - cameAt);
+      }
+      this.#redirects.check(this.#open);
+      if (this.#open.size > 0) this.#checkLater();
+    });
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Serves a call of Batch whose messages come as the frames of a `ClientStream`, without HTTP/2:
+ * from a client in the server's process, or in the simulator.
+ */
+
+import { Queue } from '../../../base/collections/queue.js';
+import { QuorateDefinition } from '../../../proto/generated/quorate/v1/quorate.js';
+import { GrpcFailure } from '../../../proto/grpc/grpc-status.js';
+import { decodeRequest, encode, ProtobufError } from '../../../proto/protobuf.js';
+import type { ClientStream } from '../../../transport/transport.js';
+import type { Account } from '../../admission/client-memory.js';
+import type { Api } from '../../common/api.js';
+import type { Call, ClientPath, MessageReceiver, StreamMethod } from '../../grpc/methods.js';
+import { unused } from './batched-call.js';
+
+/** Serves a `ClientStream` as a call of Batch until it ends. Closes the stream at once if none of
+ * the APIs is Quorate's.
+ * @param account a new memory account, which is closed with the stream
+ * @param closed called once, when the stream has ended */
+export function serveStream(
+  apis: readonly Api[],
+  stream: ClientStream,
+  { client, account }: { readonly client: ClientPath; readonly account: Account },
+  closed = (): void => undefined,
+): void {
+  account.authenticate();
+  const service = apis.map(({ services }) => services[QuorateDefinition.fullName]).find(Boolean);
+  if (service === undefined) {
+    stream.close();
+    closed();
+  } else new StreamCall(service['Batch'] as StreamMethod, stream, client, account).begin(closed);
+}
+
+class StreamCall implements Call<never> {
+  readonly client: ClientPath;
+  readonly account: Account;
+  readonly token = undefined;
+  isClosed = false;
+  readonly #method: StreamMethod;
+  readonly #stream: ClientStream;
+  readonly #received = new Queue<Uint8Array>();
+  #receiver: MessageReceiver<never> | null = null;
+  /** The encoded responses that the stream could not take yet. They are sent when it has
+   * drained. */
+  #unsent: Uint8Array[] = [];
+  #isPaused = false;
+  #isDelivering = false;
+  #drained: () => void = () => undefined;
+
+  constructor(method: StreamMethod, stream: ClientStream, client: ClientPath, account: Account) {
+    this.#method = method;
+    this.#stream = stream;
+    this.client = client;
+    this.account = account;
+  }
+
+  begin(closed: () => void): void {
+    this.#receiver = this.#method.open(this);
+    this.#stream.onClose(() => {
+      this.#cancel();
+      this.account.close();
+      closed();
+    });
+    this.#stream.onDrain(() => {
+      if (this.#flush()) this.#drained();
+    });
+    this.#stream.onFrames((frames) => {
+      for (const frame of frames) this.#received.push(frame);
+      this.#deliver();
+    });
+  }
+
+  get receivedBytes(): number {
+    return this.#stream.receivedBytes;
+  }
+
+  get queuedBytes(): number {
+    return this.#unsent.length > 0 ? Number.POSITIVE_INFINITY : 0;
+  }
+
+  onDrained(then: () => void): void {
+    this.#drained = then;
+  }
+
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    this.#deliver();
+  }
+
+  send(message: never): void {
+    if (this.isClosed) return;
+    if (this.#unsent.push(encode(this.#method.response, message)) === 1) this.#flush();
+  }
+
+  end(): void {
+    this.isClosed = true;
+    this.#stream.close();
+  }
+
+  /** Ends the call. The error is dropped, because a `ClientStream` cannot carry a gRPC status. */
+  fail(): void {
+    this.end();
+  }
+
+  readonly onCancelled = unused;
+  readonly reply = unused;
+  readonly beginReply = unused;
+  readonly sendPart = unused;
+
+  /** Tries to send the waiting responses. @returns whether all are sent */
+  #flush(): boolean {
+    if (this.#unsent.length > 0 && this.#stream.send(this.#unsent)) this.#unsent = [];
+    return this.#unsent.length === 0;
+  }
+
+  #deliver(): void {
+    // The receiver may pause and resume while it handles a message, which calls this method again.
+    if (this.#isDelivering) return;
+    this.#isDelivering = true;
+    try {
+      while (!this.#isPaused && !this.isClosed && this.#received.length > 0) {
+        const bytes = this.#received.shift() as Uint8Array;
+        this.#receiver?.message(decodeRequest(this.#method.request, bytes) as never);
+      }
+    } catch (error) {
+      if (!(error instanceof ProtobufError || error instanceof GrpcFailure)) throw error;
+      this.end();
+      this.#cancel();
+    } finally {
+      this.#isDelivering = false;
+    }
+  }
+
+  #cancel(): void {
+    this.isClosed = true;
+    this.#receiver?.cancelled();
+  }
+}

@@ -1,0 +1,642 @@
+/**
+ * One server's part in the cluster, from its first handshake to its end. First the server finds or
+ * creates a cluster (`ClusterFormation`), then it runs a `Replica`. This class passes network
+ * events to the part concerned. The protocol front ends use its `api`.
+ *
+ * Invariant: this server acknowledges nothing before its data directory contains the cluster and
+ * member ids (identity is on disk before the first vote or append reply).
+ */
+
+import type { Clock } from '../../base/clock.js';
+import type { PeerAddresses } from '../../base/encoding/address-list.js';
+import { WireError } from '../../base/encoding/wire-error.js';
+import type { ErrorInfo } from '../../base/errors.js';
+import type { Log } from '../../base/log.js';
+import type { Rng } from '../../base/rng.js';
+import type { ClusterStatus, SecurityStatus } from '../../proto/client/client-messages.js';
+import type { Tags } from '../../proto/client/tags.js';
+import type { Configuration, Index, Membership } from '../../raft/types.js';
+import { noMember } from '../../raft/types.js';
+import type { Outcome, ReplicaApi } from '../../replica/api.js';
+import { handleStoreError } from '../../replica/checkpoints/guarded-store.js';
+import { type Driver, Refs } from '../../replica/consensus/driver.js';
+import type { DataDirectory, OpenedLog } from '../../replica/data-directory.js';
+import { termStartsRequest } from '../../replica/health/history-guard.js';
+import { SpaceWaiter } from '../../replica/health/space-waiter.js';
+import { LeaderTracker } from '../../replica/leader-tracker.js';
+import { Peers, type SelfIdentity } from '../../replica/links/peers.js';
+import {
+  Replica,
+  type ReplicaDeps,
+  type ReplicaListener,
+  type ReplicaOptions,
+} from '../../replica/replica.js';
+import { ChangeNotifier } from '../../replica/watches/change-notifier.js';
+import { mayRejoin } from '../../state/cluster/may-rejoin.js';
+import type { ServerRole } from '../../transport/messages/member-record.js';
+import type {
+  Channel,
+  Handshake,
+  LinkPath,
+  PeerId,
+  Transport,
+  TransportHandlers,
+} from '../../transport/transport.js';
+import { type BootstrapPlan, BootstrapRunner } from '../bootstrap/bootstrap-runner.js';
+import {
+  ClusterFormation,
+  type ClusterFormationDeps,
+  type ClusterFormationOptions,
+  type NewMembership,
+} from '../bootstrap/cluster-formation.js';
+import {
+  UnusedCluster,
+  type UnusedClusterDeps,
+  type UnusedClusterOptions,
+} from '../bootstrap/unused-cluster.js';
+import { VoteReport } from '../bootstrap/vote-report.js';
+import { AddressProber, type ProbedServer } from '../discovery/address-prober.js';
+import { PeerSearch } from '../discovery/peer-search.js';
+import { haltIfReplaced, haltIfTold } from '../discovery/replacement.js';
+import { type SeedSource, Seeds } from '../discovery/seeds.js';
+import { Gossip } from '../gossip/gossip.js';
+import type { GossipPorts } from '../gossip/gossip-options.js';
+import { OtherClusters } from '../gossip/other-clusters.js';
+import { Roster } from '../gossip/roster.js';
+import { SelfReport, type SelfReportDeps } from '../gossip/self-report.js';
+import { CatchUp } from '../join/catch-up.js';
+import { ActivePolicy } from '../membership/active-policy.js';
+import { type ClusterReplica, MembershipRunner } from '../membership/membership-runner.js';
+import { OrderlyStop } from '../membership/orderly-stop.js';
+import type { MembershipPolicy } from '../membership/planner/policy.js';
+import { Messenger } from '../messages/messenger.js';
+import { Control } from '../operator/control.js';
+import { Operator } from '../operator/operator.js';
+import { replicaApi } from './replica-api.js';
+import { backupStatus, clusterStatus } from './status.js';
+
+/** Settings of a node. */
+export interface ClusterNodeOptions
+  extends Omit<ClusterFormationOptions, 'seeds'>,
+    UnusedClusterOptions {
+  /** The addresses at which to look for the cluster (the setting PEERS), `host:port`. */
+  readonly seeds: readonly string[];
+  /** Sources of further seed addresses, such as DNS. @default none */
+  readonly seedSources?: readonly SeedSource[];
+  readonly replica: ReplicaOptions;
+  /** This server's settings for membership, which those in the log override. */
+  readonly policy: MembershipPolicy;
+  readonly self: Omit<SelfIdentity, 'clusterId' | 'memberId' | 'machineVersion'>;
+  /** The operator's name for this server's failure zone, such as a data centre. @default not set */
+  readonly zone?: string | null;
+  /**
+   * Identifies the machine on which this server runs (`MemberRecord.host`), so that votes can be
+   * spread over machines.
+   * @default the server counts as alone on its machine
+   */
+  readonly host?: string | null;
+  /**
+   * Whether this server may vote and lead, or is restricted, as a read replica is.
+   * @default 'any'
+   */
+  readonly role?: ServerRole;
+  /** The addresses of peers that were saved before this start. */
+  readonly addressBook: readonly PeerAddresses[];
+  /**
+   * How to create a cluster together with other servers.
+   * @default the server creates none with others
+   */
+  readonly bootstrap?: BootstrapPlan;
+  /** The limit for messages of programs that wait to be sent, and again for those that wait to be
+   * handled, bytes. @default 16 MiB */
+  readonly messageBytesMax?: number;
+  /** A random id of this start of the server, shown in its status. @default not reported */
+  readonly run?: string;
+}
+
+export interface ClusterNodeDeps
+  extends Pick<ReplicaDeps, 'distrusted' | 'meters' | 'diskSpace'>,
+    Pick<ClusterFormationDeps, 'create' | 'takeClusterName' | 'strangers'>,
+    Pick<UnusedClusterDeps, 'gaveUp'> {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly rng: Rng;
+  readonly transport: Transport;
+  readonly directory: DataDirectory;
+  readonly gossip: GossipPorts;
+  /** The number of clients that are connected to this server, by any protocol. @default 0 */
+  readonly clients?: () => number;
+  /**
+   * The error that keeps this server from starting over to join again, while its data directory is
+   * being repaired; null: none.
+   * @default no error
+   */
+  readonly error?: () => string | null;
+  /** The security settings of this server, for its status. @default not reported */
+  readonly security?: () => SecurityStatus;
+  /** The state of this server's backups, which `SelfReport` publishes by gossip. */
+  readonly backups?: SelfReportDeps['backups'];
+  /** A summary of the settings that all servers should share, which `SelfReport` publishes by
+   * gossip. */
+  readonly settings?: SelfReportDeps['settings'];
+  /**
+   * Called when log entry `index` has removed this server from its cluster. `mayRejoin` is true if
+   * the leader evicted the server, not an operator. The server may then set its data aside and join
+   * again as a new member.
+   */
+  readonly removed: (index: Index, mayRejoin: boolean) => void;
+  /** Called with the other members, whenever they or their addresses may have changed.
+   * @default ignored */
+  readonly otherMembers?: (others: readonly PeerAddresses[]) => void;
+  /** Called when a peer reports a second process on a copy of this server's data directory. */
+  readonly copyDetected: TransportHandlers['copyDetected'];
+  /**
+   * Called when a server at this address has this server's key: it is either this server itself, or
+   * runs on a copy of its data directory.
+   * @default ignored
+   */
+  readonly ownKeyAt?: (address: string) => void;
+  /** Called after an error from which the process cannot recover. The process must end. */
+  readonly fatal: (reason: string) => void;
+}
+
+/** The events that all parts receive, whether this server is a member or not. */
+interface Part {
+  linkUp?(peer: PeerId): void;
+  linkDown?(peer: PeerId): void;
+  stop?(): void | Promise<void>;
+}
+
+/** Connects one server's transport, gossip, search for a cluster, and replica. */
+export class ClusterNode {
+  readonly api: ReplicaApi;
+  readonly roster: Roster;
+  readonly messenger: Messenger;
+  readonly #options: ClusterNodeOptions;
+  readonly #deps: ClusterNodeDeps;
+  readonly #space: SpaceWaiter;
+  readonly #refs: Refs;
+  readonly #peers: Peers;
+  readonly #others: OtherClusters;
+  readonly #gossip: Gossip;
+  readonly #control: Control;
+  /** The addresses at which this server looks for its cluster. */
+  readonly seeds: Seeds;
+  readonly #prober: AddressProber;
+  readonly #search: PeerSearch;
+  readonly #unused: UnusedCluster;
+  readonly #leaders: LeaderTracker;
+  readonly #report: SelfReport;
+  readonly #changes: ChangeNotifier;
+  readonly #votes: VoteReport;
+  readonly #handover: OrderlyStop;
+  readonly #policy: ActivePolicy;
+  /** Creates a cluster with other servers. The runner remains when this server is a member, to
+   * answer bootstrap members that are late. */
+  #bootstrapRunner: BootstrapRunner | null = null;
+  /** Finds or creates a cluster; null once this server is a member. */
+  #formation: ClusterFormation | null = null;
+  /** This server's Raft core, log and state machine; null until the server is in a cluster. */
+  #replica: ClusterReplica | null = null;
+  #catchUp: CatchUp | null = null;
+  #removedAt: Index | null = null;
+  #hasServed = false;
+  #isStopped = false;
+
+  constructor(options: ClusterNodeOptions, deps: ClusterNodeDeps) {
+    this.#options = options;
+    const waitsForSpace = (is: boolean): void => this.#peers.announce({ waitsForSpace: is });
+    this.#space = new SpaceWaiter({ ...deps, waitsForSpace });
+    this.#deps = { ...deps, directory: this.#space.around(deps.directory) };
+    this.#refs = new Refs(deps.rng);
+    const { transport, clock, log, directory } = deps;
+    const save = (addressBook: readonly PeerAddresses[]): void => {
+      directory.saveAddresses(addressBook);
+      this.#reportMembers();
+    };
+    const machineVersion = options.replica.versions.newest;
+    const self = { ...options.self, machineVersion, clusterId: null, memberId: null };
+    this.#peers = new Peers(self, options.addressBook, { transport, clock, log, save });
+    const peers = this.#peers;
+    const { zone = null, host = null, role = 'any' } = options;
+    const reported = { ...self, zone, host, role };
+    this.#others = new OtherClusters({ clock, log, self: () => peers.self });
+    const world = { ...deps.gossip, clock, log, transport, peers, others: this.#others };
+    this.#gossip = new Gossip(reported, { ...world, changed: () => this.roster.changed() });
+    const gossip = this.#gossip;
+    const activeVersion = (): number => this.#replica?.machine.version ?? 0;
+    this.roster = new Roster({ clock, self: transport.self, gossip, peers, activeVersion });
+    const { messageBytesMax = 16 * 1024 * 1024 } = options;
+    const messaging = { ...world, gossip, roster: this.roster, meters: deps.meters };
+    this.messenger = new Messenger(messageBytesMax, messaging);
+    const ownKeyAt = (address: string): void => this.#ownKeyAt(address);
+    const seeds = new Seeds(options.seeds, { sources: options.seedSources ?? [], clock, log });
+    this.seeds = seeds;
+    const rejectedAt = (server: ProbedServer): void => haltIfReplaced(this.#replica, server, peers);
+    this.#prober = new AddressProber({ transport, peers, clock, ownKeyAt, rejectedAt });
+    const asReplica = (): ClusterReplica => this.#replica as ClusterReplica;
+    this.#policy = new ActivePolicy(options.policy, () => asReplica().machine.policy());
+    const searching = { ...world, gossip, seeds, prober: this.#prober, replica: asReplica };
+    this.#search = new PeerSearch(searching);
+    this.#unused = new UnusedCluster(options, { ...searching, gaveUp: deps.gaveUp });
+    this.#control = this.#makeControl();
+    this.#leaders = new LeaderTracker({ clock, log, meters: deps.meters });
+    const { loopDelayMillis } = deps.gossip;
+    const replica = (): ClusterReplica | null => this.#replica;
+    this.#report = new SelfReport({ ...deps, gossip, loopDelayMillis, replica });
+    const serving = (): Outcome<ClusterReplica> => this.#serving();
+    this.#changes = new ChangeNotifier({ clock, serving });
+    this.#votes = new VoteReport({ clock, log, status: () => this.#status() });
+    this.#handover = new OrderlyStop({ clock, transport, gossip, control: this.#control, replica });
+    this.api = this.#makeApi();
+  }
+
+  #makeApi(): ReplicaApi {
+    const replica = (): ClusterReplica | null => this.#replica;
+    const status = (): ClusterStatus => this.#status();
+    return replicaApi({
+      ...this.#deps,
+      replica,
+      status,
+      serving: () => this.#serving(),
+      isEarly: () => this.#formation?.isEarly === true,
+      isStopping: () => this.#handover.hasBegun,
+      served: () => {
+        this.#hasServed = true;
+      },
+      notMember: () => this.#notMember(),
+      peers: this.#peers,
+      gossip: this.#gossip,
+      leaders: this.#leaders,
+      roster: this.roster,
+      changes: this.#changes,
+      operator: new Operator({ control: this.#control, replica, status, policy: this.#policy }),
+      control: this.#control,
+    });
+  }
+
+  /** All parts, in the order in which they receive link events. They stop in reverse order. */
+  get #parts(): readonly Part[] {
+    const parts = [
+      this.#deps.transport,
+      // The replica comes before `#peers`, because on a lost link it needs the peer's handshake,
+      // which `#peers` forgets.
+      this.#replica,
+      this.#peers,
+      this.#gossip,
+      this.#report,
+      this.messenger,
+      this.#control,
+      this.#search,
+      this.#bootstrapRunner,
+      this.#formation,
+      this.#space,
+      this.seeds,
+      this.#prober,
+      this.#handover,
+    ];
+    return parts.filter((part) => part !== null);
+  }
+
+  // ---- start and stop ----
+
+  /** Starts the transport, and then runs as the given member. If `member` is null, looks for a
+   * cluster to join or create. */
+  async start(
+    member: { readonly membership: Membership; readonly opened: OpenedLog } | null,
+  ): Promise<void> {
+    this.#bootstrapRunner = this.#makeBootstrapRunner(member?.membership.clusterId ?? null);
+    if (member === null) this.#formation = this.#makeFormation();
+    else {
+      const { lastIndex } = member.opened.recovered;
+      this.#catchUp = new CatchUp('restarted', lastIndex, this.#deps);
+      this.#begin(member.membership, member.opened);
+    }
+    await this.#deps.transport.start(this.#handlers());
+    this.#gossip.start();
+    this.#report.start();
+    if (member === null) return this.#formation?.start();
+    this.#replica?.start();
+    this.#search.start();
+    this.#unused.start();
+  }
+
+  /** Becomes the first member of a cluster that this server created alone. */
+  found(membership: Membership, opened: OpenedLog): void {
+    this.#formation?.stop();
+    this.#bootstrapRunner?.joined(membership.clusterId);
+    this.#became({ membership, opened, lastIndex: null });
+  }
+
+  /** Gives away this server's leadership and vote before it stops, as far as possible, and then
+   * calls `done`. The caller limits the time, and then calls `stop`.
+   * @param leaves whether the server also gives up its membership */
+  handOver(leaves: boolean, done: () => void): void {
+    if (this.#removedAt === null) this.#handover.begin(leaves, done);
+    else done();
+  }
+
+  /** Stops the node: answers waiting requests, and closes the log and the network. */
+  async stop(): Promise<void> {
+    // An entry into a cluster that has begun must finish first. Otherwise the replica would begin
+    // after the stop, in a data directory that is not locked any more.
+    const entering = this.#formation?.close() ?? null;
+    this.#space.abandonEntry();
+    if (entering !== null) await entering;
+    for (const part of this.#parts.toReversed()) await part.stop?.();
+    this.#isStopped = true;
+  }
+
+  /** Replaces the tags in this server's gossip record. */
+  setTags(tags: Tags): void {
+    this.#gossip.setTags(tags);
+  }
+
+  #makeBootstrapRunner(clusterId: string | null): BootstrapRunner | null {
+    const { bootstrap = null } = this.#options;
+    if (bootstrap === null) return null;
+    return new BootstrapRunner(bootstrap, clusterId, {
+      ...this.#deps,
+      peers: this.#peers,
+      send: (peer, message) => this.#control.send(peer, message),
+      hasPeers: this.seeds.areGiven,
+      discovered: (addresses) => this.#formation?.learnedOf(addresses),
+      bootstrapped: (cluster) => this.#formation?.bootstrapped(cluster),
+    });
+  }
+
+  #makeFormation(): ClusterFormation {
+    const options = { ...this.#options, seeds: this.seeds };
+    return new ClusterFormation(options, {
+      ...this.#deps,
+      bootstrapRunner: this.#bootstrapRunner,
+      peers: this.#peers,
+      requests: this.#control.requests,
+      send: (peer, message) => this.#control.send(peer, message),
+      became: (membership) => this.#became(membership),
+      prober: this.#prober,
+    });
+  }
+
+  #makeControl(): Control {
+    return new Control({
+      ...this.#deps,
+      peers: this.#peers,
+      refs: this.#refs,
+      replica: () => this.#replica,
+      bootstrap: (peer, message) =>
+        (this.#formation ?? this.#bootstrapRunner)?.message(peer, message),
+      answerDiscovery: async (peer, seeds) => {
+        if (this.#replica === null) return this.#formation?.state ?? 'waiting';
+        return this.#search.lost.relationTo(peer, seeds);
+      },
+      removed: (index, canRejoin) => this.#removed(index, canRejoin),
+    });
+  }
+
+  /** Starts running as a member, once this server's new membership is on disk. */
+  #became({ membership, opened, lastIndex }: NewMembership): void {
+    const declined = this.#formation?.declined;
+    this.#formation = null;
+    if (lastIndex !== null) this.#catchUp = new CatchUp('joining', lastIndex, this.#deps);
+    this.#begin(membership, opened).start(lastIndex === null);
+    this.#search.start();
+    this.#unused.start(declined);
+  }
+
+  /** Creates the `Replica` for an opened log. The caller must still call its `start`. */
+  #begin(membership: Membership, opened: OpenedLog): ClusterReplica {
+    const isNew = this.#replica === null;
+    const replica: ClusterReplica = new Replica(this.#options.replica, membership, opened, {
+      ...this.#deps,
+      clock: this.#gossip.clock,
+      refs: this.#refs,
+      peers: this.#peers,
+      gossip: this.#gossip,
+      askMember: (...request) => this.#control.askMember(...request),
+      listener: this.#listener(() => replica),
+      membership: (...parts) => this.#makeMembership(...parts),
+    });
+    this.#control.memberMethods.set(termStartsRequest, () => replica.history.answer());
+    this.#replica = replica;
+    this.#changes.renewed(replica.machine);
+    if (isNew) {
+      const { incarnation } = this.#peers.self;
+      const clusterIds = replica.origin.configuration.replaces?.map(({ clusterId }) => clusterId);
+      if (clusterIds?.length) this.#peers.announce({ replaces: { clusterIds } });
+      this.#peers.becameMember(membership.clusterId, membership.memberId, this.#unused.mayGiveUp);
+      this.#gossip.becameMember({ ...membership, incarnation });
+      this.#reportMembers();
+    }
+    return replica;
+  }
+
+  #makeMembership(replica: Replica, driver: Driver, configuration: Configuration) {
+    return new MembershipRunner(replica.identity.memberId, configuration, {
+      clock: this.#gossip.clock,
+      log: this.#deps.log,
+      refs: this.#refs,
+      gossip: this.#gossip,
+      driver,
+      core: replica.core,
+      policy: () => this.#policy.policy,
+      isLinked: (peerId) => this.#deps.transport.isLinked(peerId),
+      snapshotBytes: (id) => replica.snapshots.orders.snapshotBytes(id),
+      tombstones: () => replica.machine.members.tombstones,
+      joinBytes: () => replica.fullMembers.joinBytes,
+    });
+  }
+
+  // ---- transport events ----
+
+  #handlers(): TransportHandlers {
+    return {
+      handshake: (peer, path) => this.#peers.handshake(peer, path),
+      handshakeDone: (peer, handshake, path) => this.#handshakeDone(peer, handshake, path),
+      linkUp: (peer) => {
+        this.#hasServed = true;
+        for (const part of this.#parts) part.linkUp?.(peer);
+      },
+      linkDown: (peer) => {
+        for (const part of this.#parts) part.linkDown?.(peer);
+      },
+      rejected: (peer, address, reason) => this.#search.rejectedBy(peer, address, reason),
+      copyDetected: this.#deps.copyDetected,
+      frames: (peer, channel, frames) => this.#frames(peer, channel, frames),
+      published: (bytes) => this.#gossip.published(bytes),
+      discovered: (peer, addresses) => {
+        if (peer === this.#deps.transport.self) return addresses.forEach(this.#ownKeyAt, this);
+        (this.#formation ?? this.#search).discovered(peer, addresses);
+      },
+    };
+  }
+
+  #handshakeDone(peer: PeerId, handshake: Handshake, path: LinkPath): string | null {
+    const reason = this.#peers.handshakeDone(peer, handshake, path);
+    if (reason === null) this.#others.accepted(handshake);
+    else this.#search.rejected(peer, handshake, reason);
+    if (reason === null) haltIfTold(this.#replica, peer, handshake);
+    // The rest is only for repeated handshakes. The first handshake of a link precedes `linkUp`,
+    // which handles it.
+    if (reason !== null || !this.#deps.transport.isLinked(peer)) return reason;
+    this.#formation?.seen(peer, handshake);
+    this.#control.handshakeRepeated(peer);
+    this.#search.linkUp(peer);
+    return null;
+  }
+
+  #ownKeyAt(address: string): void {
+    const { transport, ownKeyAt } = this.#deps;
+    if (!transport.addresses().includes(address)) ownKeyAt?.(address);
+  }
+
+  #frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {
+    try {
+      if (channel === 'gossip') this.#gossip.frames(peer, frames);
+      else if (channel === 'messages') this.messenger.frames(peer, frames);
+      else if (channel === 'control') for (const frame of frames) this.#control.frame(peer, frame);
+      else this.#replica?.frames(peer, channel, frames);
+    } catch (error) {
+      if (handleStoreError(error, this.#deps.log)) return;
+      if (!(error instanceof WireError)) throw error;
+      this.#deps.log.warn({ peer, channel, error: error.message }, 'unreadable message dropped');
+    }
+  }
+
+  // ---- replica events ----
+
+  #listener(replica: () => ClusterReplica): ReplicaListener {
+    const { log, fatal } = this.#deps;
+    return {
+      roleChanged: (role, term, leader) => {
+        const name = replica().membership.nameOf(leader);
+        this.#leaders.changed(leader === noMember ? null : name, term);
+        log.debug({ role, term, leader: name, hasLeader: leader !== noMember }, 'role changed');
+      },
+      applied: (index) => this.#applied(index),
+      configurationApplied: (index, configuration) => {
+        this.#configured(replica(), index, configuration);
+      },
+      hasListeners: () => this.#changes.hasListeners,
+      campaigned: () => this.#leaders.campaigned(),
+      ticked: (leader) => {
+        this.#leaders.ticked(() => replica().links.whyNoLeader());
+        if (leader === noMember) return;
+        this.#votes.ticked(replica().reads.hasBeenCurrent, this.#policy.policy.votersWanted);
+      },
+      halted: ({ kind, reason }) => {
+        log.error({ reason }, 'this server takes no part in its cluster any more');
+        this.#leaders.changed(null);
+        if (kind === 'replaced') this.#peers.announce({ whyReplaced: reason });
+      },
+      replaced: (opened) => {
+        const next = this.#begin(replica().identity, opened);
+        next.start();
+        // The snapshot contains entries that the former replica had not applied, so waiting clients
+        // must be notified.
+        this.#applied(next.machine.appliedIndex);
+      },
+      fatal,
+    };
+  }
+
+  #applied(index: Index): void {
+    this.#catchUp?.applied(index);
+    this.#changes.applied();
+  }
+
+  #configured(
+    { identity: own, membership }: ClusterReplica,
+    index: Index,
+    configuration: Configuration,
+  ): void {
+    this.#peers.committed(index, configuration);
+    this.#control.configured(index);
+    this.#votes.configured();
+    const joint = configuration.votersOutgoing.length > 0;
+    const voters = configuration.voters.map((id) => membership.nameOf(id));
+    const { log } = this.#deps;
+    const fields = { index, voters, joint, reason: configuration.reason };
+    // Only debug level for what tells an operator nothing new: changes that are applied again after
+    // a start, and the first half of a joint change.
+    if (joint || this.#catchUp?.includes(index)) log.debug(fields, 'membership');
+    else log.info(fields, 'membership');
+    // Configurations before this server's admission do not show whether it is a member.
+    if (index < own.joinIndex) return;
+    this.#peers.reconcile(configuration);
+    this.#reportMembers();
+    if (configuration.members.some(({ id }) => id === own.memberId)) return;
+    this.#removed(index, mayRejoin(configuration.reason));
+  }
+
+  #reportMembers(): void {
+    const { members = [] } = this.#replica?.core.status().configuration ?? {};
+    const others = members.filter(({ peerId }) => peerId !== this.#deps.transport.self);
+    // A configuration without this server is older than its admission, or has removed it.
+    if (others.length === members.length) return;
+    const located = others.map(({ peerId }) => ({
+      peerId,
+      addresses: this.#peers.addressesOf(peerId),
+    }));
+    this.#deps.otherMembers?.(located);
+  }
+
+  #removed(index: Index, canRejoin: boolean): void {
+    // A halted member must keep its log, which an eviction would set aside.
+    if (this.#removedAt !== null || this.#replica?.halted) return;
+    this.#removedAt = index;
+    this.#control.removed();
+    this.#deps.removed(index, canRejoin);
+    this.#handover.stop();
+  }
+
+  // ---- for the API ----
+
+  /** The running replica, or the error for clients if this server is in no cluster or has
+   * stopped. */
+  #serving(): Outcome<ClusterReplica> {
+    const replica = this.#replica;
+    if (replica === null) return { ok: false, error: this.#notMember() };
+    if (replica.stopped !== null) return { ok: false, error: replica.stopped };
+    return { ok: true, value: replica };
+  }
+
+  #status(): ClusterStatus {
+    const status = clusterStatus({
+      peers: this.#peers,
+      gossip: this.#gossip,
+      clock: this.#gossip.clock,
+      selfPeerId: this.#deps.transport.self,
+      replica: this.#replica,
+      waitingFor: this.#formation?.waitingFor() ?? null,
+      otherClusters: this.#others.list(),
+      leaderless: this.#leaders.leaderless(),
+      gossipSent: this.#deps.transport.gossipSent(),
+      clients: this.#deps.clients?.() ?? 0,
+      error: this.#deps.error?.() ?? null,
+      isStopped: this.#isStopped,
+    });
+    const { run: id } = this.#options;
+    const backup = backupStatus(status, this.#gossip, this.#deps.clock.wallMillis());
+    const run = id === undefined ? {} : { run: { id, hasServed: this.#hasServed } };
+    const waitingFor = status.self.waitingFor && this.#withSeedProblems(status.self.waitingFor);
+    const self = { ...status.self, waitingFor, ...run, ...this.#deps.security?.() };
+    return { ...status, ...(backup && { backup }), self };
+  }
+
+  /** Appends the problems of seed sources, such as DNS, that the line `waitingFor` does not name
+   * yet. */
+  #withSeedProblems(waitingFor: string): string {
+    const problems = this.seeds.problems.filter((problem) => !waitingFor.includes(problem));
+    return [waitingFor, ...problems].join('; ');
+  }
+
+  #notMember(): ErrorInfo {
+    const waitingFor = this.#withSeedProblems(this.#formation?.waitingFor() ?? 'its start');
+    return {
+      code: 'NOT_MEMBER',
+      message: `this server has not joined a cluster yet; it waits for ${waitingFor}`,
+      retryAfterMillis: 500,
+    };
+  }
+}

@@ -1,0 +1,661 @@
+/**
+ * One copy of the state: one Raft core over one log and one state machine, with all parts that work
+ * on them. A new `Replica` begins when a cluster admits the server, when the server opens a data
+ * directory with a membership, and after a snapshot is installed. So a log is always opened in the
+ * same way, and never replaced under a running core. The replica stops as a whole. It contains no
+ * logic of its own: it passes each effect of the core to the part concerned.
+ *
+ * Invariant: only one `Replica` runs at a time. Its term, vote and acknowledgements are on disk,
+ * and the next `Replica` reads them.
+ */
+
+import type { Clock } from '../base/clock.js';
+import type { ErrorInfo } from '../base/errors.js';
+import { leasesMax } from '../base/limits.js';
+import type { Log } from '../base/log.js';
+import type { Usage } from '../base/metrics/usage.js';
+import type { Rng } from '../base/rng.js';
+import { RaftCore, type RaftOptions } from '../raft/core.js';
+import type { Role } from '../raft/effects.js';
+import type { Message } from '../raft/messages.js';
+import {
+  type Configuration,
+  type Entry,
+  type Index,
+  type LogBase,
+  type MemberId,
+  type Membership,
+  noMember,
+  type Term,
+} from '../raft/types.js';
+import type { Reply } from '../state/commands/commands.js';
+import type { Machine } from '../state/machine.js';
+import { sessionsMax } from '../state/sessions/sessions.js';
+import type { MachineVersions } from '../state/versions.js';
+import type { Halt } from '../storage/codecs/notes-codec.js';
+import type { LogStore, WriteTimes } from '../storage/log/log-store.js';
+import type { RecordSource, StateHash } from '../transport/messages/member-record.js';
+import type { Channel, PeerId, Transport } from '../transport/transport.js';
+import type { CommandOutcome, ReplicaApi } from './api.js';
+import { guardedReads } from './checkpoints/guarded-store.js';
+import { type AppliedListener, Applier, type ApplierDeps } from './consensus/applier.js';
+import {
+  Driver,
+  type DriverEvents,
+  logNote,
+  type Refs,
+  type RejectedRequest,
+} from './consensus/driver.js';
+import { PendingAuth } from './consensus/pending-auth.js';
+import { Reads } from './consensus/reads.js';
+import { isKeepalive, Requests } from './consensus/requests.js';
+import { RoundTripTracker } from './consensus/round-trip-tracker.js';
+import { VersionGate } from './consensus/version-gate.js';
+import { closeOpened, type DataDirectory, type OpenedLog } from './data-directory.js';
+import { DiskAlarm, type DiskNews } from './health/disk-alarm.js';
+import { FullMembers } from './health/full-members.js';
+import { HistoryGuard } from './health/history-guard.js';
+import { RetentionAlarm } from './health/retention-alarm.js';
+import { StateCheck, strangeState } from './health/state-check.js';
+import { type StateBounds, StateQuota, type StateQuotaDeps } from './health/state-quota.js';
+import { Keepalives, LeaseManager } from './leases/lease-manager.js';
+import { MemberLinks } from './links/member-links.js';
+import type { Peers } from './links/peers.js';
+import { ReadHolds } from './reads/read-holds.js';
+import { RecordReader } from './reads/record-reader.js';
+import { MemberSnapshots, type MemberSnapshotsOptions } from './snapshots/member-snapshots.js';
+
+/** Settings of a replica. */
+export interface ReplicaOptions extends MemberSnapshotsOptions {
+  readonly raft: RaftOptions;
+  /** The versions of the state machine that this program supports. */
+  readonly versions: MachineVersions;
+  /** The length of one tick of the Raft core, milliseconds. */
+  readonly tickMillis: number;
+  /** How often a leader has the members' states compared, milliseconds; 0: never. */
+  readonly stateCheckMillis: number;
+  /** Limits for the size of the state. @default no limits */
+  readonly stateBounds?: StateBounds | null;
+}
+
+export interface ReplicaDeps<Changes extends MembershipChanges = MembershipChanges>
+  extends Pick<ApplierDeps, 'meters'>,
+    Pick<StateQuotaDeps, 'diskSpace'> {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly rng: Rng;
+  readonly refs: Refs;
+  readonly transport: Transport;
+  readonly peers: Peers;
+  /** Gossip, which reports the members' health, and publishes this member's state. */
+  readonly gossip: GossipOfReplica;
+  readonly directory: Pick<DataDirectory, 'openIncoming' | 'installIncoming'>;
+  /**
+   * Called when a majority has another state than this member (state-check.ts), or this member's
+   * store is damaged. The server must not continue from its local data, now or after a restart.
+   * @param reason one line.
+   */
+  readonly distrusted: (reason: string) => void;
+  readonly askMember: ReplicaApi['askMember'];
+  readonly listener: ReplicaListener;
+  /** Creates the part that changes the members. It is called while the replica is constructed, so
+   * it may keep `replica`, but use only its `identity`, `core` and `machine` at once. */
+  readonly membership: (replica: Replica, driver: Driver, configuration: Configuration) => Changes;
+}
+
+/** The part of gossip that a replica reads from, and reports to. */
+export interface GossipOfReplica extends DiskNews, RecordSource {
+  /** Tells gossip the active Raft configuration, whose members it is to watch. */
+  configured(configuration: Configuration): void;
+  /** Publishes the hash of this server's state at a log entry, so that members can compare
+   * states. */
+  stateHash(reported: StateHash): void;
+}
+
+/** What a replica knows of the part that adds and removes members (cluster/membership). */
+export interface MembershipChanges extends ReplicaPart {
+  /** Whether the set of members is about to change. */
+  readonly isChanging: boolean;
+  /** Whether this server is giving its leadership away. */
+  readonly isHandingOver: boolean;
+  accepted(ref: number, index: Index): void;
+  rejected(request: RejectedRequest): void;
+  configured(configuration: Configuration): void;
+  configurationApplied(index: Index, configuration: Configuration): void;
+  roleChanged(leads: boolean, term: Term, leader: MemberId): void;
+}
+
+/** Receives the events of a replica. */
+export interface ReplicaListener {
+  roleChanged(role: Role, term: Term, leader: MemberId): void;
+  /** Called after a batch of log entries was applied, with the index of the last entry. */
+  applied(index: Index): void;
+  configurationApplied(index: Index, configuration: Configuration): void;
+  /** Whether any client waits for changes of the state, for example with a watch. */
+  hasListeners(): boolean;
+  /** Called when this server begins an election. */
+  campaigned(): void;
+  /** Called once per Raft tick. `leader` is `noMember` when no leader is known. */
+  ticked(leader: MemberId): void;
+  /** Called when this replica has stopped and installed a snapshot. A new `Replica` must begin on
+   * `opened`. */
+  replaced(opened: OpenedLog): void;
+  /** Called when this member has ceased to take part in its cluster (`Replica.halt`). */
+  halted(halt: Halt): void;
+  fatal(reason: string): void;
+}
+
+/** The events that a replica's parts receive. */
+interface ReplicaPart {
+  /** Called once per Raft tick. */
+  ticked?(): void;
+  /** Called when the last link to another member was lost. */
+  linkDown?(member: MemberId): void;
+  /** Called when the replica stops. @param error the answer for requests that still wait */
+  stop?(error: ErrorInfo): void;
+}
+
+/** One copy of the state. */
+export class Replica<Changes extends MembershipChanges = MembershipChanges> {
+  readonly identity: Membership;
+  /** The base of the cluster's very first log. New members begin there too. */
+  readonly origin: LogBase;
+  readonly core: RaftCore;
+  readonly machine: Machine;
+  readonly links: MemberLinks;
+  readonly requests: Requests;
+  readonly leaseManager: LeaseManager;
+  readonly reads: Reads;
+  readonly records: RecordReader;
+  readonly holds: ReadHolds;
+  readonly membership: Changes;
+  readonly roundTrips: RoundTripTracker;
+  readonly alarm: DiskAlarm;
+  readonly retention: RetentionAlarm;
+  readonly snapshots: MemberSnapshots;
+  readonly versions: VersionGate;
+  readonly states: StateCheck;
+  readonly quota: StateQuota;
+  /** Brings back this member, or the members that it leads, from a full disk. */
+  readonly fullMembers: FullMembers;
+  readonly pendingAuth: PendingAuth;
+  readonly history: HistoryGuard;
+  readonly #options: ReplicaOptions;
+  readonly #deps: ReplicaDeps;
+  readonly #store: LogStore;
+  readonly #opened: Pick<OpenedLog, 'store' | 'state' | 'notes'>;
+  readonly #driver: Driver;
+  readonly #applier: Applier;
+  readonly #keepalives: Keepalives;
+  /** All parts, in the order in which they receive events. */
+  readonly #parts: readonly ReplicaPart[];
+  #stopped: ErrorInfo | null = null;
+  #halt: Halt | null = null;
+  /** Aborts the installation of a snapshot; null: no installation has begun. */
+  #installation: AbortController | null = null;
+  /** Resolves the promise of `stop`. Set only if the server stops during the installation of a
+   * snapshot. */
+  #closed: (() => void) | null = null;
+  /** True after a snapshot could not be installed. The log and the store are closed then, and no
+   * other `Replica` takes over, so `stop` has nothing to close. */
+  #hasFailedToInstall = false;
+
+  constructor(
+    options: ReplicaOptions,
+    identity: Membership,
+    opened: OpenedLog,
+    deps: ReplicaDeps<Changes>,
+  ) {
+    const { clock, log, gossip, peers, transport, diskSpace } = deps;
+    const { store, recovered } = opened;
+    const { memberId: self, joinIndex } = identity;
+    this.identity = identity;
+    this.origin = recovered.origin;
+    this.#options = options;
+    this.#deps = deps;
+    this.#store = store;
+    this.machine = opened.state.machine;
+    this.#opened = { store, state: opened.state, notes: opened.notes };
+    const { machine } = this;
+    this.pendingAuth = new PendingAuth(joinIndex, { machine, store, recovered });
+    const { configurationIndex: index, configuration } = recovered.base;
+    const newest = recovered.configurations.at(-1) ?? { index, configuration };
+    // The second newest configuration is known to be committed, because no change begins before the
+    // previous change is committed (Raft thesis 4.1).
+    const committed = recovered.configurations.at(-2) ?? { index, configuration };
+    peers.committed(committed.index, committed.configuration);
+    this.core = new RaftCore(options.raft, {
+      self,
+      joinIndex,
+      seed: deps.rng.uint32(),
+      ...recovered,
+      applied: machine.appliedIndex,
+      timeMillis: machine.timeMillis,
+    });
+    const { core } = this;
+    this.links = new MemberLinks(identity, { core, peers, transport, log });
+    this.#driver = new Driver(options.tickMillis, {
+      core,
+      store,
+      clock,
+      tracer: deps.meters?.tracer,
+      events: this.#events(),
+    });
+    const driver = this.#driver;
+    this.roundTrips = new RoundTripTracker(options.tickMillis, { transport, driver, clock });
+    this.requests = this.#makeRequests();
+    const { requests } = this;
+    this.quota = this.#makeQuota();
+    this.retention = new RetentionAlarm({ clock, log, machine });
+    this.#keepalives = new Keepalives({ clock, requests });
+    this.reads = this.#makeReads();
+    this.records = new RecordReader({ machine, core, store: guardedReads(store, log) });
+    this.holds = new ReadHolds(machine.keyChanges, { clock, diskSpace, rows: opened.state.store });
+    this.membership = deps.membership(this, driver, newest.configuration);
+    const parts = { clock, core, requests, machine };
+    const expectsRoom = (): boolean => this.fullMembers.expectsRoom;
+    this.alarm = new DiskAlarm({ ...parts, self, log, store, gossip, expectsRoom });
+    this.fullMembers = this.#makeFullMembers();
+    this.leaseManager = new LeaseManager(options, { ...parts, alarm: this.alarm });
+    store.watchSpace((shortage) => this.alarm.changed(shortage));
+    [this.versions, this.states] = this.#makeGuards();
+    this.history = this.#makeHistoryGuard();
+    this.#applier = this.#makeApplier();
+    this.snapshots = this.#makeSnapshots(opened);
+    opened.state.store.onDamage = (reason) => this.#storeDamaged(reason);
+    this.#parts = this.#inOrder();
+  }
+
+  #inOrder(): readonly ReplicaPart[] {
+    return [
+      this.roundTrips,
+      this.#keepalives,
+      this.requests,
+      this.leaseManager,
+      this.reads,
+      this.holds,
+      this.membership,
+      this.alarm,
+      this.versions,
+      this.#applier,
+      this.history,
+      this.pendingAuth,
+      this.states,
+      this.quota,
+      this.retention,
+      this.snapshots,
+      this.#driver,
+    ];
+  }
+
+  /**
+   * Starts the Raft core.
+   * @param isBootstrapped whether this server has just founded the cluster, alone or with others;
+   * see `RaftCore.start`
+   */
+  start(isBootstrapped = false): void {
+    // A state machine that was restored from disk does not apply its configurations again. The
+    // newest is reported here, because it may have removed this server.
+    if (this.machine.appliedIndex > this.origin.index) {
+      const { index, configuration } = this.machine.configuration();
+      this.#deps.listener.configurationApplied(index, configuration);
+    }
+    this.#driver.start(isBootstrapped);
+    const { halt = null } = this.#opened.notes?.notes ?? {};
+    if (halt !== null) this.halt(halt);
+  }
+
+  /** Ends this member's part in its cluster, also for later starts. Its log and its state stay as
+   * they are, for an operator. It serves only its status and stale reads. */
+  halt(halt: Halt): void {
+    if (this.#halt !== null || this.#stopped !== null) return;
+    this.#halt = halt;
+    for (const part of this.#parts) part.stop?.({ code: 'NO_LEADER', message: halt.reason });
+    this.#opened.notes?.change({ halt });
+    this.#deps.listener.halted(halt);
+  }
+
+  /** Why this member has halted; null: it has not. */
+  get halted(): Halt | null {
+    return this.#halt;
+  }
+
+  /** Whether the state machine has not yet applied the log up to this member's own admission. */
+  get isBehindJoin(): boolean {
+    return this.machine.appliedIndex < this.identity.joinIndex;
+  }
+
+  /** Whether more log entries are committed than can be applied in this turn of the event loop. */
+  get isApplying(): boolean {
+    return this.#applier.isBusy;
+  }
+
+  get durableTerm(): Term {
+    return this.#driver.durableTerm;
+  }
+
+  /** Stops the replica: answers waiting requests with an error, and closes the log. */
+  stop(): Promise<void> {
+    return new Promise((closed) => {
+      if (this.#hasFailedToInstall) return closed();
+      if (this.#installation === null) return this.#end(stopping, closed);
+      this.#closed = closed;
+      this.#installation.abort();
+    });
+  }
+
+  #end(error: ErrorInfo, closed: () => void): void {
+    this.#stopped = error;
+    if (this.#halt === null) for (const part of this.#parts) part.stop?.(error);
+    this.snapshots.close(() => closeOpened(this.#opened, closed));
+  }
+
+  /** Stops applying and answering after the store was found damaged, and reports the damage. The
+   * state machine may be in the middle of an entry, so its state cannot be used. */
+  #storeDamaged(reason: string): void {
+    this.#stopped = stopping;
+    this.#applier.stop();
+    const advice = 'a cluster of one server needs its backup';
+    this.#deps.distrusted(`the store is damaged (${reason}); ${advice}`);
+  }
+
+  /** Reports a fatal error, unless the store is damaged. Damage makes other parts fail too, and
+   * must end in a repair, not in an exit. */
+  #fatal(reason: string): void {
+    if (!this.#opened.state.store.isDamaged) this.#deps.listener.fatal(reason);
+  }
+
+  /** The error for requests after the replica has stopped; null while it runs. */
+  get stopped(): ErrorInfo | null {
+    return this.#stopped;
+  }
+
+  /** Installs a received snapshot that goes further than the log. This `Replica` stops first, so
+   * that a new `Replica` can begin from the snapshot. */
+  #install({ index, term }: LogBase): void {
+    const { directory, listener, log, clock } = this.#deps;
+    const beganAt = clock.monotonicMillis();
+    log.debug({ index, term }, 'installing a snapshot');
+    this.#installation = new AbortController();
+    const { signal } = this.#installation;
+    const install = (): void => {
+      directory.installIncoming(this.identity, signal, (error, opened) => {
+        if (opened === null) {
+          if (this.#closed !== null) return this.#closed();
+          this.#hasFailedToInstall = true;
+          if (error?.code === 'DAMAGED') return this.#deps.distrusted(error.message);
+          return listener.fatal(`the snapshot cannot be installed: ${error?.message}`);
+        }
+        const millis = Math.round(clock.monotonicMillis() - beganAt);
+        // A failed installation has left the log unchanged, and the leader will send a snapshot
+        // again.
+        if (error !== null) log.warn({ error: error.message }, 'snapshot not installed');
+        else log.info({ index, term, millis }, 'snapshot installed');
+        if (this.#closed !== null) return closeOpened(opened, this.#closed);
+        listener.replaced(opened);
+      });
+    };
+    this.#end(installing, install);
+  }
+
+  // ---- requests of clients and operators ----
+
+  /** Brings a client's command into the log, here or through the leader. */
+  execute(command: Uint8Array, answer: (outcome: CommandOutcome) => void): void {
+    if (!isKeepalive(command)) this.requests.execute(command, answer);
+    else this.#keepalives.execute(command, answer);
+  }
+
+  /** How long writes to the log take on this disk. */
+  writeTimes(): WriteTimes {
+    return this.#store.writeTimes();
+  }
+
+  /** How much of each resource limit is used. The state machine's tables have no count of
+   * overflows, because the log decides what happens when they are full. */
+  usages(): readonly Usage[] {
+    const { core, machine } = this;
+    const { uncommittedBytesMax } = this.#options.raft;
+    const usage = (name: string, unit: Usage['unit'], used: number, limit: number): Usage => {
+      return { name, unit, used, limit, overflows: null };
+    };
+    return [
+      ...this.requests.usages(),
+      this.#driver.usage,
+      ...this.quota.usages(),
+      this.snapshots.receiver.usage,
+      usage('uncommitted', 'bytes', core.status().uncommittedBytes, uncommittedBytesMax),
+      usage('sessions', 'items', machine.sessions.size, sessionsMax),
+      usage('leases', 'items', machine.leases.size, leasesMax),
+      usage(
+        'key-history',
+        'bytes',
+        machine.keyChanges.historyBytes,
+        machine.keyChanges.historyBytesMax,
+      ),
+    ];
+  }
+
+  // ---- network events ----
+
+  /** Receives frames from another member. @throws WireError for invalid bytes. */
+  frames(peer: PeerId, channel: Channel, frames: readonly Uint8Array[]): void {
+    for (const frame of frames) {
+      if (channel === 'forward') this.links.forwarded(peer, frame, this.requests);
+      else if (channel === 'snapshot') this.snapshots.frame(peer, frame);
+      else this.#message(this.links.messageIn(peer, frame));
+    }
+  }
+
+  #message(message: Message | null): void {
+    if (message === null || this.#halt !== null || !this.history.admits(message)) return;
+    if (this.alarm.admits(message)) this.#driver.message(message);
+  }
+
+  linkUp(peer: PeerId): void {
+    this.requests.releaseHeld();
+    const member = this.#deps.peers.peerHandshake(peer)?.memberId ?? noMember;
+    if (member !== noMember && this.#halt === null) this.history.linkUp(member);
+  }
+
+  linkDown(peer: PeerId): void {
+    const member = this.#deps.peers.peerHandshake(peer)?.memberId ?? noMember;
+    if (member === noMember || this.#halt !== null) return;
+    for (const part of this.#parts) part.linkDown?.(member);
+  }
+
+  // ---- core events ----
+
+  #events(): DriverEvents {
+    const { listener, peers, gossip } = this.#deps;
+    return {
+      applyUpTo: (index) => this.#applier.applyUpTo(index),
+      answerRead: (ref, index) => this.reads.answered(ref, index),
+      accepted: (ref, index, term) => {
+        if (!this.requests.accepted(ref, index, term)) this.membership.accepted(ref, index);
+      },
+      rejected: (request) => this.#rejected(request),
+      configured: (configuration) => {
+        this.roundTrips.configured(configuration);
+        peers.follow(configuration);
+        gossip.configured(configuration);
+        this.membership.configured(configuration);
+      },
+      roleChanged: (role, term, leader) => {
+        const leads = role === 'leader';
+        this.requests.leaderChanged(leader);
+        this.leaseManager.roleChanged(leads, term, leader);
+        this.membership.roleChanged(leads, term, leader);
+        this.alarm.roleChanged(leads);
+        this.history.roleChanged();
+        listener.roleChanged(role, term, leader);
+      },
+      sendSnapshot: (to) => this.snapshots.orders.order(to),
+      note: (note) => {
+        if (note.event === 'campaign') listener.campaigned();
+        logNote(note, this.#deps.log, peers);
+      },
+      ticked: () => {
+        for (const part of this.#parts) part.ticked?.();
+        listener.ticked(this.core.leader);
+      },
+      hasListeners: () => listener.hasListeners(),
+      send: (message) => this.links.send(message),
+      fatal: (reason) => this.#fatal(reason),
+    };
+  }
+
+  #rejected(request: RejectedRequest): void {
+    if (this.requests.rejected(request)) return;
+    if (this.reads.rejected(request)) return;
+    this.membership.rejected(request);
+  }
+
+  // ---- creation of the parts ----
+
+  #makeApplier(): Applier {
+    const { machine, core } = this;
+    const { clock, listener, meters } = this.#deps;
+    const applied: AppliedListener = {
+      applied: (entry: Entry, reply: Reply | null) => {
+        this.requests.applied(entry, reply);
+        this.leaseManager.applied(entry, reply);
+        this.snapshots.checkpointer.applied(entry);
+        this.history.applied(entry);
+        if (reply?.kind === 'stateChecked') this.states.checkAsked();
+        if (entry.configuration === null) return;
+        this.membership.configurationApplied(entry.index, entry.configuration);
+        listener.configurationApplied(entry.index, entry.configuration);
+      },
+      sliceEnded: (index) => {
+        this.#driver.input({ type: 'applied', index });
+        this.reads.applied(index);
+        this.requests.appliedUpTo(index);
+        this.snapshots.checkpointer.poll();
+        listener.applied(index);
+      },
+      fatal: (reason) => this.#fatal(reason),
+    };
+    const newestVersion = this.#options.versions.newest;
+    const parts = { machine, core, store: this.#store, clock, meters };
+    const hasRoom = (): boolean => this.snapshots.checkpointer.hasRoom;
+    return new Applier({ ...parts, newestVersion, hasRoom, listener: applied });
+  }
+
+  #makeRequests(): Requests {
+    const { clock, refs } = this.#deps;
+    return new Requests(this.identity.memberId, {
+      clock,
+      refs,
+      driver: this.#driver,
+      port: this.links,
+      gate: (command) => this.versions.error(command),
+      quota: (command) => this.quota.admit(command),
+      reach: () => this.alarm.reach,
+    });
+  }
+
+  #makeReads(): Reads {
+    const { clock, refs, meters } = this.#deps;
+    return new Reads(this.machine.appliedIndex, {
+      clock,
+      refs,
+      tracer: meters?.tracer,
+      driver: this.#driver,
+      reach: () => this.alarm.reach,
+      noLeader: () => this.links.noLeader(),
+      otherLeader: () =>
+        this.core.status().role === 'leader' ? undefined : this.links.leaderHint(),
+    });
+  }
+
+  /** Creates the parts that protect the state machine: the gate for its version, and the check that
+   * all members have equal states. */
+  #makeGuards(): readonly [VersionGate, StateCheck] {
+    const { core, machine, requests, membership } = this;
+    const { versions, stateCheckMillis } = this.#options;
+    const { clock, log, gossip, transport, distrusted } = this.#deps;
+    const execute = requests.execute.bind(requests);
+    const parts = { clock, log, gossip, core, machine, execute };
+    return [
+      new VersionGate(versions, { ...parts, isChanging: () => membership.isChanging }),
+      new StateCheck(stateCheckMillis, {
+        ...parts,
+        selfPeerId: transport.self,
+        differs: (index, majority) => distrusted(strangeState(index, majority)),
+      }),
+    ];
+  }
+
+  #makeQuota(): StateQuota {
+    const { machine, requests } = this;
+    return new StateQuota(this.#options.stateBounds ?? null, {
+      ...this.#deps,
+      machine,
+      execute: requests.execute.bind(requests),
+      isHistoryInTheWay: () => this.fullMembers.isHistoryInTheWay,
+    });
+  }
+
+  #makeFullMembers(): FullMembers {
+    const { core, machine, alarm } = this;
+    const { gossip } = this.#deps;
+    return new FullMembers({
+      ...this.#deps,
+      self: this.identity.memberId,
+      core,
+      machine,
+      alarm,
+      room: this.#opened.state.store.room,
+      wal: this.#opened.store,
+      lacksSnapshotSpace: () => this.snapshots.receiver.line !== null,
+      reports: () =>
+        core.status().configuration.members.flatMap(({ peerId }) => gossip.record(peerId) ?? []),
+    });
+  }
+
+  #makeHistoryGuard(): HistoryGuard {
+    return new HistoryGuard(this.machine.appliedIndex, this.origin.index, {
+      ...this.#deps,
+      self: this.identity.memberId,
+      core: this.core,
+      durableTerm: () => this.durableTerm,
+      file: this.#opened.notes,
+      lost: (reason) => this.halt({ kind: 'lost', reason }),
+    });
+  }
+
+  #makeSnapshots({ store, recovered, state, snapshots, scrub }: OpenedLog): MemberSnapshots {
+    return new MemberSnapshots(this.#options, recovered.base, {
+      ...this.#deps,
+      identity: this.identity,
+      machine: this.machine,
+      core: this.core,
+      driver: this.#driver,
+      store,
+      snapshots,
+      rows: state.store,
+      applier: this.#applier,
+      scrub: scrub ?? null,
+      membership: this.membership,
+      newestVersion: this.#options.versions.newest,
+      shortage: () => this.alarm.line,
+      install: (base) => this.#install(base),
+      // A full member may be evicted and join again, and must not replay the whole history then.
+      mustCompact: () =>
+        this.fullMembers.leadsSome && this.core.status().baseIndex === this.origin.index,
+      trustsLeader: () => this.history.trustsLeader,
+      fatal: (reason) => this.#fatal(reason),
+    });
+  }
+}
+
+/** The error for requests when the server stops. */
+export const stopping: ErrorInfo = { code: 'STOPPING', message: 'the server is stopping' };
+
+/** The error for clients while a snapshot is installed. */
+const installing: ErrorInfo = {
+  code: 'NOT_LEADER',
+  message: 'this server is installing a snapshot: ask another one',
+  retryAfterMillis: 200,
+};

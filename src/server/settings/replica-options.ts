@@ -1,0 +1,78 @@
+/**
+ * Translates the settings of a server to the options of its replica: milliseconds become ticks, and
+ * the budget for memory becomes limits.
+ */
+
+import { defaultPolicy, type MembershipPolicy } from '../../cluster/membership/planner/policy.js';
+import { raftOptionsDefault } from '../../raft/options.js';
+import { checkpointDefaults } from '../../replica/checkpoints/checkpointer.js';
+import type { ReplicaOptions } from '../../replica/replica.js';
+import { machineVersions } from '../../state/versions.js';
+import { storeCapacityBytes } from '../../storage/store/store-files.js';
+import { unshippedMillisMax } from '../backup/backups.js';
+import type { OpenDirectory } from '../data-directory/data-directory.js';
+import type { ServerConfig } from './config.js';
+import { memoryBudget } from './memory-budget.js';
+
+/** Raft ticks in one heartbeat interval: enough that two candidates seldom draw the same election
+ * timeout. */
+const ticksPerHeartbeat = 5;
+
+/** For this many longest election timeouts after its start, a server that knows no leader campaigns
+ * only with the pre-votes of all voters. A running voter needs one timeout to campaign, and up to a
+ * second to connect to a server that has started. */
+const unanimousTimeouts = 3;
+
+/** The extra time between the heartbeats of an idle cluster, milliseconds. It is no setting,
+ * because all servers must agree on it. */
+const idlePauseMillis = 200;
+
+export function replicaOptions(config: ServerConfig, directory: OpenDirectory): ReplicaOptions {
+  const { segmentBytes, keptBytesMax } = directory;
+  const tickMillis = config.heartbeatInterval / ticksPerHeartbeat;
+  const electionTicksMin = Math.round(config.electionTimeoutMin / tickMillis);
+  const electionTicksMax = Math.max(
+    electionTicksMin + 1,
+    Math.round(config.electionTimeoutMax / tickMillis),
+  );
+  const memory = memoryBudget(config.memoryBytesMax);
+  return {
+    tickMillis,
+    snapshotEntries: config.snapshotEntries,
+    segmentBytes,
+    checkpoints: {
+      logBytes: Math.min(segmentBytes, checkpointDefaults.logBytes),
+      unwrittenBytesMax: memory.logTail,
+    },
+    transferBytesPerSecond: config.snapshotBytesPerSecond,
+    versions: machineVersions,
+    laggardBytesMax: Math.min(config.catchUpBytes, keptBytesMax),
+    keptMillis: config.backupTo === null ? 0 : unshippedMillisMax,
+    stateCheckMillis: config.stateCheck,
+    stateBounds: {
+      total: config.stateBytesMax,
+      heap: memory.stateHeap,
+      capacity: storeCapacityBytes(),
+    },
+    raft: {
+      ...raftOptionsDefault,
+      heartbeatTicks: ticksPerHeartbeat,
+      idlePauseTicks: Math.round(idlePauseMillis / tickMillis),
+      electionTicksMin,
+      electionTicksMax,
+      transferTicksMax: electionTicksMax,
+      unanimousTicks: unanimousTimeouts * electionTicksMax,
+      uncommittedBytesMax: memory.uncommitted,
+      tailBytesMax: memory.logTail,
+    },
+  };
+}
+
+/** The policy for membership, as far as the settings of a server choose it. */
+export function policyOf(config: ServerConfig): MembershipPolicy {
+  return {
+    ...defaultPolicy,
+    votersWanted: config.voters,
+    stabilisationMillis: config.stabilisation,
+  };
+}

@@ -1,0 +1,177 @@
+/**
+ * The gate of versions: a mixed cluster takes nothing that one of its members does not know, and a
+ * newer version becomes active by an entry, once all know it. The versions are made up here.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { CoreStatus } from '../../../../src/raft/core.js';
+import type { Outcome } from '../../../../src/replica/api.js';
+import { VersionGate } from '../../../../src/replica/consensus/version-gate.js';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
+import type { Reply } from '../../../../src/state/commands/commands.js';
+import { Machine } from '../../../../src/state/machine.js';
+import { type MachineVersions, machineVersions } from '../../../../src/state/versions.js';
+import type { MemberRecord } from '../../../../src/transport/messages/member-record.js';
+import { FakeClock } from '../../../support/fake-clock.js';
+import { configurationOf } from '../../../support/state/fixtures.js';
+import { base, EventLog } from '../../../support/storage/wal-fixture.js';
+
+/** In this world `put` comes with version 2. */
+const versions: MachineVersions = {
+  newest: 2,
+  neededBy: ({ op }) => (op === 'put' ? 2 : 1),
+};
+
+const put = encodeCommand({
+  op: 'put',
+  tag: null,
+  key: new Uint8Array([1]),
+  value: new Uint8Array(),
+  lease: 0,
+  prevKv: false,
+});
+const register = encodeCommand({ op: 'registerSession' });
+
+/** The gate of member 1 of three; `known`: what each of them says that it knows. */
+class Stage {
+  readonly clock = new FakeClock();
+  readonly machine = new Machine(base);
+  readonly known: (number | null)[];
+  readonly commands: Uint8Array[] = [];
+  readonly answers: ((outcome: Outcome<Reply>) => void)[] = [];
+  role: CoreStatus['role'] = 'leader';
+  committedInTerm = true;
+  isChanging = false;
+  readonly gate: VersionGate;
+
+  constructor(known: readonly (number | null)[]) {
+    this.known = [...known];
+    const configuration = configurationOf([1, 2, 3]);
+    const status = () => {
+      const { role, committedInTerm } = this;
+      return { role, committedInTerm, configuration } as CoreStatus;
+    };
+    const record = (peer: string): MemberRecord | null => {
+      const machineVersion = this.known[Number(peer.slice(1)) - 1] ?? null;
+      return machineVersion === null ? null : ({ machineVersion } as MemberRecord);
+    };
+    this.gate = new VersionGate(versions, {
+      clock: this.clock,
+      log: new EventLog(),
+      core: { status },
+      machine: this.machine,
+      gossip: { record },
+      isChanging: () => this.isChanging,
+      execute: (command, answer) => {
+        this.commands.push(command);
+        this.answers.push(answer);
+      },
+    });
+  }
+
+  /** Time passes, with its ticks. */
+  pass(millis: number): void {
+    for (let i = 0; i < millis; i += 50) {
+      this.clock.pass(50);
+      this.gate.ticked();
+    }
+  }
+
+  /** What was proposed last is applied. */
+  applyLast(): void {
+    const index = this.machine.appliedIndex + 1;
+    const meta = { index, term: this.machine.appliedTerm, timeMillis: 0 };
+    const value = this.machine.apply(meta, decodeCommand(this.commands.at(-1) as Uint8Array));
+    this.answers.at(-1)?.({ ok: true, value });
+  }
+}
+
+test('trap 46: what an older member does not know is kept out of the log', () => {
+  const stage = new Stage([2, 2, 1]);
+  stage.pass(2000);
+  assert.is(stage.commands.length, 0);
+  const error = stage.gate.error(put);
+  assert.is(error?.code, 'UPGRADE_PENDING');
+  assert.match(error?.message ?? '', /version 2 waits for n3 \(has 1\)/);
+  assert.is(stage.gate.error(register), null);
+  assert.equal(stage.gate.status(), {
+    version: 1,
+    waitsFor: 'version 2 waits for n3 (has 1): upgrade or remove them',
+  });
+});
+
+test('once the last member knows it, a newer version becomes active by one entry', () => {
+  const stage = new Stage([2, 2, 1]);
+  stage.known[2] = 2;
+  stage.pass(2000);
+  assert.equal(stage.commands.map(decodeCommand), [{ op: 'raiseVersion', version: 2 }]);
+  assert.is(stage.gate.error(put)?.code, 'CHANGE_IN_PROGRESS', 'not before it is applied');
+  stage.applyLast();
+  assert.is(stage.machine.version, 2);
+  assert.is(stage.gate.error(put), null);
+  stage.pass(2000);
+  assert.is(stage.commands.length, 1);
+  assert.equal(stage.gate.status(), { version: 2, waitsFor: null });
+});
+
+test('clients of a new cluster wait for records, but not for a dead member', () => {
+  const stage = new Stage([2, 2, null]);
+  assert.is(stage.gate.error(put)?.code, 'CHANGE_IN_PROGRESS');
+  stage.pass(5000);
+  assert.is(stage.gate.error(put)?.code, 'UPGRADE_PENDING');
+  assert.is(new Stage([2, null, 1]).gate.error(put)?.code, 'UPGRADE_PENDING');
+});
+
+test('a leader raises no further than it knows itself', () => {
+  const stage = new Stage([2, 5, 4]);
+  stage.known[0] = 4;
+  stage.pass(300);
+  assert.equal(stage.commands.map(decodeCommand), [{ op: 'raiseVersion', version: 2 }]);
+});
+
+test('only a leader raises it, and not while the members change', () => {
+  const stage = new Stage([2, 2, 2]);
+  stage.role = 'follower';
+  stage.pass(1000);
+  stage.role = 'leader';
+  stage.committedInTerm = false;
+  stage.pass(1000);
+  stage.committedInTerm = true;
+  stage.isChanging = true;
+  stage.pass(1000);
+  assert.is(stage.commands.length, 0);
+  stage.isChanging = false;
+  stage.pass(300);
+  assert.is(stage.commands.length, 1);
+});
+
+test('an entry that was lost is proposed again', () => {
+  const stage = new Stage([2, 2, 2]);
+  stage.pass(300);
+  const error = { code: 'LEADER_CHANGED', message: '' } as const;
+  stage.answers[0]?.({ ok: false, error });
+  stage.pass(300);
+  assert.is(stage.commands.length, 2);
+});
+
+test('a new server that is older than what is active, or about to be, is told to upgrade', () => {
+  const stage = new Stage([2, 2, 2]);
+  assert.is(stage.gate.validateJoiningServer(1), null);
+  stage.pass(300);
+  assert.match(
+    stage.gate.validateJoiningServer(1)?.message ?? '',
+    /uses version 2 of the state machine, but this server has only 1: upgrade it/,
+  );
+  stage.applyLast();
+  assert.is(stage.gate.validateJoiningServer(1)?.code, 'WRONG_CLUSTER');
+  assert.is(stage.gate.validateJoiningServer(2), null);
+});
+
+test('this program needs no version that it does not know', () => {
+  const { newest, neededBy } = machineVersions;
+  for (const bytes of [put, register]) assert.ok(neededBy(decodeCommand(bytes)) <= newest);
+  assert.is(new Machine(base).version, 1);
+});
+
+test.run();
