@@ -65,11 +65,21 @@ export interface DeleteRangeResult {
   readonly prevKvs: readonly KeyValue[];
 }
 
+/** The keys of a range, as the bytes of a repeated field of a protobuf message. */
+export interface EncodedKeys {
+  readonly parts: readonly Uint8Array[];
+  readonly count: number;
+  /** The last of the keys, after which the next page begins; empty if there is none. */
+  readonly lastKey: Uint8Array;
+}
+
 /** The result of a read. */
 export interface RangeResult {
   readonly kind: 'range';
   readonly keys: readonly KeyValue[];
-  /** True if more keys match than `keys` contains. */
+  /** The keys of a range with `RangeOp.encodeAs`. `keys` is then empty. */
+  readonly encoded?: EncodedKeys;
+  /** True if more keys match than the result contains. */
   readonly more: boolean;
   /** Number of keys in the range at the revision that was read, regardless of the request's limit
    * and filters. */

@@ -20,8 +20,8 @@ export interface RowSpan {
  * not write it. */
 export type TakeRow = (key: string, value: Uint8Array) => boolean;
 
-/** How a scan's callback uses the values. With `borrowed`, the callback promises neither to keep a
- * value nor to read the store. That saves a copy of each value, and its garbage collection. */
+/** How a scan's callback uses the values. A `borrowed` value is valid only until the callback
+ * returns or reads the store. That saves a copy of each value, and its garbage collection. */
 export type ValueUse = 'kept' | 'borrowed';
 
 /** The parameters of a scan. `use` is `kept` by default. */

@@ -4,7 +4,8 @@
  * error type.
  */
 
-import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
+import { joinBytes } from '../base/encoding/join-bytes.js';
 import { decodeUtf8 } from '../base/text/utf8.js';
 
 export type { Decoded } from '../base/decoded.js';
@@ -63,6 +64,23 @@ function isUint32(value: unknown): value is number {
   return typeof value === 'number' && value >>> 0 === value;
 }
 
+/** The property under which a message has its fields that are encoded already. */
+const encodedFields = Symbol('encoded fields');
+
+type WithEncoded = { readonly [encodedFields]?: readonly Uint8Array[] };
+
+/** Adds fields that are encoded already to a message, and returns it. `encode` appends their bytes,
+ * but only for the outermost message: see `embedded`. */
+export function withEncoded<T extends object>(message: T, parts?: readonly Uint8Array[]): T {
+  return parts === undefined ? message : Object.assign(message, { [encodedFields]: parts });
+}
+
+/** Encodes the field with this number, whose value is an encoded message. */
+export function embedded(field: number, message: Uint8Array): readonly Uint8Array[] {
+  const head = new BinaryWriter().tag(field, WireType.LengthDelimited).uint32(message.length);
+  return [head.finish(), message];
+}
+
 let sharedWriter: WeakRef<Writer> | null = null;
 
 /**
@@ -84,7 +102,8 @@ export function encode<T>(
   try {
     const bytes = type.encode(type.fromPartial(message as never), writer).finish();
     if (bytes.length <= sharedBytesMax) sharedWriter = shared;
-    return bytes;
+    const parts = (message as WithEncoded)[encodedFields];
+    return parts === undefined ? bytes : joinBytes([bytes, ...parts]);
   } catch (cause) {
     throw new EncodeError((cause as Error).message, { cause });
   }

@@ -72,8 +72,8 @@ export const etcdMutants: readonly Mutant[] = [
   {
     name: 'range-cut-short',
     file: 'src/api/etcd/whole-ranges.ts',
-    from: 'return result.more && result.keys',
-    to: 'return !result.more && op.limit < 0 && result.keys',
+    from: 'return result.more && keyCountOf',
+    to: 'return !result.more && op.limit < 0 && keyCountOf',
     killer: { file: 'integration/etcd/etcd-front.test.ts', test: 'a range of any size' },
     why: 'a client takes the first page for all keys',
   },

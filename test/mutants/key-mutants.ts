@@ -51,10 +51,18 @@ export const keyMutants: readonly Mutant[] = [
     why: 'a transaction with an unknown lease is applied in part',
   },
   {
+    name: 'borrowed-row-is-overwritten-by-a-read',
+    file: 'src/state/rows/rows.ts',
+    from: "isAfterChange && use === 'borrowed' ? new Uint8Array(row) : row",
+    to: 'row',
+    killer: { file: 'unit/state/keys/key-encoder.long.test.ts', test: 'an encoded range has' },
+    why: 'a range returns a key with the bytes of another row',
+  },
+  {
     name: 'paused-scan-goes-on-with-the-newest',
     file: 'src/state/keys/key-scan.ts',
-    from: 'list(this.#span, this.#position, direction)',
-    to: 'list(this.#span, undefined, direction)',
+    from: '{ position: this.#position, direction',
+    to: '{ position: Infinity, direction',
     killer: {
       file: 'unit/state/keys/key-values.long.test.ts',
       test: 'a question that is answered in steps sees one moment, whatever is written meanwhile',

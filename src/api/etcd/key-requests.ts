@@ -31,11 +31,12 @@ import type {
   TxnResponse,
 } from '../../proto/generated/etcdserverpb/kv.js';
 import { GrpcFailure } from '../../proto/grpc/grpc-status.js';
-import type { Writable } from '../../proto/protobuf.js';
+import { type Writable, withEncoded } from '../../proto/protobuf.js';
 import { compareBytes } from '../../state/commands/byte-order.js';
 import type {
   Compare as CompareOp,
   DeleteRangeOp,
+  KeyFields,
   KeyOp,
   PutOp,
   RangeOp,
@@ -211,11 +212,28 @@ export function keyValue(stored: StoredKey): Writable<KeyValue> {
   };
 }
 
+/** The numbers of the same fields, and of `RangeResponse.kvs`, in kv.proto. */
+export const keyFields: KeyFields = {
+  list: 2,
+  key: 1,
+  createRevision: 2,
+  modRevision: 3,
+  version: 4,
+  value: 5,
+  lease: 6,
+};
+
 type Header = Writable<ResponseHeader>;
 
 /** Builds etcd's response to Range from the store's result. */
 export function rangeResponse(header: Header, result: RangeResult): Writable<RangeResponse> {
-  return { header, kvs: result.keys.map(keyValue), more: result.more, count: result.count };
+  const { keys, encoded, more, count } = result;
+  return withEncoded({ header, kvs: keys.map(keyValue), more, count }, encoded?.parts);
+}
+
+/** Builds a response to Range that has only the keys of the store's result. */
+export function keysResponse({ keys, encoded }: RangeResult): Writable<RangeResponse> {
+  return withEncoded({ kvs: keys.map(keyValue) }, encoded?.parts);
 }
 
 /** Builds etcd's response to Put from the store's result. */

@@ -23,7 +23,8 @@ import {
   counter,
   deleteRangeOp,
   deleteResponse,
-  keyValue,
+  keyFields,
+  keysResponse,
   putOp,
   putResponse,
   rangeOp,
@@ -45,7 +46,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
     range: {
       rule: (request) => needOf(rangeOp(request)),
       handle: (request, call) => {
-        const op = rangeOp(request);
+        const op = { ...rangeOp(request), encodeAs: keyFields };
         const answer = orFail(call, ({ revision, result: read }: KeysRead) => {
           const result = replyOf(read, 'range');
           const header = context.header(revision);
@@ -58,7 +59,7 @@ export function kvService(context: EtcdContext, longRanges: LongRanges): KV {
             const { count } = result;
             longRanges.answer(pinned(op, revision), call, {
               summary: (more) => ({ header, count, more }),
-              part: (keys) => encode(RangeResponse, { kvs: keys.map(keyValue) }),
+              part: (page) => encode(RangeResponse, keysResponse(page)),
             });
           }
         });
@@ -111,7 +112,7 @@ function rangeStreamMethod(context: EtcdContext, longRanges: LongRanges): KV['ra
   return {
     rule: (request) => needOf(rangeOp(request)),
     handle: (request, call) => {
-      const op = rangeOp(request);
+      const op = { ...rangeOp(request), encodeAs: keyFields };
       if (op.sortBy !== 'key' || op.descending) return call.fail(etcdErrors.sortedStream);
       if (op.minModRevision || op.maxModRevision || op.minCreateRevision || op.maxCreateRevision) {
         return call.fail(etcdErrors.filteredStream);

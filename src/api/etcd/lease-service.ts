@@ -91,7 +91,7 @@ export function leaseService(
           longRanges.answer(rangeAround(context, ID), call, {
             summary: () => summary,
             part: (page) => {
-              const own = page.filter(({ lease }) => lease === ID);
+              const own = page.keys.filter(({ lease }) => lease === ID);
               return encode(LeaseTimeToLiveResponse, { keys: own.map(({ key }) => key) });
             },
           });

@@ -11,28 +11,28 @@
 
 import type { Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
-import type { KeyValue } from '../../base/data.js';
+import type { RangeResult } from '../../base/data.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../base/limits.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { mebibyte } from '../../base/text/units.js';
-import type { RangeResponse, RangeStreamResponse } from '../../proto/generated/etcdserverpb/kv.js';
-import type { Writable } from '../../proto/protobuf.js';
+import { RangeResponse, type RangeStreamResponse } from '../../proto/generated/etcdserverpb/kv.js';
+import { embedded, encode, type Writable, withEncoded } from '../../proto/protobuf.js';
 import { restOf } from '../../state/commands/built-commands.js';
 import type { RangeOp } from '../../state/commands/key-commands.js';
 import { replyOf } from '../common/api.js';
 import type { Call } from '../grpc/methods.js';
 import type { EtcdContext } from './etcd-context.js';
 import { etcdError, etcdErrors } from './etcd-errors.js';
-import { keyValue } from './key-requests.js';
+import { keysResponse } from './key-requests.js';
 
 /** Describes how a long response is built from the keys of a range. */
 export interface ResponseOfKeys<Response> {
   /** Returns the fields of the response other than the list of keys.
    * @param more true if the range has more keys than its limit */
   readonly summary: (more: boolean) => Writable<Response>;
-  /** Encodes a response that contains only these keys. Protobuf decodes the concatenation of such
-   * parts as one response. */
-  readonly part: (keys: readonly KeyValue[]) => Uint8Array;
+  /** Encodes a response that contains only a page's keys. Protobuf decodes the concatenation of
+   * such parts as one response. */
+  readonly part: (page: RangeResult) => Uint8Array;
 }
 
 /** The options for reading one page of a range on this server. A page has the size limits of an
@@ -42,6 +42,9 @@ const local = { keysMax: keysAnsweredMax, bytesMax: keyAnswerBytesMax, changes: 
 /** The options for reading one page of `RangeStream`. As in etcd, these pages are smaller, because
  * gRPC's libraries accept only 4 MiB per message by default. */
 const ofStream = { ...local, bytesMax: mebibyte };
+
+/** The number of the field `RangeStreamResponse.range_response` in kv.proto. */
+const rangeResponseField = 1;
 
 /** The maximum size of a response, bytes. etcd's Go client accepts no longer message. */
 const responseBytesMax = 2 ** 31 - mebibyte;
@@ -54,9 +57,7 @@ const queuedBytesMax = 512 * 1024;
 const readMillis = { base: 60_000, perByte: 1000 / mebibyte };
 
 /** One page of a range. `rest` is the range after the page; null if this is the last page. */
-interface Page {
-  readonly keys: readonly KeyValue[];
-  readonly more: boolean;
+interface Page extends RangeResult {
   readonly rest: RangeOp | null;
 }
 
@@ -98,13 +99,13 @@ export class LongRanges {
     const reply = (more: boolean): void => {
       this.#limitTime(range, readMillis.base + bytes * readMillis.perByte);
       call.beginReply(summary(more), bytes);
-      this.#send(range, ({ keys }) => call.sendPart(part(keys)));
+      this.#send(range, (page) => call.sendPart(part(page)));
     };
     const measure = (unmeasured: RangeOp, done: () => void): void =>
       this.#read(range, unmeasured, (page) => {
         if (page !== null) {
-          const { keys, rest } = page;
-          const encoded = part(keys);
+          const { rest } = page;
+          const encoded = part(page);
           bytes += encoded.length;
           if (bytes > responseBytesMax) call.fail(etcdErrors.tooManyBytes);
           else keepIfRoom(range, encoded, unmeasured);
@@ -127,10 +128,11 @@ export class LongRanges {
     const range = this.#begin(op, call);
     range.unkept = { ...op, local: ofStream, page: 'next' };
     this.#limitTime(range, readMillis.base);
-    this.#send(range, ({ keys, more, rest }) => {
+    this.#send(range, (page) => {
       this.#limitTime(range, readMillis.base);
-      const kvs = keys.map(keyValue);
-      call.send({ range_response: rest === null ? { ...summary, kvs, more } : { kvs } });
+      const fields = page.rest === null ? { ...summary, more: page.more } : {};
+      const response = encode(RangeResponse, { ...fields, ...keysResponse(page) });
+      call.send(withEncoded({}, embedded(rangeResponseField, response)));
     });
   }
 
@@ -199,8 +201,8 @@ export class LongRanges {
     this.#context.replica.readKeys(op, 'stale', (outcome) => {
       if (!outcome.ok) call.fail(etcdError(outcome.error));
       if (!outcome.ok || call.isClosed) return done(null);
-      const { keys, more } = replyOf(outcome.value.result, 'range');
-      done({ keys, more, rest: more ? restOf(op, keys) : null });
+      const result = replyOf(outcome.value.result, 'range');
+      done({ ...result, rest: result.more ? restOf(op, result) : null });
     });
   }
 

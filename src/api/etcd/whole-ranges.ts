@@ -12,6 +12,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { keyAnswerBytesMax } from '../../base/limits.js';
 import { Semaphore } from '../../base/semaphore.js';
 import type { KeysRead, Outcome } from '../../replica/api.js';
+import { keyCountOf } from '../../state/commands/built-commands.js';
 import {
   isReadOnly,
   type KeyOp,
@@ -35,7 +36,7 @@ const completingMax = 2;
  * the store. etcd never cuts a range short, so clients would not notice the missing keys. */
 export function isCutShort(op: KeyOp, result: KeyResult): boolean {
   if (op.op === 'range' && result.kind === 'range') {
-    return result.more && result.keys.length !== (op.limit || -1);
+    return result.more && keyCountOf(result) !== (op.limit || -1);
   }
   if (op.op !== 'txn' || result.kind !== 'txn') return false;
   const ops = result.succeeded ? op.success : op.failure;
@@ -168,6 +169,7 @@ export function withWholeRanges<Result extends KeyResult>(
         if (isCutShort(range, outcome.value.result)) return finish();
         const again = replyOf(outcome.value.result, 'range');
         whole.set(found, again);
+        // Only a transaction has further ranges to read, and its keys are never encoded.
         left.keysMax -= again.keys.length;
         for (const { key, value } of again.keys) left.bytesMax -= key.length + value.length;
         clock.afterTurn(readNext);

@@ -47,10 +47,12 @@ export class ByteReader {
 
   /** Reads an unsigned LEB128 number, as `ByteWriter.varint` writes it. */
   varint(): number {
-    let value = 0;
-    for (let unit = 1; unit < 2 ** 56; unit *= 0x80) {
+    const first = this.u8();
+    if (first < 0x80) return first;
+    let value = first & 0x7f;
+    for (let unit = 0x80; unit < 2 ** 56; unit *= 0x80) {
       const byte = this.u8();
-      if (byte === 0 && unit > 1) throw new WireError('a number with more bytes than it needs');
+      if (byte === 0) throw new WireError('a number with more bytes than it needs');
       value += (byte & 0x7f) * unit;
       if (byte < 0x80 && value <= Number.MAX_SAFE_INTEGER) return value;
     }

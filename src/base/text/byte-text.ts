@@ -35,10 +35,18 @@ function charsOf(bytes: Uint8Array): ByteText {
   return String.fromCharCode.apply(null, bytes as unknown as number[]);
 }
 
+const { charCodeAt } = String.prototype;
+
+/** The byte at an offset of a string. In V8, keys are flat, sliced or joined strings. With so many
+ * shapes, a loop over `text.charCodeAt(at)` would look up that method again for each character. */
+export function byteAt(text: ByteText, at: number): number {
+  return charCodeAt.call(text, at);
+}
+
 /** Converts a string with one character per byte back to bytes. */
 export function textBytes(text: ByteText): Uint8Array {
   const bytes = new Uint8Array(text.length);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = byteAt(text, i);
   return bytes;
 }
 

@@ -10,8 +10,8 @@ import type {
   GroupName,
   KeyRange,
   KeyResult,
-  KeyValue,
   PutResult,
+  RangeResult,
 } from '../../base/data.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
 import { invalidInput, QuorateError } from '../../base/errors.js';
@@ -159,9 +159,9 @@ export function wholeRange({ key, end }: KeyRange): RangeOp {
  * Builds the request for the next page of a range, after an answer that had only the keys `found`.
  * @returns null if nothing is left.
  */
-export function restOf(op: RangeOp, found: readonly KeyValue[]): RangeOp | null {
-  const last = found.at(-1)?.key;
-  const limit = op.limit === 0 ? 0 : op.limit - found.length;
+export function restOf(op: RangeOp, page: Pick<RangeResult, 'keys' | 'encoded'>): RangeOp | null {
+  const last = page.encoded?.count ? page.encoded.lastKey : page.keys.at(-1)?.key;
+  const limit = op.limit === 0 ? 0 : op.limit - keyCountOf(page);
   if (last === undefined || (op.limit > 0 && limit <= 0)) return null;
   if (op.sortBy !== 'key') {
     const message = 'keys that are not sorted by key must fit one reply: give a limit';
@@ -170,6 +170,11 @@ export function restOf(op: RangeOp, found: readonly KeyValue[]): RangeOp | null 
   if (op.descending) return { ...op, limit, end: last, page: 'next' };
   const next = keyAfter(last);
   return next === null ? null : { ...op, limit, key: next, page: 'next' };
+}
+
+/** The number of keys in the result of a read, whether they are encoded or not. */
+export function keyCountOf({ keys, encoded }: Pick<RangeResult, 'keys' | 'encoded'>): number {
+  return encoded?.count ?? keys.length;
 }
 
 /** The first possible key after `key`; null if there is none. */

@@ -5,7 +5,7 @@
  * opaque bytes.
  */
 
-import type { KeyRange, SortTarget } from '../../base/data.js';
+import type { KeyRange, KeyValue, SortTarget } from '../../base/data.js';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { SessionTag } from '../../base/sessions/session-tag.js';
@@ -138,7 +138,15 @@ export interface RangeOp extends KeyRange {
   /** Options for reads that a server makes for itself. They are not encoded, so clients cannot set
    * them. */
   readonly local?: LocalRange;
+  /** Makes the result have its keys as protobuf (`RangeResult.encoded`), with these fields. Like
+   * `local`, it is only for a server's own reads. A read of a single key ignores it, because the
+   * encoder's buffer would cost more than it saves. @default the keys are objects */
+  readonly encodeAs?: KeyFields;
 }
+
+/** The field numbers, each from 1 to 15, of a response's list of keys (`list`), and of the message
+ * for one key. */
+export type KeyFields = Readonly<Record<'list' | keyof KeyValue, number>>;
 
 /** Options for a server's own range reads: to read more than a reply can hold, or to see the store
  * as an operation in the middle of a transaction saw it. Unless `needsHold` is set, the reader

@@ -76,7 +76,7 @@ const put: Fields<Omit<PutOp, 'op'>> = {
   sequential: ifSet,
 };
 
-const rangeFields = record<Omit<RangeOp, 'op' | 'local'>>({
+const rangeFields = record<Omit<RangeOp, 'op' | 'local' | 'encodeAs'>>({
   ...range,
   revision: u64,
   limit: u64,

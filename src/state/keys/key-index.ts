@@ -11,7 +11,7 @@
  */
 
 import { ByteWriter } from '../../base/encoding/byte-writer.js';
-import type { RowSpan } from '../../base/store.js';
+import type { RowSpan, ValueUse } from '../../base/store.js';
 import type { ByteText } from '../../base/text/byte-text.js';
 import type { Rows } from '../rows/rows.js';
 import { contains, overlap, shortestAbove } from '../rows/sections.js';
@@ -93,13 +93,16 @@ export class KeyIndex {
     return row === null ? null : this.#decode(key, row);
   }
 
-  /** Passes the newest version of each key in a range to `take`, until `take` returns false. */
+  /** Passes the newest version of each key in a range to `take`, until `take` returns false.
+   * @param use how `take` uses inline values */
   scan(
     span: KeySpan,
     direction: 'ascending' | 'descending',
     take: (newest: StoredVersion) => boolean,
+    use: ValueUse = 'kept',
   ): void {
-    this.#rows.scan(rowsOf(span), direction, (key, row) => take(this.#decode(key.slice(1), row)));
+    const takeRow = (key: string, row: Uint8Array) => take(this.#decode(key.slice(1), row));
+    this.#rows.scan(rowsOf(span), direction, takeRow, use);
   }
 
   /** Returns the value of a version, which must not be compacted. Never modify the returned
@@ -302,10 +305,15 @@ export class KeyIndex {
    * scan. */
   #sum(span: KeySpan): MeasuredKeys & { size: number } {
     const sums = { count: 0, bytes: 0, keyKib: 0, size: 0 };
-    this.scan(span, 'ascending', (newest) => {
-      addTo(sums, newest);
-      return true;
-    });
+    this.scan(
+      span,
+      'ascending',
+      (newest) => {
+        addTo(sums, newest);
+        return true;
+      },
+      'borrowed',
+    );
     return sums;
   }
 }

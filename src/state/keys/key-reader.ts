@@ -11,6 +11,7 @@
 import sortedBTree from 'sorted-btree';
 import type { KeyValue } from '../../base/data.js';
 import { lengthOf, trimBuffer } from '../../base/encoding/join-bytes.js';
+import type { ValueUse } from '../../base/store.js';
 import { type ByteText, textBytes } from '../../base/text/byte-text.js';
 import { RecentlyUsed } from '../rows/recently-used.js';
 import { overlap } from '../rows/sections.js';
@@ -35,6 +36,14 @@ const cachedSections = 8;
 /** An index into one deletion of many keys: maps the history position of the first deleted key in
  * each section (key range) that was read so far to the section's first key. */
 type SectionStarts = InstanceType<typeof sortedBTree.default<number, ByteText>>;
+
+/** How a range is walked: before which change of the history, in which order, and how its inline
+ * values are used. */
+interface Walk {
+  readonly position: number;
+  readonly direction: 'ascending' | 'descending';
+  readonly use: ValueUse;
+}
 
 /** Reads keys and their changes, at present or at any point of the retained history. */
 export class KeyReader {
@@ -65,22 +74,23 @@ export class KeyReader {
     position = Number.POSITIVE_INFINITY,
     direction: 'ascending' | 'descending' = 'ascending',
   ): Generator<KeyVersion | null> {
-    const { sections } = this.#index;
-    const isAscending = direction === 'ascending';
-    let { from, end } = span;
-    for (let count = firstRows; end === null || from < end; count *= rowsGrowth) {
-      const section = sections.firstWithKeys({ from, end }, direction, position);
-      if (section === null) return;
-      const part = overlap({ from, end }, section);
+    const walk = { position, direction, use: 'kept' } as const;
+    for (let rest: KeySpan | null = span, count = firstRows; rest !== null; count *= rowsGrowth) {
       const page: StoredVersion[] = [];
-      this.#index.scan(part, direction, (newest) => page.push(newest) < count);
+      rest = this.#scanSection(rest, walk, (newest) => page.push(newest) < count);
       for (const newest of page) yield this.#versionAt(newest, position);
-      const last = page.length === count ? page.at(-1)?.version.key : undefined;
-      if (!isAscending) end = last ?? part.from;
-      else if (last !== undefined) from = `${last}\0`;
-      else if (part.end === null) return;
-      else from = part.end;
     }
+  }
+
+  /**
+   * Passes to `take` what `list` would yield first: at most the rows of one section, and only until
+   * `take` returns false. Unlike `list`, it keeps no row, so inline values can be borrowed.
+   * @returns the rest of the range; null: nothing is left
+   */
+  visit(span: KeySpan, walk: Walk, take: (version: KeyVersion | null) => boolean): KeySpan | null {
+    const { position } = walk;
+    // If an older version is read from the store, the borrowed newest version is not used any more.
+    return this.#scanSection(span, walk, (newest) => take(this.#versionAt(newest, position)));
   }
 
   /** Whether a key was changed at or after a position of the history. Range tombstones do not
@@ -147,6 +157,29 @@ export class KeyReader {
       end += value.length;
       return resultOf(version, value);
     });
+  }
+
+  /** Passes to `take` the rows of a range's first section that may have keys, until `take` returns
+   * false. @returns the rest of the range; null: nothing is left */
+  #scanSection(
+    span: KeySpan,
+    { position, direction, use }: Walk,
+    take: (newest: StoredVersion) => boolean,
+  ): KeySpan | null {
+    const section = this.#index.sections.firstWithKeys(span, direction, position);
+    if (section === null) return null;
+    const part = overlap(span, section);
+    let last: ByteText | null = null;
+    const takeOrStop = (newest: StoredVersion): boolean => {
+      if (take(newest)) return true;
+      last = newest.version.key;
+      return false;
+    };
+    this.#index.scan(part, direction, takeOrStop, use);
+    const isAscending = direction === 'ascending';
+    const from = !isAscending ? span.from : last === null ? part.end : `${last}\0`;
+    const end = isAscending ? span.end : (last ?? part.from);
+    return from === null || (end !== null && from >= end) ? null : { from, end };
   }
 
   #versionAt(newest: StoredVersion | null, position: number): KeyVersion | null {

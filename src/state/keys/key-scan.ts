@@ -13,11 +13,19 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { counterMax, keysAnsweredMax } from '../../base/limits.js';
 import { compareBytes } from '../commands/byte-order.js';
 import type { RangeOp } from '../commands/key-commands.js';
+import { KeyEncoder } from './key-encoder.js';
 import { liveOf } from './key-index.js';
 import type { KeyReader } from './key-reader.js';
 import { isWithin, type KeySpan, spanOf } from './key-span.js';
 import { compactedAway, type KeyValues, validateHistory } from './key-values.js';
-import { answerBytesOf, fieldOf, inlineBytesMax, isLive, type KeyVersion } from './key-version.js';
+import {
+  answerBytesOf,
+  fieldOf,
+  inlineBytesMax,
+  isLive,
+  type KeyVersion,
+  noBytes,
+} from './key-version.js';
 
 /** Returns why the store cannot be read at a revision (0: the current one), or null. */
 export function validateRevision(keys: KeyValues, revision: number): ErrorInfo | null {
@@ -36,9 +44,8 @@ function futureRevision({ revision: newest }: KeyValues, revision: number): Erro
 /** A computation that can pause. Each step yields its work, measured in reads of a short key. */
 type Steps<Result> = Generator<number, Result>;
 
-/** The keys of an answer, and whether there are more. */
+/** What a scan has found besides the keys of its answer. */
 interface Found {
-  readonly versions: readonly KeyVersion[];
   readonly more: boolean;
   /** The number of keys in the range; null: unknown, because the scan ended early. */
   readonly count: number | null;
@@ -52,6 +59,12 @@ export class KeyScan {
   readonly #limit: number;
   readonly #bytesMax: number;
   readonly #use: 'kept' | 'sent';
+  /** Has the keys of the answer so far, if they are asked for as protobuf. Otherwise it is null,
+   * and `#versions` has the keys. */
+  readonly #encoder: KeyEncoder | null;
+  readonly #versions: KeyVersion[] = [];
+  /** The work that the present call of `step` may still do, in reads of a short key. */
+  #workLeft = 0;
   /** The scan sees exactly the changes before this position of the history. */
   #position = 0;
   /** The revision at which the scan reads the store. */
@@ -70,6 +83,7 @@ export class KeyScan {
     this.#use = use;
     this.#keys = keys;
     this.#op = op;
+    this.#encoder = op.encodeAs && op.end ? new KeyEncoder(op.encodeAs) : null;
     this.#span = spanOf(op);
     this.#limit = Math.min(op.limit || counterMax, op.local?.keysMax ?? keysAnsweredMax);
     this.#bytesMax = op.local?.bytesMax ?? bytesMax;
@@ -101,6 +115,7 @@ export class KeyScan {
       return compactedAway(this.#revision, keys.compactedRevision);
     }
     for (let work = 0; work < keysMax; ) {
+      this.#workLeft = keysMax - work;
       const step = this.#steps.next();
       if (step.done === true) {
         this.#release?.();
@@ -124,13 +139,23 @@ export class KeyScan {
     const order = this.#order();
     let found: Found;
     if (end === null) found = this.#single();
-    else if (countOnly) found = { versions: [], more: false, count: null };
+    else if (countOnly) found = { more: false, count: null };
     else found = yield* order === null ? this.#byKey() : this.#sorted(order);
     const count = found.count ?? (local?.noCount ? 0 : yield* this.#count());
-    const { versions, more } = found;
+    const { more } = found;
+    const encoded = this.#encoder?.finish();
+    if (encoded !== undefined) return { kind: 'range', keys: [], encoded, more, count };
+    const versions = this.#versions;
     const isCopied = keysOnly || this.#use === 'kept';
     const keys = isCopied ? reader.keyValuesOf(versions, !keysOnly) : reader.viewsOf(versions);
     return { kind: 'range', keys, more, count };
+  }
+
+  /** Appends a key to the answer. */
+  #add(version: KeyVersion): void {
+    if (this.#encoder === null) this.#versions.push(version);
+    else
+      this.#encoder.add(version, this.#op.keysOnly ? noBytes : this.#keys.reader.valueOf(version));
   }
 
   /** Returns the comparator for the requested sort order; null: sort by key. Ties go by ascending
@@ -147,29 +172,37 @@ export class KeyScan {
 
   #single(): Found {
     const version = this.#keys.reader.get(this.#span.from, this.#position);
-    if (version === null) return { versions: [], more: false, count: 0 };
+    if (version === null) return { more: false, count: 0 };
     const isWanted = !this.#op.countOnly && isAskedFor(version, this.#op);
     const more = isWanted && this.#isTooMuch(1, this.#bytesOf(version));
-    return { versions: isWanted && !more ? [version] : [], more, count: 1 };
+    if (isWanted && !more) this.#add(version);
+    return { more, count: 1 };
   }
 
   /** Reads the keys in key order, until the answer is full. */
   *#byKey(): Steps<Found> {
-    const direction = this.#op.descending ? 'descending' : 'ascending';
-    const versions: KeyVersion[] = [];
-    let bytes = 0;
-    let count = 0;
-    for (const version of this.#keys.reader.list(this.#span, this.#position, direction)) {
+    const op = this.#op;
+    const direction = op.descending ? 'descending' : 'ascending';
+    const use = this.#encoder === null ? 'kept' : 'borrowed';
+    const walk = { position: this.#position, direction, use } as const;
+    let [taken, bytes, count, work, more] = [0, 0, 0, 0, false];
+    const take = (version: KeyVersion | null): boolean => {
       if (version !== null) count += 1;
-      if (version !== null && isAskedFor(version, this.#op)) {
+      if (version !== null && isAskedFor(version, op)) {
         bytes += this.#bytesOf(version);
-        if (this.#isTooMuch(versions.length + 1, bytes))
-          return { versions, more: true, count: null };
-        versions.push(version);
+        more = this.#isTooMuch(++taken, bytes);
+        if (more) return false;
+        this.#add(version);
       }
-      yield workOf(version);
+      work += workOf(version);
+      return work < this.#workLeft;
+    };
+    for (let rest: KeySpan | null = this.#span; rest !== null; work = 0) {
+      rest = this.#keys.reader.visit(rest, walk, take);
+      if (more) return { more, count: null };
+      yield work;
     }
-    return { versions, more: false, count };
+    return { more, count };
   }
 
   /** Answers a query that is not sorted by key: reads all keys, and keeps the first keys in `order`
@@ -194,7 +227,8 @@ export class KeyScan {
         bytes -= this.#bytesOf(dropped);
       }
     }
-    return { versions: first.keysArray(), more: dropped !== null, count };
+    for (const version of first.keysArray()) this.#add(version);
+    return { more: dropped !== null, count };
   }
 
   /** Counts the keys of the range at the scan's revision. After few later changes, it corrects the

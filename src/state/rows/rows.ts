@@ -221,8 +221,11 @@ class Layer implements RowReader {
         if (change[1] !== null) isWanted = take(change[0], change[1]);
       }
     };
-    const takeBelow: TakeRow = (key, value) => {
-      passChanges(key);
+    const takeBelow: TakeRow = (key, row) => {
+      // `take` may read the store for an earlier changed row, which would overwrite a borrowed row.
+      const isAfterChange = change !== null && (isAscending ? change[0] < key : change[0] > key);
+      const value = isAfterChange && use === 'borrowed' ? new Uint8Array(row) : row;
+      if (isAfterChange) passChanges(key);
       if (isWanted && change?.[0] !== key) isWanted = take(key, value);
       return isWanted;
     };

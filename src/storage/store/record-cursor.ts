@@ -17,6 +17,7 @@
 
 import { crc32 } from 'node:zlib';
 import type { ValueUse } from '../../base/store.js';
+import { byteAt } from '../../base/text/byte-text.js';
 import type { RawCursor } from './lmdb-file.js';
 
 /** The length of each piece of a long value but the last, bytes: a page without its header. */
@@ -51,7 +52,8 @@ export const recordKind = { value: 0, longValue: 1 } as const;
 /** The 32-bit FNV-1a hash of a key. Keys that differ in one byte never have the same hash. */
 export function keyHash(key: string): number {
   let hash = 0x811c_9dc5 | 0;
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x0100_0193);
+  const { length } = key;
+  for (let i = 0; i < length; i++) hash = Math.imul(hash ^ byteAt(key, i), 0x0100_0193);
   return hash;
 }
 
@@ -66,6 +68,12 @@ function wordAt(bytes: Uint8Array, offset: number): number {
   const low = (bytes[offset] ?? 0) | ((bytes[offset + 1] ?? 0) << 8);
   return low | ((bytes[offset + 2] ?? 0) << 16) | ((bytes[offset + 3] ?? 0) << 24);
 }
+
+/** The payloads as views of the addon's buffer, by the length of their record. Making a view takes
+ * as long as the step of a cursor. */
+const payloadViews: (Uint8Array | undefined)[] = Array.from({
+  length: headerBytes + payloadBytesMax + 1,
+});
 
 /** A cursor over the store's records that verifies the checksum and the link of each record it
  * moves to. Each method may throw `StoreDamageError`. */
@@ -152,7 +160,8 @@ export class RecordCursor {
     this.checksum = wordAt(buffer, 0);
     this.link = wordAt(buffer, 4);
     this.kind = buffer[8] ?? 0;
-    this.payload = buffer.subarray(headerBytes, valueLength);
+    payloadViews[valueLength] ??= buffer.subarray(headerBytes, valueLength);
+    this.payload = payloadViews[valueLength];
     if (checksumOf(this.hash, this.kind, this.payload) !== this.checksum) {
       throw this.raw.file.damage('a record has a wrong checksum');
     }

@@ -8,7 +8,7 @@
  * A key that is shorter than a segment is simply one record in the root.
  */
 
-import type { RowSpan, Scan } from '../../base/store.js';
+import type { Scan } from '../../base/store.js';
 import type { RecordCursor } from './record-cursor.js';
 import type { RecordWriter } from './record-writer.js';
 
@@ -53,8 +53,8 @@ interface Level {
   /** The key segment at which the scan begins in this node; null: the scan begins at the node's
    * edge. */
   readonly start: string | null;
-  /** The key segment at which the scan ends in this node; null: the scan goes on to the node's
-   * edge. */
+  /** The key of a record at which the scan ends in this node; null: the scan goes on to the node's
+   * edge. It includes the node's name, because V8 compares a slice of a key much more slowly. */
   readonly stop: string | null;
   /** The parent node's level; null for the root. `branch` is the key of the parent's record that
    * leads to this node. */
@@ -69,20 +69,20 @@ type Bounds = readonly [first: string | null, last: string | null];
 export function scanRows(cursor: RecordCursor, [span, direction, take, use]: Scan): void {
   const isUp = direction === 'ascending';
   const bounds: Bounds = isUp ? [span.from, span.end] : [span.end, span.from];
-  const [start, stop] = [segmentAt(bounds[0], 0), segmentAt(bounds[1], 0)];
+  const [start, stop] = [segmentAt(bounds[0], 0), stopIn(rootNode, bounds[1], 0)];
   let level: Level = { node: rootNode, prefix: '', start, stop, parent: null, branch: '' };
   enter(cursor, level, isUp);
   for (;;) {
-    if (cursor.key.startsWith(level.node)) {
-      const segment = cursor.key.slice(level.node.length);
+    const { key } = cursor;
+    if (key.startsWith(level.node)) {
+      const segment = key.slice(level.node.length);
       if (segment.length === segmentLength) {
-        if (isBranchBeyond(segment, level, isUp)) return;
+        if (isBranchBeyond(key, level, isUp)) return;
         level = levelBelow(level, cursor, bounds);
         enter(cursor, level, isUp);
         continue;
       }
-      const key = level.prefix + segment;
-      if (isBeyond(key, span, isUp) || !take(key, cursor.value(use))) return;
+      if (isBeyond(key, level, isUp) || !take(level.prefix + segment, cursor.value(use))) return;
     } else {
       if (level.parent === null) return;
       cursor.seek(level.branch);
@@ -98,8 +98,9 @@ function levelBelow(parent: Level, cursor: RecordCursor, [first, last]: Bounds):
   const segment = cursor.key.slice(parent.node.length);
   const prefix = parent.prefix + segment;
   const start = segmentAt(segment === parent.start ? first : null, prefix.length);
-  const stop = segmentAt(segment === parent.stop ? last : null, prefix.length);
-  return { node: childNode(cursor), prefix, start, stop, parent, branch: cursor.key };
+  const node = childNode(cursor);
+  const stop = stopIn(node, cursor.key === parent.stop ? last : null, prefix.length);
+  return { node, prefix, start, stop, parent, branch: cursor.key };
 }
 
 /** Moves to the first record of a node that a scan visits, or out of the node if there is none. */
@@ -114,15 +115,20 @@ function segmentAt(key: string | null, offset: number): string | null {
   return key?.slice(offset, offset + segmentLength) ?? null;
 }
 
-/** Whether a scan ends before this key. */
-function isBeyond(key: string, { from, end }: RowSpan, isUp: boolean): boolean {
-  return isUp ? end !== null && key >= end : key < from;
+/** The key of the record in a node that has the segment of `last` from `offset` on. */
+function stopIn(node: string, last: string | null, offset: number): string | null {
+  return last === null ? null : node + segmentAt(last, offset);
+}
+
+/** Whether a scan ends before the row in the record with this key. */
+function isBeyond(key: string, { stop }: Level, isUp: boolean): boolean {
+  return stop !== null && (isUp ? key >= stop : key < stop);
 }
 
 /** Whether a scan ends before all keys of a branch. Checking this first saves descending through
  * the nodes of a long key. */
-function isBranchBeyond(segment: string, { stop }: Level, isUp: boolean): boolean {
-  return stop !== null && (isUp ? segment > stop : segment < stop);
+function isBranchBeyond(key: string, { stop }: Level, isUp: boolean): boolean {
+  return stop !== null && (isUp ? key > stop : key < stop);
 }
 
 /** Adds or replaces a row. */

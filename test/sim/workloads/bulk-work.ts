@@ -108,7 +108,7 @@ export class BulkWork {
       (page) => {
         validate.ranged(op, page, since);
         if (isCompacted && !since.isStale) marks.hit('list went on at a compacted revision');
-        const rest = restOf({ ...op, revision: op.revision || page.revision, limit: 0 }, page.keys);
+        const rest = restOf({ ...op, revision: op.revision || page.revision, limit: 0 }, page);
         const last = page.keys.at(-1)?.key;
         if (page.more && rest && last)
           this.#nextPage = { op: { ...rest, limit: pageKeys }, after: last };

@@ -6,7 +6,7 @@ import type { AddResult, DeleteRangeResult, PutResult, TxnResult } from '../../.
 import { QuorateError } from '../../../base/errors.js';
 import { keyAnswerBytesMax, keysAnsweredMax } from '../../../base/limits.js';
 import type * as v1 from '../../../proto/generated/quorate/v1/quorate.js';
-import type { Decoded, Writable } from '../../../proto/protobuf.js';
+import { type Decoded, type Writable, withEncoded } from '../../../proto/protobuf.js';
 import type { KeysRead } from '../../../replica/api.js';
 import { toRead } from '../../../state/commands/auth-commands.js';
 import {
@@ -19,7 +19,12 @@ import {
 } from '../../../state/commands/built-commands.js';
 import { compareBytes } from '../../../state/commands/byte-order.js';
 import type { Reply } from '../../../state/commands/commands.js';
-import { isReadOnly, type RangeOp, sequentialKey } from '../../../state/commands/key-commands.js';
+import {
+  isReadOnly,
+  type KeyFields,
+  type RangeOp,
+  sequentialKey,
+} from '../../../state/commands/key-commands.js';
 import { type Backend, replyOf } from '../../common/api.js';
 import { whileOpen } from '../../grpc/methods.js';
 import {
@@ -42,6 +47,17 @@ import { keyValueOf, type Operations, rangeOf, txnResponse } from './operations.
  * default. */
 const pageBytesDefault = 1024 * 1024;
 
+/** The numbers of the fields of `KeyValue`, and of `GetResponse.keys`, in quorate.proto. */
+export const keyFields: KeyFields = {
+  list: 1,
+  key: 1,
+  value: 2,
+  createRevision: 3,
+  modRevision: 4,
+  version: 5,
+  lease: 6,
+};
+
 /** The handlers of the methods that read and write keys, by method name. */
 export function keyMethods(backend: Backend, operations: Operations) {
   return {
@@ -50,11 +66,12 @@ export function keyMethods(backend: Backend, operations: Operations) {
       reads: ({ prefix, end }) => !prefix && end === null,
       handle: (request, call) => {
         const answer = orFail(call, ({ revision: currentRevision, result }: KeysRead) => {
-          const { keys, more, count } = replyOf(result, 'range');
+          const { keys, encoded, more, count } = replyOf(result, 'range');
           const revision = request.revision || currentRevision;
-          call.reply({ keys: keys.map(keyValueOf), more, count, revision, currentRevision });
+          const response = { keys: keys.map(keyValueOf), more, count, revision, currentRevision };
+          call.reply(withEncoded(response, encoded?.parts));
         });
-        const op = pageOf(operations.get(request), request);
+        const op = { ...pageOf(operations.get(request), request), encodeAs: keyFields };
         backend.replica.readKeys(op, consistencyOf(request), answer, whileOpen(call));
       },
     },

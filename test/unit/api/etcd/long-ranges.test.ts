@@ -69,7 +69,7 @@ function server() {
       client as unknown as Call<object>,
       {
         summary: (more) => ({ more }),
-        part: (keys) => encode(RangeResponse, { kvs: keys.map(keyValue) }),
+        part: ({ keys }) => encode(RangeResponse, { kvs: keys.map(keyValue) }),
       },
     );
     clock.settle();
