@@ -14,6 +14,7 @@ const indexed = ['tutorials', 'guides', 'reference', 'design'].map((name) => `do
 const directories = [
   ...['.', 'docs', 'docs/adr', 'docs/deploy', 'docs/dev', 'docs/examples', ...indexed],
   ...['test', 'test/bench', 'test/integration/console', 'test/mutants', 'test/soak'],
+  ...['test/compat', 'test/containers', 'test/lab'],
 ];
 const pages = directories.flatMap((directory) =>
   readdirSync(directory)
