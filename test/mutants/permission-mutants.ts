@@ -395,8 +395,8 @@ export const permissionMutants: readonly Mutant[] = [
   {
     name: 'auth-foreign-session',
     file: 'src/api/quorate/batch/sessions.ts',
-    from: 'authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ??\n      (owns(this.#backend, principal, session) ? null : foreignSession);',
-    to: 'authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ?? null;',
+    from: '(owns(this.#backend, principal, session) ? null : foreignSession)',
+    to: 'null',
     killer: { file: 'integration/access/logins.long.test.ts', test: 'idempotency key of another' },
     why: 'a user writes as root, in a session whose number it has guessed',
   },

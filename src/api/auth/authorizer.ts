@@ -41,7 +41,7 @@ const noUsers: ErrorInfo = {
 };
 
 /** The error for requests to a restarted server that does not know the current permissions yet. */
-export const permissionsUnknown: ErrorInfo = {
+const permissionsUnknown: ErrorInfo = {
   code: 'NO_LEADER',
   message:
     'this server has not caught up since its start, so it cannot check permissions: ' +
@@ -49,7 +49,7 @@ export const permissionsUnknown: ErrorInfo = {
 };
 
 /** The error for a user's request for data while `Principal.isCutOff`. */
-export const permissionsOutdated: ErrorInfo = {
+const permissionsOutdated: ErrorInfo = {
   code: 'NO_LEADER',
   message:
     'this server has had no leader for too long, so it cannot check permissions: ' +
@@ -82,6 +82,33 @@ export type Protocol = 'quorate.v1' | 'etcd' | 'zookeeper' | 'console' | 'metric
 
 /** Executes the writes of a client. */
 export type Writer = Pick<ServerSession, 'execute'>;
+
+/** Continues a request after its server has caught up with the cluster, or has failed to. */
+export type Resume = (error: ErrorInfo | null) => void;
+
+/** A request that asks `Authorizer.admit` whether it may begin. */
+export interface Admission {
+  readonly principal: Principal;
+  /** The request's name in its protocol, such as `Put`. */
+  readonly operation: string;
+  /** Returns the permissions that the request needs. May throw if the request is invalid. */
+  readonly need: (caller: Caller) => Need;
+  /**
+   * Which data the request touches:
+   * - `none`: no keys or records, so a login is enough, also while there is no leader.
+   * - `stale`: it reads the local state, and must not wait for an election.
+   * - `local`: it reads the local state.
+   * - `current`: it writes, or reads through the leader.
+   */
+  readonly data: 'none' | 'stale' | 'local' | 'current';
+  /** True if the server must catch up even where the local permissions allow the request. */
+  readonly mustCatchUp: boolean;
+  /** True if the handler itself rejects what is not allowed, for each part of the request. */
+  readonly checksItself: boolean;
+  /** Called if the request must wait. @returns the callback that runs `decide`, in a turn and with
+   * the handling of errors that suit the request's connection */
+  waitFor(decide: Resume): Resume;
+}
 
 export interface AuthorizerDeps extends LoginsDeps {
   readonly session: ServerSession;
@@ -181,6 +208,28 @@ export class Authorizer {
   }
 
   /**
+   * Admits a request: catches up with the cluster unless the local state allows the request, checks
+   * its permissions, and counts it against its user's rate.
+   * @param begin gets why the request is rejected, or null. It is called at once if there is no need
+   * to catch up
+   */
+  admit(request: Admission, begin: (rejection: ErrorInfo | null) => void): void {
+    const { principal, operation, data } = request;
+    if (isAllowedLocally(request)) return begin(this.decide(principal, operation, null));
+    const decide: Resume = (error) => {
+      const denial = request.checksItself ? null : (error ?? principal.denial(request.need));
+      begin(this.decide(principal, operation, denial));
+    };
+    // A stale read must not wait for an election. If the server cannot know the permissions, the
+    // read fails at once with an error that says so. After a long outage, so does every request.
+    const { local, replica } = this;
+    const isLeaderless = (data === 'stale' || local.isCutOff) && replica.leaderless() !== null;
+    if (isLeaderless && data === 'stale' && !local.hasCaughtUp) decide(permissionsUnknown);
+    else if (isLeaderless && data !== 'none' && principal.isCutOff) decide(permissionsOutdated);
+    else local.catchUp(request.waitFor(decide));
+  }
+
+  /**
    * Makes the final decision on a request: logs a denial, or applies the user's rate limit. Every
    * protocol calls this once for each request, before it begins. A write that passes may still be
    * rejected by the state machine.
@@ -208,6 +257,15 @@ export class Authorizer {
   stop(): void {
     for (const session of [this.#anonymous, ...this.#sessions.values()]) session.stop();
   }
+}
+
+/** Whether the local state is enough to allow a request, so that the server need not catch up. */
+function isAllowedLocally(request: Admission): boolean {
+  const { principal, data, need } = request;
+  if (principal.isRoot) return true;
+  if (data === 'none') return principal.denial(need) === null;
+  const mayWriteUnchecked = data === 'current' && principal.isCheckedOnlyHere;
+  return !(request.mustCatchUp || mayWriteUnchecked || principal.isCutOff) && principal.mayBegin(need);
 }
 
 /** The identity and the permissions behind one request or connection. A token is verified only

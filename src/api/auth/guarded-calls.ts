@@ -33,14 +33,7 @@ import type {
   ServiceDefinition,
   UnaryMethod,
 } from '../grpc/methods.js';
-import {
-  type Authorizer,
-  Principal,
-  type Protocol,
-  permissionsOutdated,
-  permissionsUnknown,
-  type Writer,
-} from './authorizer.js';
+import { type Admission, type Authorizer, Principal, type Protocol, type Resume, type Writer } from './authorizer.js';
 import type { OpenWatches } from './user-limits.js';
 
 /** Returns the permissions that a request needs. May throw GrpcFailure. */
@@ -228,10 +221,11 @@ function isInBatch(call: Call<never>): call is Call<never> & CallInBatch {
   return 'principal' in call;
 }
 
-/** Whether a request of any API asks to be answered from the local state, without the leader. */
-function isLocalRead(request: Readonly<Record<string, unknown>>): boolean {
+/** Which state a request of any API asks for. */
+function dataOf(request: Readonly<Record<string, unknown>>): Admission['data'] {
   const { stale, serializable, maxStalenessMillis } = request;
-  return stale === true || serializable === true || maxStalenessMillis != null;
+  if (stale === true) return 'stale';
+  return serializable === true || maxStalenessMillis != null ? 'local' : 'current';
 }
 
 const nothing = (): void => undefined;
@@ -245,12 +239,12 @@ interface Check {
 
 /** The wrapper of a call that the method's handler gets. It checks permissions before the handler
  * gets a request, and again before a read is answered. */
-class GuardedCall implements Call<never> {
+class GuardedCall implements Call<never>, Admission {
   readonly principal: Principal;
+  readonly operation: string;
+  readonly mustCatchUp: boolean;
   readonly #guard: Guard;
-  readonly #name: string;
   readonly #rule: Check['rule'];
-  readonly #catchesUp: boolean;
   readonly #call: Call<never>;
   /** The last request of the call. It is kept as long as its permissions may be checked again. */
   #request: never | undefined;
@@ -284,8 +278,8 @@ class GuardedCall implements Call<never> {
     this.principal = isInBatch(call)
       ? call.principal
       : new Principal(guard.authorizer, guard.protocol, call);
-    this.#catchesUp = catchesUp && !this.principal.isRoot;
-    this.#name = name;
+    this.mustCatchUp = catchesUp;
+    this.operation = name;
     this.#guard = guard;
     this.#rule = rule;
     this.#call = call;
@@ -345,7 +339,7 @@ class GuardedCall implements Call<never> {
     const target = () => this.#targetOf(request as never);
     meter.count({
       sender: this.principal,
-      operation: this.#name,
+      operation: this.operation,
       millis,
       bytes,
       hasFailed,
@@ -390,7 +384,7 @@ class GuardedCall implements Call<never> {
       message: (request, bytes = 0) => {
         // After the first write, the handler checks permissions itself, so that it can answer the
         // requests in their order.
-        if (this.#hasWritten) return this.#begin(null, () => serve(request));
+        if (this.#hasWritten) return this.#beginUnchecked(() => serve(request));
         let isPaused = false;
         this.#isWaiting = true;
         this.#admit(request, () => {
@@ -431,45 +425,35 @@ class GuardedCall implements Call<never> {
     return this.#guard.authorizer.replica.auth?.state;
   }
 
-  readonly #need = (caller: Caller): Need => {
+  readonly need = (caller: Caller): Need => {
     const rule = this.#rule;
     if (typeof rule === 'string') return rule === 'root' ? rule : [];
     return rule(this.#request as never, caller, this.#auth as AuthState);
   };
 
+  get data(): Admission['data'] {
+    return this.#showsData ? dataOf(this.#request as never) : 'none';
+  }
+
+  get checksItself(): boolean {
+    return this.#rule === 'itself';
+  }
+
+  waitFor(decide: Resume): Resume {
+    return (error) => {
+      if (!this.isClosed) this.#orFail(() => decide(error));
+    };
+  }
+
   /** Calls `serve` if the request is allowed, and otherwise ends the call. The server may first
    * have to catch up with the cluster. */
   #admit(request: never, serve: () => void): void {
-    const { authorizer } = this.#guard;
-    const rule = this.#rule;
     this.#request = request;
     this.#isAdmitted = false;
     this.#orFail(() => {
-      if (this.#mayBegin()) return this.#begin(null, serve);
-      const decide = (error: ErrorInfo | null): void => {
-        if (this.isClosed) return;
-        this.#begin(rule === 'itself' ? null : (error ?? this.#denial()), serve);
-      };
-      // A stale read must not wait for an election. If the server cannot know the permissions, the
-      // read fails at once with an error that says so. After a long outage, so does every call.
-      const isStale = (request as { readonly stale?: boolean }).stale === true;
-      const { local, replica } = authorizer;
-      const isLeaderless = (isStale || local.isCutOff) && replica.leaderless() !== null;
-      const isUnknown = isLeaderless && isStale && !local.hasCaughtUp;
-      if (isUnknown) decide(permissionsUnknown);
-      else if (isLeaderless && this.#isCutOff) decide(permissionsOutdated);
-      else local.catchUp((error) => this.#orFail(() => decide(error)));
+      if (this.#isPublic) this.#beginUnchecked(serve);
+      else this.#guard.authorizer.admit(this, (rejection) => this.#begin(rejection, serve));
     });
-  }
-
-  /** Whether the local state is enough to allow the request, so that the server need not catch up
-   * first. */
-  #mayBegin(): boolean {
-    if (!this.#showsData) return this.#denial() === null;
-    const { principal } = this;
-    const mayWriteUnchecked = principal.isCheckedOnlyHere && !isLocalRead(this.#request as never);
-    if (this.#catchesUp || mayWriteUnchecked || this.#isCutOff) return false;
-    return principal.mayBegin(this.#need);
   }
 
   get #showsData(): boolean {
@@ -480,15 +464,18 @@ class GuardedCall implements Call<never> {
     return this.#showsData && this.principal.isCutOff;
   }
 
-  #denial(): ErrorInfo | null {
-    const isPublic = this.#rule === 'status' && this.#call.client.seesStatus === true;
-    return isPublic ? null : this.principal.denial(this.#need);
+  get #isPublic(): boolean {
+    return this.#rule === 'status' && this.#call.client.seesStatus === true;
   }
 
-  #begin(denial: ErrorInfo | null, serve: () => void): void {
-    const rejection = this.#guard.authorizer.decide(this.principal, this.#name, denial);
+  /** Begins a request that only counts against its user's rate. */
+  #beginUnchecked(serve: () => void): void {
+    this.#begin(this.#guard.authorizer.decide(this.principal, this.operation, null), serve);
+  }
+
+  #begin(rejection: ErrorInfo | null, serve: () => void): void {
     if (rejection !== null) return this.#end(this.#guard.errorOf(rejection));
-    this.#isAdmitted = this.#rule !== 'itself';
+    this.#isAdmitted = !this.checksItself;
     this.#checked = this.#auth;
     serve();
   }
@@ -509,7 +496,7 @@ class GuardedCall implements Call<never> {
     // The method's rule may be evaluated for the first time here, and may throw for an invalid
     // request.
     this.#orFail(() => {
-      const denial = this.#denial();
+      const denial = this.#isPublic ? null : this.principal.denial(this.need);
       if (denial !== null) this.#end(this.#guard.errorOf(denial));
     });
     return !this.isClosed;

@@ -26,7 +26,7 @@ import {
 } from '../../../proto/protobuf.js';
 import type { ClientLimit } from '../../admission/client-limit.js';
 import { type Account, smallMessageBytes } from '../../admission/client-memory.js';
-import { Principal } from '../../auth/authorizer.js';
+import { Principal, type Resume } from '../../auth/authorizer.js';
 import type { Backend } from '../../common/api.js';
 import type { RedirectedClient } from '../../common/redirects.js';
 import { type Call, type ClientPath, isFull, type MessageReceiver } from '../../grpc/methods.js';
@@ -360,7 +360,7 @@ export class Multiplexer
 
   /** Holds back all calls during a check of permissions.
    * @returns a function to call after the check, which calls `then` and resumes the calls */
-  #wait(then: (error: ErrorInfo | null) => void): (error: ErrorInfo | null) => void {
+  readonly #wait = (then: Resume): Resume => {
     this.#isChecking = true;
     return (error) => {
       this.#deps.clock.afterTurn(() => {
@@ -369,7 +369,7 @@ export class Multiplexer
         this.#pump();
       });
     };
-  }
+  };
 
   /** Queues the stream to begin its waiting calls, in turn with all other clients. They begin at
    * once unless the server is overloaded. Also pauses or resumes the reading of the stream. */
@@ -545,8 +545,7 @@ export class Multiplexer
         this.#release('requests', held);
       });
     };
-    if (write.mayBegin()) execute(null);
-    else this.#deps.authorizer.local.catchUp(this.#wait(execute));
+    write.admit(this.#wait, execute);
   }
 
   #serverFullError(): ErrorInfo {

@@ -21,7 +21,7 @@ import {
 } from '../../../state/commands/built-commands.js';
 import { encodeCommand } from '../../../state/commands/command-codec.js';
 import type { Command, Reply } from '../../../state/commands/commands.js';
-import type { Principal } from '../../auth/authorizer.js';
+import type { Admission, Principal, Resume } from '../../auth/authorizer.js';
 import { principalOf } from '../../auth/guarded-calls.js';
 import { type Backend, replyOf } from '../../common/api.js';
 import {
@@ -128,20 +128,23 @@ export class SessionWrite {
     this.#command = item.skip ? noKeys : method.write.command(this.request as never);
   }
 
-  /** Whether the local state is enough to allow the write. If not, the server must catch up with
-   * the cluster first. */
-  mayBegin(): boolean {
-    const [principal, { session }] = [this.#principal, this.#item];
-    if (principal.isRoot) return true;
-    if (principal.isCheckedOnlyHere) return false;
+  /** Calls `begin` with why the write is rejected, or null. The server may have to catch up first.
+   * @param waitFor see `Admission.waitFor` */
+  admit(waitFor: Admission['waitFor'], begin: Resume): void {
+    const { authorizer, replica } = this.#backend;
+    const [principal, { session, method: operation }] = [this.#principal, this.#item];
     // A session's id is the index of the entry that opened it. If this server has not applied that
     // entry, it cannot know the session's owner yet.
-    const isNew = session > this.#backend.replica.appliedIndex && session !== opened.get(principal);
-    return !isNew && principal.mayBegin(this.#need);
+    const mustCatchUp = session > replica.appliedIndex && session !== opened.get(principal);
+    const need = this.#need;
+    authorizer.admit(
+      { principal, operation, need, data: 'current', mustCatchUp, checksItself: false, waitFor },
+      begin,
+    );
   }
 
-  /** Checks and executes the write, and counts it in the metrics of its method and its client.
-   * @param error why the server could not catch up; null: it has caught up, or did not need to */
+  /** Executes the write, and counts it in the metrics of its method and its client.
+   * @param error the result of `admit` */
   execute(error: ErrorInfo | null, client: ClientPath, done: (result: WriteResult) => void): void {
     const { meter } = this.#method;
     const begun = meter.begin();
@@ -162,10 +165,9 @@ export class SessionWrite {
   #propose(error: ErrorInfo | null, done: (result: WriteResult) => void): void {
     const { authorizer, replica } = this.#backend;
     const principal = this.#principal;
-    const { method, session, sequence, acknowledgedBelow } = this.#item;
+    const { session, sequence, acknowledgedBelow } = this.#item;
     const rejection =
-      authorizer.decide(principal, method, error ?? principal.denial(this.#need)) ??
-      (owns(this.#backend, principal, session) ? null : foreignSession);
+      error ?? (owns(this.#backend, principal, session) ? null : foreignSession);
     const command = withTag(principal.ownCommand(this.#command), {
       session,
       sequence,
