@@ -265,7 +265,9 @@ function isAllowedLocally(request: Admission): boolean {
   if (principal.isRoot) return true;
   if (data === 'none') return principal.denial(need) === null;
   const mayWriteUnchecked = data === 'current' && principal.isCheckedOnlyHere;
-  return !(request.mustCatchUp || mayWriteUnchecked || principal.isCutOff) && principal.mayBegin(need);
+  return (
+    !(request.mustCatchUp || mayWriteUnchecked || principal.isCutOff) && principal.mayBegin(need)
+  );
 }
 
 /** The identity and the permissions behind one request or connection. A token is verified only

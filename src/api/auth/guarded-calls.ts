@@ -33,7 +33,14 @@ import type {
   ServiceDefinition,
   UnaryMethod,
 } from '../grpc/methods.js';
-import { type Admission, type Authorizer, Principal, type Protocol, type Resume, type Writer } from './authorizer.js';
+import {
+  type Admission,
+  type Authorizer,
+  Principal,
+  type Protocol,
+  type Resume,
+  type Writer,
+} from './authorizer.js';
 import type { OpenWatches } from './user-limits.js';
 
 /** Returns the permissions that a request needs. May throw GrpcFailure. */

@@ -9,6 +9,7 @@
  * lost with its worker runs alone before it becomes a dead letter. Source: docs/adr/0022.
  */
 
+import { Backoff } from '../../base/backoff.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import type { GroupName, RecordRetry } from '../../base/data.js';
@@ -224,7 +225,7 @@ export class Consumer implements DeliveryOwner {
 
   retry({ seq, deliveries }: Job, delayMillis: number | undefined): Promise<void> {
     const { retryMillis, deliveriesMax } = this.#settings;
-    const doubled = Math.min(retryMillis * 2 ** Math.min(deliveries - 1, 32), retryMillisMax);
+    const doubled = new Backoff(retryMillis, retryMillisMax).after(deliveries);
     // After the last attempt, the next delivery decides on the dead letter, so it need not wait.
     const delay = deliveries === deliveriesMax ? 0 : (delayMillis ?? doubled);
     return this.#report(this.#results.retries, { seq, delayMillis: delay });

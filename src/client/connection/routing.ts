@@ -5,6 +5,7 @@
  * `retry` are in base/errors.ts.
  */
 
+import { Backoff, withJitter } from '../../base/backoff.js';
 import { type ErrorCode, type ErrorInfo, errorTable } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 
@@ -34,8 +35,8 @@ const errorsOfServer: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
  */
 const leaderlessMax = 28;
 
-const retryMillisFirst = 10;
-const retryMillisMax = 500;
+/** The pauses before a failed call is repeated, milliseconds. */
+const backoff = new Backoff(10, 500);
 
 /**
  * Whether an error is final, so that the request is not repeated at any server. UPGRADE_PENDING is
@@ -59,7 +60,7 @@ export function isFinalForReader({ code, expected }: ErrorInfo): boolean {
  * @param failures the number of failures in a row, including this error.
  */
 export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep {
-  const grown = grownMillis(failures);
+  const grown = backoff.after(failures);
   if (errorsOfServer.has(error.code)) {
     // Ask the next server at once. `Targets` pauses after a whole round without success.
     return { move: true, delayMillis: 0 };
@@ -99,7 +100,7 @@ export function nextStep(error: ErrorInfo, failures: number, rng: Rng): NextStep
  */
 export function nextStepOfCommand(error: ErrorInfo, failures: number, rng: Rng): NextStep {
   if (error.code !== 'DISK_FAILED') return nextStep(error, failures, rng);
-  return { move: false, delayMillis: withJitter(grownMillis(failures), rng) };
+  return { move: false, delayMillis: withJitter(backoff.after(failures), rng) };
 }
 
 /**
@@ -109,13 +110,4 @@ export function nextStepOfCommand(error: ErrorInfo, failures: number, rng: Rng):
 export function timeoutOf(deadlineMillis: number, nowMillis: number): number {
   const leftMillis = Math.max(1, Math.ceil(deadlineMillis - nowMillis));
   return leftMillis < 2 ** 32 ? leftMillis : 0;
-}
-
-function grownMillis(failures: number): number {
-  return Math.min(retryMillisFirst * 2 ** Math.min(failures - 1, 8), retryMillisMax);
-}
-
-/** A random delay between half of `fullMillis` and all of it. */
-export function withJitter(fullMillis: number, rng: Rng): number {
-  return rng.between(Math.ceil(fullMillis / 2), fullMillis);
 }

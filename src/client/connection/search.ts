@@ -7,11 +7,11 @@
  * The invariant: there is at most one attempt for each address.
  */
 
+import { Backoff, withJitter } from '../../base/backoff.js';
 import { afterEvents, type Clock, type Timer } from '../../base/clock.js';
 import { hasCode, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
 import type { ClientSettings } from '../options.js';
-import { withJitter } from './routing.js';
 
 /**
  * The pauses between dials are this many times longer once the client's cluster seems to be gone:
@@ -205,14 +205,13 @@ export class Search {
   }
 }
 
-const pauseMillisFirst = 50;
-const pauseMillisMax = 1000;
+/** The pauses after rounds of dials that have all failed, milliseconds. */
+const roundBackoff = new Backoff(50, 1000);
 /**
- * The first pause after a round of dials in which a server had too many clients. The pause is long,
+ * The pauses after rounds of dials in which a server had too many clients. The pauses are long,
  * because that server must do a TLS handshake for each client that it rejects.
  */
-const fullPauseMillisFirst = 2000;
-const fullPauseMillisMax = 30_000;
+const fullBackoff = new Backoff(2000, 30_000);
 /** Maximum number of learned addresses. Seven members with several interfaces each have fewer. */
 const learnedMax = 64;
 /** An address that has led to another cluster is tried again only once in this many rounds. */
@@ -373,19 +372,11 @@ export class Targets {
     return [...preferred, ...kinds].find(({ length }) => length > 0) ?? [];
   }
 
-  /**
-   * The pause between two rounds, milliseconds: exponential backoff with jitter, from 50 ms to 1 s.
-   * After a server had too many clients, from 2 s to 30 s.
-   */
+  /** The pause between two rounds, milliseconds. */
   #pause(): number {
-    if (this.#isFull) {
-      this.#isFull = false;
-      const full = Math.min(fullPauseMillisFirst * 2 ** this.#fullRounds, fullPauseMillisMax);
-      this.#fullRounds = Math.min(this.#fullRounds + 1, 16);
-      return withJitter(full, this.#rng);
-    }
-    const exponent = Math.min(this.#failedRounds - 1, 16);
-    const full = Math.min(pauseMillisFirst * 2 ** exponent, pauseMillisMax);
-    return withJitter(full, this.#rng);
+    if (!this.#isFull) return withJitter(roundBackoff.after(this.#failedRounds), this.#rng);
+    this.#isFull = false;
+    this.#fullRounds += 1;
+    return withJitter(fullBackoff.after(this.#fullRounds), this.#rng);
   }
 }

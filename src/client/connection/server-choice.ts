@@ -9,6 +9,7 @@
  * harm: any server accepts any request.
  */
 
+import { Backoff } from '../../base/backoff.js';
 import { afterEvents, type Timer } from '../../base/clock.js';
 import type { Rng } from '../../base/rng.js';
 import { methods, responseOf, statusOf } from '../../proto/client/api.js';
@@ -33,8 +34,8 @@ const leaderWantedMillis = 10_000;
  * failed. That server may have too many clients.
  */
 const stayMillisMin = 5000;
-const backoffMillisFirst = 4000;
-const backoffMillisMax = 300_000;
+/** The pauses after failed moves for one goal, milliseconds. */
+const moveBackoff = new Backoff(4000, 300_000);
 /**
  * A move to a better server is delayed at random, by up to this time for each client that may move
  * too. Nothing waits for a move, and each costs a handshake: at this rate, the leader spends a few
@@ -278,10 +279,9 @@ export class ServerChoice implements Receiver {
 
   /** Notes a failed move, and doubles the wait before the next move for this goal. */
   #moveFailed(goal: Goal): void {
-    const count = this.#failures.get(goal)?.count ?? 0;
-    const waitMillis = Math.min(backoffMillisFirst * 2 ** count, backoffMillisMax);
-    const untilMillis = this.#deps.clock.monotonicMillis() + waitMillis;
-    this.#failures.set(goal, { count: count + 1, untilMillis });
+    const count = (this.#failures.get(goal)?.count ?? 0) + 1;
+    const untilMillis = this.#deps.clock.monotonicMillis() + moveBackoff.after(count);
+    this.#failures.set(goal, { count, untilMillis });
   }
 }
 

@@ -12,10 +12,11 @@
  * other.
  */
 
+import { Backoff, withJitter } from '../../base/backoff.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import { type ErrorInfo, QuorateError } from '../../base/errors.js';
 import type { Rng } from '../../base/rng.js';
-import { isFinal, withJitter } from './routing.js';
+import { isFinal } from './routing.js';
 
 /**
  * The size of a fully open window, in calls. A server works on far fewer reads at once, and a
@@ -25,8 +26,8 @@ const sizeMax = 2048;
 const growthPerSuccess = 1 / 4;
 const recoveryMillis = 5000;
 
-const pauseMillisMin = 10;
-const pauseMillisMax = 500;
+/** The pauses of an overloaded client, milliseconds. Ten successes halve the pause. */
+const backoff = new Backoff(10, 500);
 const pauseFactorPerSuccess = 2 ** (-1 / 10);
 
 /** The kinds of calls that the congestion window limits: writes, and requests without priority. */
@@ -180,8 +181,8 @@ export class Window {
   #beginPause(): void {
     if (this.#pause !== null) return;
     const { clock, rng } = this.#deps;
-    this.#pauseMillis = Math.min(Math.max(2 * this.#pauseMillis, pauseMillisMin), pauseMillisMax);
-    this.#pause = clock.after(withJitter(Math.ceil(this.#pauseMillis), rng), () => {
+    this.#pauseMillis = backoff.next(this.#pauseMillis);
+    this.#pause = clock.after(withJitter(this.#pauseMillis, rng), () => {
       this.#pause = null;
       this.wake();
     });

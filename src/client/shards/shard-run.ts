@@ -5,6 +5,7 @@
  * no later than the lock's. The run ends after the handler, unless that exceeds `stopMillis`.
  */
 
+import { Backoff } from '../../base/backoff.js';
 import type { Clock } from '../../base/clock.js';
 import { QuorateError } from '../../base/errors.js';
 import { waitAtMost } from '../../base/node-clock.js';
@@ -14,8 +15,7 @@ import type { ShardHandler, ShardLock } from '../types/shard-shapes.js';
 
 /** The pause before a handler that has thrown is called again doubles between these bounds,
  * milliseconds. A fault of the program often hits all its shards at once. */
-const retryMillisFirst = 1000;
-const retryMillisMax = 30_000;
+const backoff = new Backoff(1000, 30_000);
 
 /** How often a run looks whether a lease in doubt was renewed after all, milliseconds. */
 const doubtMillis = 50;
@@ -97,13 +97,10 @@ export class ShardRun {
   async #work(): Promise<void> {
     const { clock } = this.#deps;
     const pause = (millis: number) => until(this.#stop.signal, (done) => clock.after(millis, done));
-    for (let retryMillis = retryMillisFirst; !this.isStopping; ) {
+    for (let failures = 0; !this.isStopping; ) {
       if (this.lock.remainingMillis === 0) await pause(doubtMillis);
       else if (await this.#call()) return;
-      else {
-        await pause(retryMillis);
-        retryMillis = Math.min(2 * retryMillis, retryMillisMax);
-      }
+      else await pause(backoff.after(++failures));
     }
   }
 

@@ -6,13 +6,13 @@
  * Invariant: a loop that is refused again and again slows down, and the program is told.
  */
 
+import { Backoff } from '../../base/backoff.js';
 import type { Clock } from '../../base/clock.js';
 import { type ErrorCode, type ErrorInfo, outageCodes, QuorateError } from '../../base/errors.js';
 import { until } from './abort.js';
 
-/** The pause after an error doubles from the first to the longest, milliseconds. */
-const pauseMillisFirst = 100;
-const pauseMillisMax = 3200;
+/** The pauses after errors, milliseconds. */
+const backoff = new Backoff(100, 3200);
 
 /** A refusal counts as lasting when it has come this often, for this many milliseconds. */
 const lasting = { count: 3, millis: 1000 };
@@ -52,7 +52,7 @@ export class Refusals {
    * @returns how long the loop should pause, milliseconds
    */
   note(loop: object, what: string | null, { code, message }: ErrorInfo): number {
-    if (outageCodes.has(code)) return pauseMillisFirst;
+    if (outageCodes.has(code)) return backoff.firstMillis;
     const nowMillis = this.#clock.monotonicMillis();
     let streak = this.#streaks.get(loop);
     if (streak?.code !== code || nowMillis - streak.lastMillis > forgetMillis) {
@@ -68,7 +68,7 @@ export class Refusals {
       // The program's code must not run in the middle of a change of the client's state.
       this.#clock.afterTurn(() => this.#report(error));
     }
-    return Math.min(pauseMillisFirst * 2 ** (streak.count - 1), pauseMillisMax);
+    return backoff.after(streak.count);
   }
 
   /** Like `note`, and resolves after the pause, or when the signal is aborted. */

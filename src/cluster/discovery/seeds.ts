@@ -6,6 +6,7 @@
  * is empty keeps its last addresses. No source is asked twice at the same time.
  */
 
+import { Backoff } from '../../base/backoff.js';
 import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import { oneLine } from '../../base/text/one-line.js';
@@ -16,8 +17,7 @@ export const sourceMillisMax = 20_000;
 
 /** The first and the longest pause between two queries of a seed source, milliseconds. The pause
  * doubles each time, because a search can last for days, and clouds limit the rate of requests. */
-const pauseMillisMin = 1000;
-const pauseMillisMax = 10_000;
+const backoff = new Backoff(1000, 10_000);
 
 /** The most addresses that are taken from one source. All are dialled at once. */
 const addressesMax = 64;
@@ -97,7 +97,7 @@ class AskedSource {
   /** Aborts the query in progress; null: no query is in progress. */
   #giveUp: AbortController | null = null;
   #notBeforeMillis = Number.NEGATIVE_INFINITY;
-  #pauseMillis = pauseMillisMin;
+  #queries = 0;
   #isFailing = false;
   #isStopped = false;
 
@@ -118,8 +118,8 @@ class AskedSource {
     timer.cancel();
     this.wasAsked = true;
     this.#giveUp = null;
-    this.#notBeforeMillis = clock.monotonicMillis() + this.#pauseMillis;
-    this.#pauseMillis = Math.min(pauseMillisMax, 2 * this.#pauseMillis);
+    this.#queries += 1;
+    this.#notBeforeMillis = clock.monotonicMillis() + backoff.after(this.#queries);
     if (this.#isStopped) return;
     if (answer instanceof Error) this.#failed(answer.message);
     else this.#answered(answer, changed);

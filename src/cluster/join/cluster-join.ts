@@ -5,6 +5,7 @@
  * server is no reason to.
  */
 
+import { Backoff } from '../../base/backoff.js';
 import type { PeerAddresses } from '../../base/encoding/address-list.js';
 import { type ClusterContact, chooseCluster } from '../../proto/client/cluster-advice.js';
 import { peerProtocol } from '../../replica/links/peers.js';
@@ -20,8 +21,7 @@ const admissionMillisMax = 25_000;
 
 /** The first and the longest pause after a failed join request, milliseconds. The pause doubles
  * each time. */
-const pauseMillisMin = 200;
-const pauseMillisMax = 2000;
+const backoff = new Backoff(200, 2000);
 
 /**
  * How long a join waits for the other addresses after the first member has answered, milliseconds.
@@ -278,8 +278,8 @@ export class ClusterJoin implements Search {
     const silence =
       result.type === 'timeout' ? 'did not answer in time' : 'the connection was lost';
     this.#rejections.set(address, result.type === 'rejected' ? result.error.message : silence);
-    const pauseMillis = Math.min(pauseMillisMax, pauseMillisMin * 2 ** this.#requests++);
-    this.#askAtMillis = clock.monotonicMillis() + pauseMillis;
+    this.#requests += 1;
+    this.#askAtMillis = clock.monotonicMillis() + backoff.after(this.#requests);
   }
 }
 

@@ -5,6 +5,7 @@
  * membership planner has to wait before it tries again, longer each time.
  */
 
+import { Backoff } from '../../base/backoff.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { MemberId, Term } from '../../raft/types.js';
 import type { Outcome } from '../../replica/api.js';
@@ -15,7 +16,7 @@ const transferMillisMax = 5000;
 
 /** The backoff after the first failed leadership transfer, and the longest backoff,
  * milliseconds. */
-const backoffMillis = { first: 500, most: 30_000 } as const;
+const backoff = new Backoff(500, 30_000);
 
 /** Receives the result of a request, once. */
 export type Answer<T> = (outcome: Outcome<T>) => void;
@@ -89,9 +90,8 @@ export class LeaderTransfer {
   /** Ends the transfer in progress, if any, with an error, and starts the backoff. */
   fail(error: ErrorInfo): void {
     if (this.#open === null) return;
-    const millis = Math.min(backoffMillis.first * 2 ** this.#failures, backoffMillis.most);
     this.#failures += 1;
-    this.#backoffUntil = this.#deps.clock.monotonicMillis() + millis;
+    this.#backoffUntil = this.#deps.clock.monotonicMillis() + backoff.after(this.#failures);
     this.#end({ ok: false, error });
   }
 

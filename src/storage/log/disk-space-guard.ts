@@ -16,6 +16,7 @@
  */
 
 import { assert } from '../../base/assert.js';
+import { Backoff } from '../../base/backoff.js';
 import type { Clock, Timer } from '../../base/clock.js';
 import {
   type Disk,
@@ -41,11 +42,11 @@ const checkMillis = 2000;
 const reserveAfterMillis = 1000;
 
 /**
- * The longest pause between two tries to create a file, milliseconds. The pause doubles while the
+ * The pauses between two tries to create a file, in milliseconds. The pause doubles while the
  * disk reports free space but writes fail, as under a quota. Each try fills the remaining space,
  * and so takes it from other programs for a moment.
  */
-const checkMillisMax = 60_000;
+const createBackoff = new Backoff(checkMillis, 60_000);
 
 /** Options of `DiskSpaceGuard`. */
 export interface DiskSpaceGuardOptions extends SegmentBounds {
@@ -597,7 +598,7 @@ export class DiskSpaceGuard {
     }
     if (this.#mayWaitAfter(error)) {
       const isRetry = this.#noSpace !== null;
-      if (isRetry) this.#pauseMillis = Math.min(2 * this.#pauseMillis, checkMillisMax);
+      if (isRetry) this.#pauseMillis = createBackoff.next(this.#pauseMillis);
       this.#foundNoSpace(error);
     } else {
       this.#error = error;

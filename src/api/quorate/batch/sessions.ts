@@ -166,8 +166,7 @@ export class SessionWrite {
     const { authorizer, replica } = this.#backend;
     const principal = this.#principal;
     const { session, sequence, acknowledgedBelow } = this.#item;
-    const rejection =
-      error ?? (owns(this.#backend, principal, session) ? null : foreignSession);
+    const rejection = error ?? (owns(this.#backend, principal, session) ? null : foreignSession);
     const command = withTag(principal.ownCommand(this.#command), {
       session,
       sequence,

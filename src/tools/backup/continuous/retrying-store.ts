@@ -7,11 +7,14 @@
  * DISK_FAILED, so that a broken download is not mistaken for a damaged file.
  */
 
+import { randomInt } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { Backoff, withJitter } from '../../../base/backoff.js';
 import type { Clock } from '../../../base/clock.js';
 import { hasCode, QuorateError } from '../../../base/errors.js';
 import { nodeClock } from '../../../base/node-clock.js';
+import { Rng } from '../../../base/rng.js';
 import { mebibyte } from '../../../base/text/units.js';
 import type { ObjectStore } from './object-store.js';
 import { type FailureKind, failureText, kindOf } from './store-failures.js';
@@ -30,9 +33,9 @@ export const idleMillisMax = { usual: 40_000, perMebibyte: 35_000, upload: 600_0
  */
 export const patienceMillis = { long: 60_000, unknown: 10_000, short: 4000 };
 
-/** The pause before a retry doubles from `first` to `max`, milliseconds. Chance shortens it by up
- * to a half, so that parallel downloads do not return to a busy store all at once. */
-const pauseMillis = { first: 200, max: 4000 };
+/** The pauses before retries, milliseconds. They get jitter, so that parallel downloads do not
+ * return to a busy store all at once. */
+const backoff = new Backoff(200, 4000);
 
 /** The options of a `RetryingStore`. */
 export interface RetryingOptions {
@@ -48,6 +51,7 @@ export class RetryingStore {
   readonly #store: ObjectStore;
   readonly #location: string;
   readonly #patience: number;
+  readonly #rng = new Rng(randomInt(2 ** 47));
   readonly #clock: Pick<Clock, 'after' | 'monotonicMillis'>;
   /** Whether a call has succeeded, or the store has said that it is busy. */
   #hasAnswered = false;
@@ -173,8 +177,8 @@ export class RetryingStore {
         else if (now - failedAt >= Math.min(patience, this.#patienceFor(kind))) {
           throw new QuorateError('DISK_FAILED', `${this.#location}: ${failureText(error)}`);
         }
-        const millis = Math.min(pauseMillis.first * 2 ** failures, pauseMillis.max);
-        if (kind !== 'refused') await this.pause(millis * (1 - Math.random() / 2));
+        if (kind !== 'refused')
+          await this.pause(withJitter(backoff.after(failures + 1), this.#rng));
       }
     }
   }

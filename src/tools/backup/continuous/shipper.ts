@@ -11,6 +11,7 @@
  */
 
 import { EventEmitter, once } from 'node:events';
+import { Backoff } from '../../../base/backoff.js';
 import { hasCode, QuorateError } from '../../../base/errors.js';
 import { futureBackupMillisMax } from '../../../base/limits.js';
 import { mebibyte } from '../../../base/text/units.js';
@@ -25,9 +26,8 @@ import { deleteOld, type Schedule } from './retention.js';
 /** An uploaded log file ends at about this size, bytes before compression. */
 const fileBytesMax = 8 * mebibyte;
 
-/** The pause after a failed full backup, milliseconds. The pause doubles with each failure, up to
- * `max`. */
-const retryMillis = { first: 60_000, max: 3_600_000 };
+/** The pauses after failed full backups: from a minute to an hour. */
+const fullBackoff = new Backoff(60_000, 3_600_000);
 
 /** How often the folder is checked for lost files, and for files that a copy of this cluster has
  * written, milliseconds. */
@@ -363,8 +363,7 @@ export class Shipper {
       await this.#prune().catch(({ message }: Error) => report({ notDeleted: message }));
     } catch (error) {
       this.#failedAt = wallMillis();
-      const { first, max } = retryMillis;
-      this.#pauseMillis = Math.min(2 * this.#pauseMillis || first, max);
+      this.#pauseMillis = fullBackoff.next(this.#pauseMillis);
       this.#fullError = (error as Error).message;
       report({ fullFailed: this.#fullError });
       await this.#makeSpace();

@@ -5,6 +5,7 @@
  * link the side with the lower id dials first, so that both sides rarely dial at the same time.
  */
 
+import { type Backoff, withJitter } from '../../../base/backoff.js';
 import type { Clock, Timer } from '../../../base/clock.js';
 import type { Rng } from '../../../base/rng.js';
 import type { PeerId } from '../../transport.js';
@@ -21,8 +22,8 @@ export interface DiallerDeps {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly self: PeerId;
-  readonly redialMillisMin: number;
-  readonly redialMillisMax: number;
+  /** The pauses between failed dials of a peer. */
+  readonly backoff: Backoff;
   /** Whether there is a connection to the peer, up or in its handshake, so that no dial is
    * needed. */
   isConnected(peer: PeerId): boolean;
@@ -37,8 +38,8 @@ export interface DiallerDeps {
 
 interface KeptPeer {
   addresses: readonly string[];
-  /** The back-off after the next failed dial, milliseconds. */
-  pauseMillis: number;
+  /** How many dials in a row have failed. */
+  failures: number;
   timer: Timer | null;
   dialling: boolean;
   /** When the link came up, monotonic milliseconds; null: it has not come up since the last
@@ -58,15 +59,14 @@ export class Dialler {
   keep(peer: PeerId, addresses: readonly string[]): void {
     const known = this.#kept.get(peer);
     if (known === undefined) {
-      const pauseMillis = this.#deps.redialMillisMin;
-      const kept = { addresses, pauseMillis, timer: null, dialling: false, linkedAtMillis: null };
+      const kept = { addresses, failures: 0, timer: null, dialling: false, linkedAtMillis: null };
       this.#kept.set(peer, kept);
       this.#arm(peer, kept, this.#deps.rng.below(10));
       return;
     }
     if (known.addresses.join(' ') === addresses.join(' ')) return;
     known.addresses = addresses;
-    known.pauseMillis = this.#deps.redialMillisMin;
+    known.failures = 0;
     if (!known.dialling) this.#arm(peer, known, 0);
   }
 
@@ -116,7 +116,7 @@ export class Dialler {
       this.#armAfterFailure(peer, kept, 'the connection closed');
       return;
     }
-    kept.pauseMillis = this.#deps.redialMillisMin;
+    kept.failures = 0;
     const yieldMillis = this.#deps.self < peer ? 0 : headStartMillis;
     this.#arm(peer, kept, yieldMillis + this.#deps.rng.below(headStartMillis));
   }
@@ -150,11 +150,8 @@ export class Dialler {
   }
 
   #armAfterFailure(peer: PeerId, kept: KeptPeer, reason: string): void {
-    // The delay is random, between half and all of the back-off, so that servers do not all dial a
-    // lost peer at the same moment.
-    const half = Math.ceil(kept.pauseMillis / 2);
-    const delayMillis = half + this.#deps.rng.below(half + 1);
-    kept.pauseMillis = Math.min(kept.pauseMillis * 2, this.#deps.redialMillisMax);
+    kept.failures += 1;
+    const delayMillis = withJitter(this.#deps.backoff.after(kept.failures), this.#deps.rng);
     this.#deps.failed(peer, reason, delayMillis);
     this.#arm(peer, kept, delayMillis);
   }

@@ -8,6 +8,7 @@
  * and never after `stop`.
  */
 
+import { Backoff } from '../../../base/backoff.js';
 import '../patches/node-shim.js';
 import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -142,8 +143,7 @@ class LibP2pTransport implements Transport, UsageSource {
       clock: deps.clock,
       rng: new Rng(deps.seed),
       self: this.self,
-      redialMillisMin: options.redialMillisMin,
-      redialMillisMax: options.redialMillisMax,
+      backoff: new Backoff(options.redialMillisMin, options.redialMillisMax),
       isConnected: (peer) => (this.#links.get(peer)?.connections.length ?? 0) > 0,
       isFullyConnected: (peer) => {
         const connections = this.#links.get(peer)?.connections ?? [];

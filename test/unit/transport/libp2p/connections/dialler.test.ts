@@ -5,6 +5,7 @@
 
 import { suite } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Backoff } from '../../../../../src/base/backoff.js';
 import { Rng } from '../../../../../src/base/rng.js';
 import { Dialler } from '../../../../../src/transport/libp2p/connections/dialler.js';
 import { FakeClock } from '../../../../support/fake-clock.js';
@@ -24,8 +25,7 @@ function world(self = 'a') {
     clock,
     rng: new Rng(3),
     self,
-    redialMillisMin: 100,
-    redialMillisMax: 5000,
+    backoff: new Backoff(100, 5000),
     isConnected: () => state.connected,
     isFullyConnected: () => state.connected,
     dial: async (_peer, addresses) => {
