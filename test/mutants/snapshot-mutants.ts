@@ -135,6 +135,22 @@ export const snapshotMutants: readonly Mutant[] = [
     why: 'a slow follower gets wrong bytes, and never catches up',
   },
   {
+    name: 'damaged-file-is-received',
+    file: 'src/server/data-directory/received-store.ts',
+    from: '      if (error !== null) throw toThrow(error);\n',
+    to: '',
+    killer: { file: 'integration/storage/store-image.long.test.ts', test: 'a damaged row' },
+    why: 'the damage in the store of one server spreads to each new server',
+  },
+  {
+    name: 'torn-pages-are-kept',
+    file: 'src/storage/snapshots/incoming-files.ts',
+    from: ' - pagesWriteBytesMax);',
+    to: ');',
+    killer: { file: 'integration/storage/store-image.long.test.ts', test: 'a torn write' },
+    why: 'after a power cut a transfer continues behind a hole, and must begin again',
+  },
+  {
     name: 'taken-behind-a-gap',
     traps: [44],
     file: 'src/transport/messages/transfer-position.ts',

@@ -19,6 +19,7 @@ import {
   type StoreView,
   ViewEndedError,
 } from '../../base/store.js';
+import type { StoreImage, StoreInFile } from '../../base/store-image.js';
 import { type Disk, type DiskFile, isOutOfSpace } from '../../storage/disk/disk.js';
 import type { LogStore } from '../../storage/log/log-store.js';
 
@@ -37,10 +38,10 @@ export class GuardedStore implements Store {
   onDamage: (reason: string) => void = () => {};
   /** Handles writes that find no space; undefined: they fail. */
   rewrite: Rewrite | undefined;
-  readonly #store: Store;
-  /** The open views (read snapshots) of the store, each with the value of `spareBytes` when it was
-   * opened. */
-  readonly #views = new Map<StoreView, number>();
+  readonly #store: Store | (Store & StoreInFile);
+  /** The open views (read snapshots) and images of the store, each with the value of `spareBytes`
+   * when it was opened. */
+  readonly #views = new Map<StoreView | StoreImage, number>();
   #damage: StoreDamageError | null = null;
   #isClosed = false;
 
@@ -52,6 +53,11 @@ export class GuardedStore implements Store {
    * damage would go unreported. */
   get engine(): Store {
     return this.#store;
+  }
+
+  /** Which files of other stores this one can use; null: it is not in a file. */
+  get file(): Omit<StoreInFile, 'image'> | null {
+    return 'image' in this.#store ? this.#store : null;
   }
 
   get isDamaged(): boolean {
@@ -76,15 +82,25 @@ export class GuardedStore implements Store {
 
   view(): StoreView {
     const view = this.#read(() => this.#store.view());
-    this.#views.set(view, this.spareBytes);
-    const open = (): StoreView => {
-      if (this.#views.has(view)) return view;
-      throw new ViewEndedError('the view of the store has ended');
-    };
+    const open = this.#track(view);
     return {
       get: (key) => this.#read(() => open().get(key)),
       scan: (...scan) => this.#read(() => open().scan(...scan)),
       release: () => this.#release(view),
+    };
+  }
+
+  /** The store's file as it is now; null: there is none, or it cannot be opened. */
+  image(): StoreImage | null {
+    const store = this.#store;
+    const image = this.#read(() => ('image' in store ? store.image() : null));
+    if (image === null) return null;
+    const open = this.#track(image);
+    return {
+      bytes: image.bytes,
+      read: (offset, length) => this.#read(() => open().read(offset, length)),
+      verify: (done) => image.verify(done),
+      release: () => this.#release(image),
     };
   }
 
@@ -119,7 +135,16 @@ export class GuardedStore implements Store {
     if (!this.#isClosed) this.#report(new StoreDamageError(message));
   }
 
-  #release(view: StoreView): void {
+  /** Notes a new view. @returns a function that returns the view, unless it has ended */
+  #track<View extends StoreView | StoreImage>(view: View): () => View {
+    this.#views.set(view, this.spareBytes);
+    return () => {
+      if (this.#views.has(view)) return view;
+      throw new ViewEndedError('the view of the store has ended');
+    };
+  }
+
+  #release(view: StoreView | StoreImage): void {
     this.#views.delete(view);
     view.release();
   }

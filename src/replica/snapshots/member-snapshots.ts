@@ -15,6 +15,7 @@ import type { RecordSource } from '../../transport/messages/member-record.js';
 import {
   decodeTransfer,
   encodeTransfer,
+  type FileWish,
   type TransferMessage,
 } from '../../transport/messages/transfer-codec.js';
 import type { PeerId } from '../../transport/transport.js';
@@ -34,11 +35,13 @@ import type { DiskNews } from '../health/disk-alarm.js';
 import { ScrubReport } from '../health/scrub-report.js';
 import type { Peers } from '../links/peers.js';
 import type { PartDeps } from '../part-deps.js';
+import { freeBytesOf } from '../reads/read-holds.js';
 import { Backups } from './backups.js';
 import { encodeState } from './outgoing-snapshot.js';
 import { SnapshotOrders } from './snapshot-orders.js';
 import { type Declined, type Offer, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSenders, type SnapshotSendersDeps } from './snapshot-senders.js';
+import { StoreFileSource } from './store-file-source.js';
 
 /** The most that `readLog` returns, unless one entry is longer, bytes. */
 const logBytesAtOnce = 1024 * 1024;
@@ -66,7 +69,7 @@ export interface MemberSnapshotsOptions {
 export interface MemberSnapshotsDeps
   extends Omit<
       SnapshotSendersDeps,
-      'encodeState' | 'persistedIndex' | 'appliedIndex' | 'spareBytes'
+      'encodeState' | 'persistedIndex' | 'appliedIndex' | 'spareBytes' | 'files'
     >,
     PartDeps<'driver'> {
   readonly peers: Pick<Peers, 'peerOf' | 'member' | 'peerHandshake' | 'maySpeakFor'>;
@@ -111,6 +114,7 @@ export class MemberSnapshots {
   readonly scrub: ScrubReport;
   readonly #deps: MemberSnapshotsDeps;
   readonly #senders: SnapshotSenders;
+  readonly #files: StoreFileSource;
   readonly #compactor: Compactor | null;
   readonly #cleaner: SegmentCleaner;
   readonly #reserve: StoreReserve;
@@ -141,9 +145,11 @@ export class MemberSnapshots {
       persistedIndex: () => core.status().persisted,
     };
     const { transferBytesPerSecond } = options;
+    this.#files = this.#makeFileSource();
     this.#senders = new SnapshotSenders(transferBytesPerSecond, {
       ...sources,
       appliedIndex: () => machine.appliedIndex,
+      files: this.#files,
       refs,
       peers,
       transport,
@@ -181,6 +187,15 @@ export class MemberSnapshots {
     this.receiver = this.#makeReceiver();
   }
 
+  #makeFileSource(): StoreFileSource {
+    const { log, rows, machine, shortage } = this.#deps;
+    const checkpoint = (): void => {
+      this.checkpointer.want();
+      this.checkpointer.poll();
+    };
+    return new StoreFileSource({ log, rows, machine, checkpoint, hasSpace: () => !shortage() });
+  }
+
   #makeOrders(): SnapshotOrders {
     const { identity, clock, core, driver, peers, gossip } = this.#deps;
     return new SnapshotOrders({
@@ -201,6 +216,7 @@ export class MemberSnapshots {
       directory,
       snapshots,
       send: (to, message) => this.#send(to, message),
+      fileWish: (sender) => this.#fileWish(sender),
       validate: (offer) => this.#validate(offer),
       arrived: ({ header }) => this.#arrived(header.base),
     });
@@ -228,6 +244,7 @@ export class MemberSnapshots {
       written: (base) => {
         this.#compactor?.checkpointed(base);
         this.receiver.checkpointed(base.index);
+        this.#files.checkpointed();
         applier.wake();
       },
     });
@@ -289,11 +306,17 @@ export class MemberSnapshots {
       case 'receiving':
         return this.orders.answered(from, message);
       case 'wanted':
-        if (this.#isMember(from)) this.#senders.asked(from, message.index);
+        if (this.#isMember(from)) this.#senders.asked(from, message.index, message.file);
         return;
       case 'taken':
-      case 'declined':
         return this.#senders.answered(from, message);
+      case 'declined':
+        this.#senders.answered(from, message);
+        // The transfer's number does not matter: a long verification outlasts several offers.
+        if (message.isDamaged && this.#isMember(from)) {
+          this.#files.suspect(peers.member(from)?.name ?? `member ${from}`, message.reason);
+        }
+        return;
       default:
         return this.receiver.take(from, message, frame.length);
     }
@@ -314,6 +337,7 @@ export class MemberSnapshots {
     this.#compactor?.stop();
     this.#cleaner.stop();
     this.#senders.stop();
+    this.#files.stop();
   }
 
   /** Stops writing checkpoints, after a last checkpoint if possible. No entry may be applied after
@@ -326,6 +350,16 @@ export class MemberSnapshots {
     const { peers, transport } = this.#deps;
     const peer = peers.peerOf(to);
     if (peer !== undefined) transport.send(peer, 'snapshot', [encodeTransfer(message)]);
+  }
+
+  #fileWish(sender: MemberId): FileWish | undefined {
+    const { peers, rows } = this.#deps;
+    const { file } = rows;
+    if (file === null || !peers.peerHandshake(peers.peerOf(sender) ?? '')?.knowsStoreFile) return;
+    return {
+      format: file.format,
+      freeBytes: Math.min(freeBytesOf(this.#deps), file.fileBytesMax, 2 ** 50),
+    };
   }
 
   /** Whether `member` is in the active configuration. A snapshot has all data, so a server that was

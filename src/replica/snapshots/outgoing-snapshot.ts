@@ -2,8 +2,9 @@
  * A snapshot that this server sends, to a follower or as a backup.
  *
  * First come the entries that still hold records, which streams read from the log, then the bytes
- * of a snapshot file (state-bytes.ts). Entries without records are skipped, and so are those
- * removed meanwhile, because their records are trimmed.
+ * of a snapshot file (state-bytes.ts) or the pages of the store's file (page-bytes.ts). Entries
+ * without records are skipped, and so are those removed meanwhile, because their records are
+ * trimmed.
  *
  * If an entry is damaged and another server can send it, the read fails. If no server can, the
  * entry is skipped with a warning. The follower then lacks its records as this server does, and
@@ -11,6 +12,7 @@
  * would keep new members out forever.
  */
 
+import { packedPageEnds, pageBytes } from '../../base/encoding/packed-pages.js';
 import type { Log } from '../../base/log.js';
 import type { Index } from '../../raft/types.js';
 import type { Machine } from '../../state/machine.js';
@@ -20,6 +22,7 @@ import type { DiskError } from '../../storage/disk/disk.js';
 import type { SnapshotStore } from '../../storage/snapshots/snapshot-store.js';
 import type { TransferMessage } from '../../transport/messages/transfer-codec.js';
 import type { TransferPosition } from '../../transport/messages/transfer-position.js';
+import { PageBytes, type StoreFile } from './page-bytes.js';
 import {
   type ReadFailure,
   type RetainedEntryDeps,
@@ -82,10 +85,12 @@ export type PartRead = (error: DiskError | null, part: TransferPart | null) => v
 /** One snapshot for a follower or a backup, read frame by frame. The snapshot keeps old data on the
  * disk until it is closed. */
 export class OutgoingSnapshot {
+  /** The format of the store's file that this snapshot is; undefined: it has rows. */
+  readonly storeFormat: string | undefined;
   readonly #id: number;
   readonly #sources: TransferSources;
-  readonly #state: EncodedState;
-  readonly #bytes: StateBytes;
+  readonly #state: Pick<EncodedState, 'header' | 'estimatedBytes'>;
+  readonly #bytes: StateBytes | PageBytes;
   /** The log entries with records that are to be sent; null once the receiver has all of them. */
   #wanted: WantedRecords | null;
   /** The reader of those log entries that hold records, and the last index that the reader has
@@ -95,13 +100,21 @@ export class OutgoingSnapshot {
   #isReading = false;
 
   /** Takes a snapshot of the state as it is now.
-   * @param id must differ from the ids of earlier snapshots */
-  constructor(id: number, sources: TransferSources) {
+   * @param id must differ from the ids of earlier snapshots
+   * @param file the store's file, to be sent instead of rows */
+  constructor(id: number, sources: TransferSources, file?: StoreFile) {
     this.#id = id;
     this.#sources = sources;
     this.#wanted = sources.machine.retainedRecords();
-    this.#state = sources.encodeState();
-    this.#bytes = new StateBytes(this.#state, sources);
+    this.storeFormat = file?.format;
+    if (file === undefined) {
+      const state = sources.encodeState();
+      this.#state = state;
+      this.#bytes = new StateBytes(state, sources);
+    } else {
+      this.#state = { header: file.header, estimatedBytes: file.image.bytes };
+      this.#bytes = new PageBytes(file, sources);
+    }
   }
 
   /** The index of the last entry that the snapshot covers. */
@@ -117,7 +130,8 @@ export class OutgoingSnapshot {
   /** The message that offers this snapshot to a receiver. */
   offer(transfer: number): Extract<TransferMessage, { type: 'offer' }> {
     const { header, estimatedBytes } = this.#state;
-    return { type: 'offer', transfer, header, id: this.#id, estimatedBytes };
+    const kind = this.storeFormat === undefined ? {} : { storeFormat: this.storeFormat };
+    return { type: 'offer', transfer, header, id: this.#id, estimatedBytes, ...kind };
   }
 
   /** Frees the data that the receiver has acknowledged.
@@ -197,7 +211,9 @@ export class OutgoingSnapshot {
       this.#isReading = false;
       if (error !== null || bytes === null) return done(error, null);
       const body = { type: 'piece' as const, offset: fileOffset, bytes };
-      done(null, { body, end: { entriesAfter, fileOffset: fileOffset + bytes.length } });
+      const isPacked = this.storeFormat !== undefined;
+      const length = isPacked ? packedPageEnds(bytes).length * pageBytes : bytes.length;
+      done(null, { body, end: { entriesAfter, fileOffset: fileOffset + length } });
     });
   }
 

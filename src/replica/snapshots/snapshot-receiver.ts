@@ -1,12 +1,14 @@
 /**
  * Asks for a snapshot when the leader says so, and writes it to the disk, beside the log, while the
  * server keeps running. When the snapshot is complete and valid, it is passed on to be installed.
+ * It asks for the sender's store's file, and after any failure of such a file for rows.
  *
  * Invariants: only a server that a leader has named, and that this server has asked, can send the
  * snapshot; only data on this disk is acknowledged; one disk operation runs at a time, and no more
  * data waits for the disk than a correct sender has in flight.
  */
 
+import { unpackPages } from '../../base/encoding/packed-pages.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import { ProgressLog } from '../../base/progress-log.js';
 import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
@@ -18,7 +20,11 @@ import {
   type SnapshotStore,
   waitingBytesMax,
 } from '../../storage/snapshots/snapshot-store.js';
-import type { MessageOf, TransferMessage } from '../../transport/messages/transfer-codec.js';
+import type {
+  FileWish,
+  MessageOf,
+  TransferMessage,
+} from '../../transport/messages/transfer-codec.js';
 import {
   isLastPart,
   positionAfter,
@@ -38,7 +44,7 @@ const noSpace =
 export type Offer = MessageOf<'offer'>;
 
 /** Why an offer is declined. */
-export type Declined = Pick<MessageOf<'declined'>, 'isNeedless' | 'reason'>;
+export type Declined = Pick<MessageOf<'declined'>, 'isNeedless' | 'reason' | 'isDamaged'>;
 
 const notAsked: Declined = { isNeedless: true, reason: 'another server was asked' };
 const hasAll: Declined = { isNeedless: true, reason: 'all of it has arrived' };
@@ -47,6 +53,8 @@ export interface ReceiverDeps extends PartDeps<'clock' | 'log'> {
   readonly directory: Pick<DataDirectory, 'openIncoming'>;
   readonly snapshots: Pick<SnapshotStore, 'dropIncoming'>;
   readonly send: (to: MemberId, message: TransferMessage) => void;
+  /** Which store's file this server can take from a member; undefined: only rows. */
+  readonly fileWish: (sender: MemberId) => FileWish | undefined;
   /** Checks an offer. Returns the last index of this server's log that is committed and on disk if
    * the offer is accepted; otherwise the reason to decline; null if this server must end, and gives
    * no answer. */
@@ -95,6 +103,9 @@ export class SnapshotReceiver {
   #acceptedIndex: Index = 0;
   /** True if a snapshot did not fit on the disk, and this server has not caught up since. */
   #lacksSpace = false;
+  /** True once a store's file has failed. Rows need less space on both disks, and no other process
+   * to verify them. */
+  #wantsRows = false;
 
   constructor(deps: ReceiverDeps) {
     this.#deps = deps;
@@ -135,7 +146,9 @@ export class SnapshotReceiver {
     // another sender would be asked.
     if (this.#phase === 'verifying') this.#choice.extendDeadline();
     const asked = this.#choice.choose(index, senders);
-    if (asked !== null) send(asked.sender, { type: 'wanted', index: asked.index });
+    if (asked !== null) {
+      send(asked.sender, { type: 'wanted', index: asked.index, file: this.#wish(asked.sender) });
+    }
     const progress = asked === null ? undefined : this.#receiving?.progress;
     const status = progress?.status ?? { index: asked?.index ?? 0, percent: 0 };
     const percent = this.#phase === 'verifying' ? 100 : status.percent;
@@ -149,7 +162,7 @@ export class SnapshotReceiver {
       return;
     }
     this.#choice.extendDeadline();
-    if (message.type === 'failed') this.#choice.ended();
+    if (message.type === 'failed') this.#senderFailed();
     else if (message.type === 'offer') this.#offered = { from, offer: message };
     else this.#queue(from, message, bytes);
     this.#next();
@@ -192,15 +205,30 @@ export class SnapshotReceiver {
     this.#next();
   }
 
+  #wish(sender: MemberId): FileWish | undefined {
+    const wish = this.#wantsRows ? undefined : this.#deps.fileWish(sender);
+    // What has arrived from another sender is deleted before the new file begins.
+    const freedBytes = this.#receiving?.taken.fileOffset ?? 0;
+    return wish && { ...wish, freeBytes: wish.freeBytes + freedBytes };
+  }
+
+  #senderFailed(): void {
+    this.#wantsRows ||= this.#receiving?.offer.storeFormat !== undefined;
+    this.#choice.ended();
+  }
+
   /**
    * Queues a part for the disk if it begins where the last part ended. Any other part belongs to an
    * earlier attempt, or follows a lost part, and is ignored: the sender notices the silence, and
    * offers the snapshot again.
    */
-  #queue(from: MemberId, part: TransferPart, bytes: number): void {
+  #queue(from: MemberId, sent: TransferPart, sentBytes: number): void {
     const receiving = this.#receiving;
     if (receiving === null || receiving.sender?.from !== from) return;
-    if (receiving.sender.transfer !== part.transfer) return;
+    if (receiving.sender.transfer !== sent.transfer) return;
+    const isPacked = sent.type === 'piece' && receiving.offer.storeFormat !== undefined;
+    const pages = isPacked ? { ...sent, bytes: unpackPages(sent.bytes) } : null;
+    const [part, bytes] = pages === null ? [sent, sentBytes] : [pages, pages.bytes.length];
     const end = positionAfter(part, receiving.expected, receiving.offer.header.base.index);
     if (end === null) return;
     if (receiving.waitingBytes + bytes > waitingBytesMax) {
@@ -227,8 +255,11 @@ export class SnapshotReceiver {
   }
 
   #answer(from: MemberId, message: Offer): void {
-    const { transfer, header, id, estimatedBytes } = message;
-    const verdict = this.#deps.validate(message);
+    const { type: _, transfer, ...offer } = message;
+    const { id, storeFormat } = offer;
+    const isUsable = storeFormat === undefined || storeFormat === this.#wish(from)?.format;
+    const unusable = { isNeedless: false, reason: `it takes no file of ${storeFormat}` };
+    const verdict = isUsable ? this.#deps.validate(message) : unusable;
     if (verdict === null) return this.#next();
     const sender = { from, transfer };
     if (typeof verdict !== 'number') {
@@ -242,7 +273,7 @@ export class SnapshotReceiver {
       return this.#next();
     }
     this.#close();
-    this.#open(sender, { header, id, estimatedBytes, committed: verdict });
+    this.#open(sender, { ...offer, committed: verdict });
   }
 
   #open(sender: NonNullable<Receiving['sender']>, offer: SnapshotOffer): void {
@@ -261,7 +292,8 @@ export class SnapshotReceiver {
       const { entriesAfter, fileOffset } = incoming;
       const taken = { entriesAfter, fileOffset };
       const { header, estimatedBytes } = offer;
-      log.info({ index: header.base.index, estimatedBytes, ...taken }, 'receiving a snapshot');
+      const as = offer.storeFormat === undefined ? 'rows' : 'file';
+      log.info({ index: header.base.index, as, estimatedBytes, ...taken }, 'receiving a snapshot');
       const progress = new TransferProgress(offer, taken, 'receiving a snapshot', this.#deps);
       const empty = { waiting: [], waitingBytes: 0 };
       this.#receiving = { offer, incoming, progress, sender, taken, expected: taken, ...empty };
@@ -323,11 +355,14 @@ export class SnapshotReceiver {
 
   #fail(receiving: Receiving, { code, message }: DiskError): void {
     if (this.#isStopped) return;
-    this.#lacksSpace = isOutOfSpace({ code, message });
+    const isFile = receiving.offer.storeFormat !== undefined;
+    this.#wantsRows ||= isFile;
+    this.#lacksSpace = !isFile && isOutOfSpace({ code, message });
     const advice = this.#lacksSpace ? { todo: noSpace } : {};
     this.#deps.log.warn({ code, error: message, ...advice }, 'snapshot not received');
     if (receiving.sender !== null) {
-      this.#decline(receiving.sender, { isNeedless: false, reason: message });
+      const isDamaged = (isFile && code === 'DAMAGED') || undefined;
+      this.#decline(receiving.sender, { isNeedless: false, reason: message, isDamaged });
     }
     this.#close();
   }

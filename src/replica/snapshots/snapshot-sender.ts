@@ -226,7 +226,9 @@ export class SnapshotSender {
     const frame = encodeTransfer(part);
     if (!this.#events.send(frame)) return false;
     rate.spend(frame.length);
-    sending.window.sent(end, frame.length, clock.monotonicMillis());
+    // Packed pages count with their whole length, which the follower must hold and write.
+    const bytes = Math.max(frame.length, end.fileOffset - sending.position.fileOffset);
+    sending.window.sent(end, bytes, clock.monotonicMillis());
     sending.position = end;
     sending.isEnded = isLastPart(part);
     this.#hasSentAll ||= sending.isEnded;

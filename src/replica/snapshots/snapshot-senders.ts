@@ -10,11 +10,16 @@
 import type { Timer } from '../../base/clock.js';
 import { type Rate, TokenBucket } from '../../base/token-bucket.js';
 import type { Index, MemberId } from '../../raft/types.js';
-import { encodeTransfer, type MessageOf } from '../../transport/messages/transfer-codec.js';
+import {
+  encodeTransfer,
+  type FileWish,
+  type MessageOf,
+} from '../../transport/messages/transfer-codec.js';
 import type { PeerId, Transport } from '../../transport/transport.js';
 import type { Peers } from '../links/peers.js';
 import { OutgoingSnapshot, type TransferSources } from './outgoing-snapshot.js';
 import { SnapshotSender, type TransferDeps } from './snapshot-sender.js';
+import type { StoreFileSource } from './store-file-source.js';
 
 /** The most snapshot transfers that run at full speed at once. Each uses all that the network and
  * this server's disk can give. */
@@ -40,6 +45,7 @@ const burstMillis = 50;
 
 export interface SnapshotSendersDeps extends Omit<TransferDeps, 'rate'>, TransferSources {
   readonly appliedIndex: () => Index;
+  readonly files: Pick<StoreFileSource, 'open'>;
   readonly peers: Pick<Peers, 'peerOf' | 'member'>;
   readonly transport: Pick<Transport, 'send' | 'roundTripMillis'>;
 }
@@ -71,14 +77,18 @@ export class SnapshotSenders {
     this.#pacedAt = deps.clock.monotonicMillis();
   }
 
-  /** A member asks for a snapshot that reaches at least to `index`. */
-  asked(to: MemberId, index: Index): void {
-    const { appliedIndex, peers, refs, clock } = this.#deps;
-    if ((this.#kept.get(to)?.snapshot.index ?? index) < index) this.#close(to);
+  /** A member asks for a snapshot that reaches at least to `index`.
+   * @param wish set if the member takes the store's file */
+  asked(to: MemberId, index: Index, wish?: FileWish): void {
+    const { appliedIndex, peers, clock } = this.#deps;
+    const before = this.#kept.get(to)?.snapshot;
+    const isRefused = before?.storeFormat !== undefined && before.storeFormat !== wish?.format;
+    if (isRefused || (before?.index ?? index) < index) this.#close(to);
     const kept = this.#kept.get(to);
     const peer = peers.peerOf(to);
     if (kept?.transfer || peer === undefined || appliedIndex() < index || !this.#hasRoom) return;
-    const snapshot = kept?.snapshot ?? new OutgoingSnapshot(refs.next(), this.#deps);
+    const snapshot = kept?.snapshot ?? this.#take(to, index, wish);
+    if (snapshot === null) return;
     const transfer = this.#transferOf(snapshot, to, peer);
     this.#kept.set(to, { snapshot, transfer, usedAt: clock.monotonicMillis() });
     this.#timer ??= clock.after(paceMillis, () => this.#pace());
@@ -103,6 +113,14 @@ export class SnapshotSenders {
   stop(): void {
     this.#timer?.cancel();
     for (const to of this.#kept.keys()) this.#close(to);
+  }
+
+  /** Takes a snapshot; null: the request is repeated when the store's file is ready. */
+  #take(to: MemberId, index: Index, wish: FileWish | undefined): OutgoingSnapshot | null {
+    const { files, refs } = this.#deps;
+    const file = wish ? files.open({ to, index, wish }, () => this.asked(to, index, wish)) : 'rows';
+    if (file === 'later') return null;
+    return new OutgoingSnapshot(refs.next(), this.#deps, file === 'rows' ? undefined : file);
   }
 
   get #hasRoom(): boolean {

@@ -28,6 +28,23 @@ const bytesPerTurn = 256 * 1024;
  */
 const growthShareMax = 1 / 8;
 
+/** What a snapshot's reader gets after it was closed. */
+export const closedSnapshot: DiskError = { code: 'ABORT_ERR', message: 'the snapshot is closed' };
+
+/** Whether the unsent rest of a snapshot must go to a spool now, and has room there.
+ * @param grownBytes how much the open snapshot has made the store grow */
+export function isSpoolDue(grownBytes: number, restBytes: number, freeBytes: number): boolean {
+  const hasGrown = grownBytes > Math.min(restBytes, freeBytes * growthShareMax);
+  return hasGrown && !isDiskShort(restBytes, freeBytes - restBytes);
+}
+
+/** Why a snapshot fails if a read of the store throws `error`. Throws any other error again. */
+export function readFailure(error: unknown): DiskError {
+  if (error instanceof ViewEndedError) return shortDisk;
+  if (error instanceof StoreDamageError) return { code: 'DAMAGED', message: error.message };
+  throw error;
+}
+
 /** The state at one moment, as the bytes of a snapshot file. */
 export interface EncodedState {
   readonly header: SnapshotHeader;
@@ -119,14 +136,13 @@ export class StateBytes {
     }
     const grownBytes = this.#deps.spareBytes() - this.#spareBytesBefore;
     const restBytes = Math.max(0, this.#state.estimatedBytes - this.#firstOffset);
-    if (!this.#isFrozen || grownBytes <= Math.min(restBytes, freeBytes * growthShareMax)) return;
-    if (isDiskShort(restBytes, freeBytes - restBytes)) return;
+    if (!this.#isFrozen || !isSpoolDue(grownBytes, restBytes, freeBytes)) return;
     this.#spool = { file: this.#deps.snapshots.newSpool(), offset: this.#firstOffset };
     this.#spoolNext(this.#spool.file);
   }
 
   /** Releases the frozen state and deletes the temporary file. @param error what later reads get */
-  close(error: DiskError = { code: 'ABORT_ERR', message: 'the snapshot is closed' }): void {
+  close(error: DiskError = closedSnapshot): void {
     if (this.#error !== null) return;
     this.#error = error;
     this.#releaseState();
@@ -157,9 +173,7 @@ export class StateBytes {
         this.#endOffset += step.value.length;
       }
     } catch (error) {
-      if (error instanceof ViewEndedError) return this.close(shortDisk);
-      if (!(error instanceof StoreDamageError)) throw error;
-      this.close({ code: 'DAMAGED', message: error.message });
+      this.close(readFailure(error));
     }
   }
 

@@ -11,7 +11,7 @@
  *   member-notes.json  how far the log is committed; why the member has halted
  *   log/             the write-ahead log
  *   store/           the state of the machine at an entry of that log
- *   snapshots/       a snapshot that is to be loaded into a new store
+ *   snapshots/       a snapshot that is to become the store
  *   incoming/        a snapshot that another server is sending
  */
 
@@ -65,6 +65,7 @@ import {
   whenSpace,
 } from './full-disk.js';
 import { asideName, freeBytesAt, setLogAside } from './log-aside.js';
+import { verifyStoreFile } from './received-store.js';
 import { keptBytesMaxFor, segmentBytesFor } from './segment-bytes.js';
 import { removeState, stateDirectories, withState } from './snapshots.js';
 import { migrateAtStart } from './start-migration.js';
@@ -375,7 +376,7 @@ export class OpenDirectory implements DataDirectory, BootstrapStore {
     const { directory: logDirectory, segmentBytesMax } = this.#walOptions(membership);
     const directory = this.#files;
     const target = { directory, logDirectory, owner: membership, segmentBytesMax };
-    openIncoming({ ...target, signal }, offer, done);
+    openIncoming({ ...target, signal, verifyStoreFile }, offer, done);
   }
 
   installIncoming(

@@ -7,6 +7,7 @@ import * as fs from 'node:fs';
 import type { Log } from '../../base/log.js';
 import { nodeClock } from '../../base/node-clock.js';
 import { ProgressLog } from '../../base/progress-log.js';
+import type { Index } from '../../raft/types.js';
 import type { StoreDirectory } from '../../replica/checkpoints/open-state.js';
 import { addState, type OpenedLog } from '../../replica/data-directory.js';
 import { machineVersions } from '../../state/versions.js';
@@ -17,10 +18,11 @@ import {
   SnapshotFiles,
   type SnapshotFilesDeps,
   snapshotsDirectory,
+  storeFileName,
 } from '../../storage/snapshots/snapshot-files.js';
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
-import { syncDirectory } from '../../storage/store/store-files.js';
+import { adoptFile, syncDirectory } from '../../storage/store/store-files.js';
 import type { ConsumedSnapshot } from './consumed-snapshot.js';
 import { directoryAt } from './directory-access.js';
 
@@ -49,7 +51,7 @@ export async function withState(
   const { newest: newestVersion } = machineVersions;
   const reading = new ProgressLog('reading the snapshot', { clock: nodeClock, log });
   const moved = (index: number, bytes: number): void => reading.moved({ index, bytes });
-  const directory = storeDirectory(data, log);
+  const directory = storeDirectory(data, receivedStoreFile(data, opened.recovered.base.index), log);
   const sources = { clusterId, snapshots, directory, newestVersion, log, moved, rewrite };
   return await promised((done) => addState(opened, sources, done));
 }
@@ -62,11 +64,18 @@ export async function removeState(data: string): Promise<void> {
   }
 }
 
-function storeDirectory(data: string, log: Log): StoreDirectory {
+/** The path that another server's store's file has if the log begins on it, at this index. The file
+ * is there from its installation until the store is opened. */
+export function receivedStoreFile(data: string, index: Index): string {
+  return `${data}/${snapshotsDirectory}/${storeFileName(index)}`;
+}
+
+function storeDirectory(data: string, received: string, log: Log): StoreDirectory {
   const path = `${data}/${storeName}`;
   const open = async () => {
     fs.mkdirSync(path, { recursive: true, mode: 0o700 });
     syncDirectory(data);
+    if (fs.existsSync(received)) adoptFile(received, path);
     const verifying = new ProgressLog('verifying the store', { clock: nodeClock, log });
     let verifiedBytes = 0;
     return await openStore(path, {

@@ -370,7 +370,7 @@ const storage = {
   catchUpBytes: setting(size(0, 1e15), '512MiB', {
     help: 'size of the log that is kept for servers that are behind',
   }),
-  snapshotBytesPerSecond: setting(size(1024, 1e10), '128MiB', {
+  snapshotBytesPerSecond: setting(size(1024, 1e10), '1GiB', {
     help: 'maximum rate for sending snapshots, to all other servers together',
   }),
   scrubBytesPerSecond: setting(size(0, 1e10), '4MiB', {

@@ -64,3 +64,6 @@ export function decodeSnapshotHeader(bytes: Uint8Array): SnapshotHeader {
   reader.expectEnd('a snapshot header');
   return header;
 }
+
+/** The longest name of the format of a store's file, bytes. */
+export const storeFormatBytesMax = 256;

@@ -2,19 +2,25 @@
  * The files of a snapshot that this server is receiving. The snapshot itself is in the directory
  * `incoming`. The entries that come with it, kept for their stream records, go into separate
  * segments in the log's directory and stay there (foreign-segments.ts). The open log ignores all of
- * these files.
+ * these files. The snapshot has rows in frames, or is the pages of the sender's store.
  *
  * Invariant: `done` without an error means that the data is on disk. A file can be continued after
- * its last whole frame or batch. Nothing is trusted before `complete` has verified it.
+ * its last whole frame or batch, or before its last write of pages. Nothing is trusted before
+ * `complete` has verified it.
  */
 
 import * as v from 'valibot';
 import { lengthOf } from '../../base/encoding/join-bytes.js';
+import { pageBytes } from '../../base/encoding/packed-pages.js';
 import { counter, label, type Schema } from '../../base/encoding/schemas.js';
 import { frameBytesMax } from '../../base/limits.js';
 import type { Entry, Index } from '../../raft/types.js';
 import { logBase } from '../codecs/configuration-codec.js';
-import { clusterIdBytesMax } from '../codecs/snapshot-codec.js';
+import {
+  clusterIdBytesMax,
+  type SnapshotHeader,
+  storeFormatBytesMax,
+} from '../codecs/snapshot-codec.js';
 import {
   type CheckedDirectory,
   type CheckedDone,
@@ -28,6 +34,7 @@ import {
   type Done,
   type FileSteps,
   inSequence,
+  isOutOfSpace,
   type ResultDone,
   type Step,
   stepsOf,
@@ -46,7 +53,12 @@ import type { SegmentRange } from '../segments/segment-index.js';
 import { scanSegment } from '../segments/segment-scan.js';
 import { addRange, ForeignSegments, type ForeignTarget } from './foreign-segments.js';
 import { countingSink, readSnapshot, wholeFrameBytes } from './snapshot-reader.js';
-import { type IncomingSnapshot, type SnapshotOffer, waitingBytesMax } from './snapshot-store.js';
+import {
+  type IncomingSnapshot,
+  pagesWriteBytesMax,
+  type SnapshotOffer,
+  waitingBytesMax,
+} from './snapshot-store.js';
 
 /** Name of the snapshot's file in the directory `incoming`. */
 export const incomingSnapshotName = 'snapshot';
@@ -82,6 +94,18 @@ class IncomingFiles implements IncomingSnapshot {
   }
 
   addBytes(parts: readonly Uint8Array[], done: Done): void {
+    const { offer, directory, file } = this.#target;
+    if (offer.storeFormat === undefined) return this.#append(parts, done);
+    const writes = stepsOf(inGroups(parts), (group, next) => this.#append(group, next));
+    inSequence(writes, (error) => {
+      // The rows may fit where the pages do not, but only if the pages give their space back.
+      if (error !== null && isOutOfSpace(error))
+        directory.disk.remove(file.path, () => done(error));
+      else done(error);
+    });
+  }
+
+  #append(parts: readonly Uint8Array[], done: Done): void {
     this.#target.file.write(parts, this.fileOffset, (error) => {
       if (error === null) this.fileOffset += lengthOf(parts);
       done(error);
@@ -89,19 +113,16 @@ class IncomingFiles implements IncomingSnapshot {
   }
 
   complete(moved: (bytes: number) => void, done: Done): void {
-    const { directory: location, signal, offer } = this.#target;
-    const { disk, checksum, directory } = location;
-    const path = `${directory}/${incomingDirectory}/${incomingSnapshotName}`;
+    const { directory: location, offer, file } = this.#target;
+    const [{ disk }, { path }] = [location, file];
     let verifiedBytes = 0;
-    const chunk = (bytes: Uint8Array): number => {
-      verifiedBytes += bytes.length;
+    const verified = (bytes: number): void => {
+      verifiedBytes += bytes;
       moved(verifiedBytes);
-      return countingSink.chunk(bytes);
     };
-    const admit = () => ({ ...countingSink, chunk });
-    readSnapshot(path, { disk, checksum, signal }, admit, (error, read) => {
+    this.#verify(verified, (error, header) => {
       const { index, term } = offer.header.base;
-      const isSame = read?.header.base.index === index && read.header.base.term === term;
+      const isSame = header?.base.index === index && header.base.term === term;
       if (isSame) return saveIncoming(location, { offer, archive: this.#segments.ranges }, done);
       const message = `${path}: another snapshot than was offered`;
       const problem = error ?? { code: 'DAMAGED', message };
@@ -110,11 +131,37 @@ class IncomingFiles implements IncomingSnapshot {
     });
   }
 
+  #verify(verified: (bytes: number) => void, done: ResultDone<SnapshotHeader>): void {
+    const { directory, signal, offer, file, verifyStoreFile } = this.#target;
+    if (offer.storeFormat !== undefined && verifyStoreFile !== undefined) {
+      return verifyStoreFile(file.path, { signal, onProgress: verified }, done);
+    }
+    const chunk = (bytes: Uint8Array): number => {
+      verified(bytes.length);
+      return countingSink.chunk(bytes);
+    };
+    const admit = () => ({ ...countingSink, chunk });
+    readSnapshot(file.path, { ...directory, signal }, admit, (error, read) => {
+      done(error, read?.header ?? null);
+    });
+  }
+
   close(): void {
     this.#segments.close();
     // All completed writes are on disk: a failing close loses nothing.
     this.#target.file.close(() => {});
   }
+}
+
+/** Divides runs of pages into groups of at most `pagesWriteBytesMax`. */
+function inGroups(parts: readonly Uint8Array[]): Uint8Array[][] {
+  const groups: Uint8Array[][] = [];
+  for (const part of parts) {
+    const last = groups.at(-1);
+    if (last !== undefined && lengthOf(last) + part.length <= pagesWriteBytesMax) last.push(part);
+    else groups.push([part]);
+  }
+  return groups;
 }
 
 /** Name of the subdirectory of the data directory that holds a snapshot while it is received. */
@@ -160,11 +207,13 @@ const stateFile: Schema<IncomingState> = v.pipe(
     version: counter,
     id: counter,
     estimatedBytes: counter,
+    storeFormat: v.exactOptional(label(storeFormatBytesMax)),
     committed: counter,
     archive: v.nullable(archivedSegments),
   }),
-  v.transform(({ archive, id, estimatedBytes, committed, ...header }) => {
-    return { offer: { header, id, estimatedBytes, committed }, archive };
+  v.transform(({ archive, id, estimatedBytes, committed, storeFormat, ...header }) => {
+    const kind = storeFormat === undefined ? {} : { storeFormat };
+    return { offer: { header, id, estimatedBytes, committed, ...kind }, archive };
   }),
 );
 
@@ -182,6 +231,13 @@ export interface IncomingLocation {
   readonly logDirectory: string;
   readonly owner: LogOwner;
   readonly segmentBytesMax: number;
+  /** Verifies a store's file, and reads the header of its checkpoint. Errors: DAMAGED, or why it
+   * could not be verified. @default such a file counts as damaged */
+  readonly verifyStoreFile?: (
+    path: string,
+    options: { signal: AbortSignal | undefined; onProgress: (bytes: number) => void },
+    done: ResultDone<SnapshotHeader>,
+  ) => void;
 }
 
 /** What an earlier, interrupted transfer of a snapshot has left on disk. */
@@ -337,6 +393,14 @@ function openFile(where: IncomingLocation, path: string, found: Received, done: 
         next(error);
       });
     };
+  if (found.offer.storeFormat !== undefined) {
+    // The file is not shortened, or each restart without progress would go back further.
+    return disk.size(path, (error, bytes) => {
+      if (error !== null) return error.code === 'ENOENT' ? open(true)(done) : done(error);
+      found.fileOffset = Math.max(0, bytes - (bytes % pageBytes) - pagesWriteBytesMax);
+      open(false)(done);
+    });
+  }
   wholeFrameBytes(path, { disk, checksum, signal }, (error, bytes) => {
     if (error?.code === 'ENOENT') return open(true)(done);
     if (bytes === null) return done(error);

@@ -32,7 +32,7 @@ import {
   incomingSnapshotName,
   loadIncoming,
 } from './incoming-files.js';
-import { snapshotName, snapshotsDirectory } from './snapshot-files.js';
+import { snapshotName, snapshotsDirectory, storeFileName } from './snapshot-files.js';
 
 /**
  * Installs the complete incoming snapshot of the data directory `directory`. The log may be opened
@@ -60,7 +60,8 @@ export function installSnapshot(
       deps.disk.list(all.directory, (listError, names) => {
         if (listError !== null) return done(listError);
         const manifest = manifestOf({ ...state, archive }, files, names);
-        swap(location, all.directory, manifest, done);
+        const nameOf = state.offer.storeFormat === undefined ? snapshotName : storeFileName;
+        swap(location, { log: all.directory, name: nameOf(base.index) }, manifest, done);
       });
     });
   });
@@ -110,11 +111,16 @@ function carried(hardState: HardState, { term }: LogBase): HardState {
   return hardState.term >= term ? hardState : { term, vote: 0 };
 }
 
-function swap(location: CheckedDirectory, log: string, manifest: Manifest, done: Done): void {
+function swap(
+  location: CheckedDirectory,
+  { log, name }: { readonly log: string; readonly name: string },
+  manifest: Manifest,
+  done: Done,
+): void {
   const { disk, directory, checksum } = location;
   const incoming = `${directory}/${incomingDirectory}`;
   const snapshots = `${directory}/${snapshotsDirectory}`;
-  const path = `${snapshots}/${snapshotName(manifest.base.index)}`;
+  const path = `${snapshots}/${name}`;
   const steps: Step[] = [
     (next) => disk.makeDirectory(snapshots, next),
     (next) => disk.syncDirectory(directory, next),

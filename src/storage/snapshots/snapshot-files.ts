@@ -47,6 +47,11 @@ export function snapshotName(index: Index): string {
   return `${String(index).padStart(16, '0')}.snapshot`;
 }
 
+/** Name of a snapshot that is another server's store's file, until it is this server's store. */
+export function storeFileName(index: Index): string {
+  return snapshotName(index).replace('.snapshot', '.mdb');
+}
+
 /** The index in the name of a snapshot's file; null for other files. */
 function snapshotIndexOf(name: string): Index | null {
   return /^\d{16}\.snapshot$/.test(name) ? Number(name.slice(0, 16)) : null;

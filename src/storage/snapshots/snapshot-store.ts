@@ -13,6 +13,10 @@ import type { Done } from '../disk/disk.js';
  * largest entry, and a margin. */
 export const waitingBytesMax = 16 * 1024 * 1024;
 
+/** The longest single write to an incoming store's file, bytes. Pages have no checksum that would
+ * show a torn write, so a transfer resumes this far before the end of the file. */
+export const pagesWriteBytesMax = 4 * 1024 * 1024;
+
 /** Makes the chunks of a snapshot. */
 export type ChunkSource = Pick<StateChunks, 'next' | 'count'>;
 
@@ -37,6 +41,8 @@ export interface SnapshotOffer {
   readonly id: number;
   /** The approximate size of the snapshot's file, bytes. */
   readonly estimatedBytes: number;
+  /** Set if the snapshot is the sender's store's file: its format. @default it has rows */
+  readonly storeFormat?: string | undefined;
   /** The receiving server's own entries up to this index are committed and on its disk. It keeps
    * these entries, so they need not be sent. */
   readonly committed: Index;

@@ -7,8 +7,8 @@
  */
 
 import * as fs from 'node:fs';
+import { pageBytes } from '../../base/encoding/packed-pages.js';
 import type { LmdbFile } from './lmdb-file.js';
-import { pageBytes } from './lmdb-pages.js';
 
 const zeros = new Uint8Array(256 * pageBytes);
 

@@ -10,8 +10,9 @@
 import { writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { constants } from 'node:os';
+import { pageBytes } from '../../base/encoding/packed-pages.js';
 import type { StoreDamageError } from '../../base/store.js';
-import { damageIn, pageBytes } from './lmdb-pages.js';
+import { damageIn } from './lmdb-pages.js';
 import { toThrow } from './store-error.js';
 
 /** Most read transactions that may be open at once. All views that are opened between the same two

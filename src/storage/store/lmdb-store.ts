@@ -17,8 +17,10 @@ import type {
   StoreRoom,
   StoreView,
 } from '../../base/store.js';
+import type { StoreImage, StoreInFile } from '../../base/store-image.js';
 import { isOutOfSpace } from '../disk/disk.js';
 import { addonPath } from './addon-path.js';
+import { FileImage, storeFormat } from './file-image.js';
 import { tailBytesOf } from './file-tail.js';
 import { LmdbFile, loadAddon } from './lmdb-file.js';
 import { addTo } from './record-totals.js';
@@ -26,7 +28,7 @@ import { fitsOnDisk, ShrinkPolicy, type StoreSizes } from './shrink-policy.js';
 import { Snapshot } from './snapshot.js';
 import { StartCount } from './start-count.js';
 import { storeError, toThrow } from './store-error.js';
-import { currentFile, openToRead, removeLink } from './store-files.js';
+import { currentFile, openToRead, removeLink, storeCapacityBytes } from './store-files.js';
 import type { SharedFile } from './store-writer.js';
 import {
   noProgress,
@@ -103,7 +105,10 @@ function openShared({ path, link }: SharedFile): LmdbFile {
 }
 
 /** An open store. It shrinks its file by itself when much of the file is free. */
-export class LmdbStore implements Store, StoreRoom {
+export class LmdbStore implements Store, StoreRoom, StoreInFile {
+  readonly format = storeFormat;
+  /** Rows may take twice their size in pages. */
+  readonly fileBytesMax = 2 * storeCapacityBytes();
   readonly #directory: string;
   readonly #writer: WriterThread | null;
   readonly #options: OpenedOptions;
@@ -200,6 +205,17 @@ export class LmdbStore implements Store, StoreRoom {
 
   view(): StoreView {
     return this.#current.view();
+  }
+
+  image(): StoreImage | null {
+    const { file, lastTransaction } = this.#current;
+    try {
+      return new FileImage(file.path, lastTransaction, this.view());
+    } catch (error) {
+      // Too many files may be open, for example. The rows can still be read.
+      if (storeError(error).code === 'DAMAGED') throw error;
+      return null;
+    }
   }
 
   /** Writes the changes atomically. Until `done`, the write needs memory for a copy of the changes,

@@ -38,14 +38,18 @@ export function encodeTotals({ count, sum, nextNode, transaction }: Totals): Uin
   return new Uint8Array(Float64Array.of(count, sum, nextNode, transaction).buffer);
 }
 
+/** Decodes the value of the store's first record, which must be a buffer of its own. */
+export function decodeTotals(value: Uint8Array): Totals {
+  const [count = 0, sum = 0, nextNode = 0, transaction = -1] = new Float64Array(value.buffer);
+  return { count, sum, nextNode, transaction };
+}
+
 /** Reads the totals from the store's first record.
  * @param transaction the LMDB transaction that must have written the totals. Any other number means
  * damage. */
 export function readTotals(cursor: RecordCursor, transaction: number): Totals {
-  if (cursor.seek(totalsKey)) {
-    const [count = 0, sum = 0, nextNode = 0, writer] = new Float64Array(cursor.value().buffer);
-    if (writer === transaction) return { count, sum, nextNode, transaction };
-  }
+  const totals = cursor.seek(totalsKey) ? decodeTotals(cursor.value()) : null;
+  if (totals?.transaction === transaction) return totals;
   throw cursor.raw.file.damage('the totals are not those of the last batch');
 }
 

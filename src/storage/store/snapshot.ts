@@ -29,6 +29,8 @@ function byteBound(bound: string): string | null {
  * call `release`. */
 export class Snapshot implements RowReader {
   readonly file: LmdbFile;
+  /** The number of the last write transaction that this snapshot sees. */
+  readonly lastTransaction: number;
   readonly #transaction: ReturnType<LmdbFile['beginRead']>;
   /** A pool of idle cursors. More than one may be needed, because a scan's callback may read
    * too. */
@@ -41,11 +43,12 @@ export class Snapshot implements RowReader {
    * @throws StoreDamageError */
   constructor(file: LmdbFile, onEnd: () => void) {
     this.file = file;
+    this.lastTransaction = file.lastTransaction;
     this.#onEnd = onEnd;
     this.#transaction = file.beginRead();
     const cursor = this.#takeCursor();
     try {
-      readTotals(cursor, file.lastTransaction);
+      readTotals(cursor, this.lastTransaction);
     } catch (error) {
       cursor.raw.close();
       this.#transaction.end();

@@ -162,11 +162,24 @@ export function publish(file: LmdbFile): string {
   const directory = dirname(file.path);
   // The file is closed first, because listing the directory needs a free file descriptor.
   file.close();
-  const path = join(directory, `${numberOf(currentFile(directory) ?? '0') + 1}.mdb`);
+  const path = nextFile(directory);
   if (file.link === undefined) fs.renameSync(`${file.path}-lock`, `${path}-lock`);
   fs.renameSync(file.path, path);
   syncDirectory(directory);
   return path;
+}
+
+/** Makes a verified file from another server the current file of a store that is closed. The rename
+ * is the single step that switches. The next opening removes the old file. */
+export function adoptFile(path: string, directory: string): void {
+  fs.renameSync(path, nextFile(directory));
+  syncDirectory(directory);
+  // If a power cut brought the old name back, the file would be adopted again after it has changed.
+  syncDirectory(dirname(path));
+}
+
+function nextFile(directory: string): string {
+  return join(directory, `${numberOf(currentFile(directory) ?? '0') + 1}.mdb`);
 }
 
 /** Removes a file of the store and its LMDB lock file. */

@@ -9,12 +9,13 @@
 
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
+import { pageBytes } from '../../base/encoding/packed-pages.js';
 import { PackedRows } from '../../base/encoding/packed-rows.js';
 import type { RowChange, RowChanges } from '../../base/store.js';
 import { isOutOfSpace } from '../disk/disk.js';
 import { resizeTail, tailBytesOf } from './file-tail.js';
 import type { LmdbFile } from './lmdb-file.js';
-import { checkBeforeOpening, pageBytes } from './lmdb-pages.js';
+import { checkBeforeOpening } from './lmdb-pages.js';
 import { RecordCursor, totalsKey } from './record-cursor.js';
 import { addTo, isSameTally, readTotals, type Tally, walkRecords } from './record-totals.js';
 import { changeRecords, type RecordWriter } from './record-writer.js';

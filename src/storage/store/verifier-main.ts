@@ -4,21 +4,25 @@
  * starts the program.
  */
 
+import { pageBytes } from '../../base/encoding/packed-pages.js';
 import type { StoreError } from '../../base/store.js';
 import { LmdbFile, loadAddon } from './lmdb-file.js';
-import { checkPages, pageBytes, readHeader } from './lmdb-pages.js';
+import { checkPages, readHeader } from './lmdb-pages.js';
+import { RecordCheck } from './record-check.js';
 import { RecordCursor } from './record-cursor.js';
 import { addTo, readTotals, type Tally, walkRecords } from './record-totals.js';
 import { storeError } from './store-error.js';
 
-/** Asks to check about `bytesMax` of a file. Nobody may write the file until the response. */
+/** Asks to check about `bytesMax` of a file. Nobody may change what is checked meanwhile. */
 export interface SliceRequest {
   readonly addon: string;
   readonly path: string;
   readonly bytesMax: number;
-  /** The key after which records are to be checked; null: continue the check of the file's page
-   * structure instead. */
+  /** The key after which records are to be checked; null: continue the walk over all pages
+   * instead. */
   readonly after: string | null;
+  /** For that walk over a file in use: the header pages of an open transaction, in base64. */
+  readonly headers?: string | undefined;
 }
 
 /** The result of checking a part (slice) of the store's file that was found intact. */
@@ -50,8 +54,12 @@ for (const signal of ['SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'])
   process.on(signal, () => undefined);
 process.send?.('ready');
 
-function nextPages({ path, bytesMax }: SliceRequest): Slice {
-  pages ??= checkPages(path);
+function nextPages({ path, bytesMax, headers }: SliceRequest): Slice {
+  pages ??= checkPages(
+    path,
+    new RecordCheck(),
+    headers ? Buffer.from(headers, 'base64') : undefined,
+  );
   let bytes = 0;
   for (; pages !== null && bytes < bytesMax; bytes += pageBytes) {
     if (pages.next().done) pages = null;

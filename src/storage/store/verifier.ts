@@ -1,11 +1,12 @@
 /**
- * Verifies a store in a child process, because LMDB may crash on a damaged page. A crash counts as
- * damage.
+ * Verifies a store in a child process. A whole file is verified in one walk over its pages, without
+ * LMDB (lmdb-pages.ts, record-check.ts).
  *
- * A store in use is verified in slices, between its writes. One long transaction would keep LMDB
- * from reusing pages. Invariant: `Progress.tally` describes the current records up to
- * `Progress.last`, because the store adds what its writes change in that range. At the end the
- * tally must equal the totals that the file stores.
+ * A slow scrub of a store in use cannot do that: one long transaction would keep LMDB from reusing
+ * pages. It reads the records through LMDB, in slices between the writes. LMDB may crash on a
+ * damaged page, so a crash counts as damage. Invariant: `Progress.tally` describes the current
+ * records up to `Progress.last`, because the store adds what its writes change in that range. At
+ * the end the tally must equal the totals that the file stores.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -23,6 +24,9 @@ import type { Slice, SliceRequest, SliceResponse } from './verifier-main.js';
 /** How much is verified in one step, bytes. A write to the store waits for at most one such slice,
  * which takes 5 to 30 ms. */
 const sliceBytes = 1024 * 1024;
+
+/** The same for the walk over all pages, for which no write waits. */
+const walkSliceBytes = 32 * sliceBytes;
 
 /** If verifying one slice takes longer than this, the verifier is killed, so that writes can
  * continue. A timeout does not count as damage. */
@@ -65,11 +69,21 @@ export function verifyStore(
 ): Promise<StoreError | null> {
   return withVerifier(options, async (verifier) => {
     const path = currentFile(directory);
-    if (path !== null) await verifier.verifyFile(path);
+    if (path !== null) await verifier.walk(path);
   });
 }
 
-/** Runs `verify` with a new verifier. process, and stops that process afterwards. @returns the
+/** Like `verifyStore`, for one file.
+ * @param headers for a file in use: the header pages of a transaction that stays open */
+export function verifyFile(
+  path: string,
+  options: VerifyOptions,
+  headers?: Buffer,
+): Promise<StoreError | null> {
+  return withVerifier(options, (verifier) => verifier.walk(path, headers));
+}
+
+/** Runs `verify` with a new verifier process, and stops that process afterwards. @returns the
  * error that `verify` threw, or null */
 export async function withVerifier(
   options: VerifyOptions,
@@ -118,18 +132,18 @@ export class Verifier {
     child.stdin?.on('error', () => undefined).end(verifierSource());
   }
 
-  /** Verifies the pages and the records of a file that nobody writes. */
-  async verifyFile(path: string): Promise<void> {
+  /** Verifies all pages and records of a file in one walk. */
+  async walk(path: string, headers?: Buffer): Promise<void> {
     await this.#start();
-    await this.#untilLast(() => this.#request(path, null));
-    await this.verifyRecords(noProgress(), (slice) => slice(path));
+    const slice = { after: null, bytesMax: walkSliceBytes, headers: headers?.toString('base64') };
+    await this.#untilLast(() => this.#request({ path, ...slice }));
   }
 
   /** Verifies the records of a store that is in use, slice by slice, between its writes. */
   async verifyRecords(progress: Progress, betweenWrites: BetweenWrites): Promise<void> {
     await this.#start();
     const verifySlice = async (path: string): Promise<Slice> => {
-      const slice = await this.#request(path, progress.last);
+      const slice = await this.#request({ path, after: progress.last, bytesMax: sliceBytes });
       const { tally, last, totals } = slice.records as NonNullable<Slice['records']>;
       addTo(progress.tally, tally.count, tally.sum);
       progress.last = last;
@@ -154,8 +168,9 @@ export class Verifier {
     throw toThrow({ code: 'ECHILD', message: `the store's verifier cannot start (${end.reason})` });
   }
 
-  async #request(path: string, after: string | null): Promise<Slice> {
-    const request: SliceRequest = { addon: this.#addon, path, after, bytesMax: sliceBytes };
+  async #request(slice: Omit<SliceRequest, 'addon'>): Promise<Slice> {
+    const { path } = slice;
+    const request: SliceRequest = { ...slice, addon: this.#addon };
     const timeout = setTimeout(() => this.#child.kill('SIGKILL'), sliceTimeoutMillis);
     const response = await new Promise<SliceResponse | null>((resolve) => {
       const onClose = (): void => resolve(null);

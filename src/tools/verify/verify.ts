@@ -15,7 +15,7 @@ import type { Index, Membership } from '../../raft/types.js';
 import { machineIn, truncatedLogAdvice } from '../../replica/checkpoints/open-state.js';
 import { misfit, type SnapshotContext } from '../../replica/consensus/restore.js';
 import { directoryAt, lockDataDirectory } from '../../server/data-directory/directory-access.js';
-import { storeName } from '../../server/data-directory/snapshots.js';
+import { receivedStoreFile, storeName } from '../../server/data-directory/snapshots.js';
 import { olderFormatOf } from '../../server/migrations/migrate-directory.js';
 import { machineVersions } from '../../state/versions.js';
 import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
@@ -44,7 +44,7 @@ import { countingSink } from '../../storage/snapshots/snapshot-reader.js';
 import type { SnapshotSink } from '../../storage/snapshots/snapshot-store.js';
 import { openStore } from '../../storage/store/lmdb-store.js';
 import { storeError } from '../../storage/store/store-error.js';
-import { type VerifyOptions, verifyStore } from '../../storage/store/verifier.js';
+import { type VerifyOptions, verifyFile, verifyStore } from '../../storage/store/verifier.js';
 import { withMigratedDirectory } from '../stopped-directory.js';
 
 export type { Finding } from '../../storage/offline/log-check.js';
@@ -209,9 +209,12 @@ class Verification {
   /** Checks the store, which holds the state at the last checkpoint. A missing store is damage only
    * if neither a snapshot nor a complete log can rebuild it. */
   async #store(log: CheckedLog, { clusterId }: Membership, hasSnapshot: boolean): Promise<void> {
-    const error = await validateStore(`${this.#path}/${storeName}`, log, clusterId, {
-      onProgress: (bytes) => this.#read(bytes),
-    });
+    const options = { onProgress: (bytes: number) => this.#read(bytes) };
+    // If the server stopped during an installation, its next start makes this file the store.
+    const received = receivedStoreFile(this.#path, log.base.index);
+    const error = fs.existsSync(received)
+      ? await verifyFile(received, options)
+      : await validateStore(`${this.#path}/${storeName}`, log, clusterId, options);
     if (error === null) return;
     if (error.code === 'LOG_TRUNCATED') {
       return this.#report('damage', 'log', error.message, truncatedLogAdvice);

@@ -60,6 +60,8 @@ export interface Handshake {
   /** True if the sender cannot join, or install a snapshot, until its disk has space.
    * @default it does not wait for space */
   readonly waitsForSpace?: boolean;
+  /** True if the sender may be asked for its store's file. @default it sends only rows */
+  readonly knowsStoreFile?: boolean;
 }
 
 /** Describes the cluster that a server has restored from a backup, and has not started yet. */

@@ -7,11 +7,13 @@
  *
  * Layout: type u8 · body, little-endian. Entries have the same bytes as in the log (entry-codec),
  * and the file is sent as it is. Messages that no correct server sends are rejected: entries out of
- * order or range.
+ * order or range. Fields that are `added` go only to a server whose handshake has `knowsStoreFile`,
+ * or in answer to such a field.
  */
 
 import type { ByteWriter } from '../../base/encoding/byte-writer.js';
 import {
+  added,
   type Format,
   flag,
   list,
@@ -21,6 +23,7 @@ import {
   u8,
   u64,
   union,
+  type ValueOf,
 } from '../../base/encoding/format.js';
 import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { line } from '../../base/encoding/rejection-format.js';
@@ -28,7 +31,10 @@ import { WireError } from '../../base/encoding/wire-error.js';
 import { frameBytesMax } from '../../base/limits.js';
 import type { Entry } from '../../raft/types.js';
 import { decodeEntries, encodeEntry } from '../../storage/codecs/entry-codec.js';
-import { snapshotHeader as header } from '../../storage/codecs/snapshot-codec.js';
+import {
+  snapshotHeader as header,
+  storeFormatBytesMax,
+} from '../../storage/codecs/snapshot-codec.js';
 import { frameCodec } from './frame-codec.js';
 
 const senders = list(u8, u64, 0xff, 'senders');
@@ -41,11 +47,20 @@ const entries: Format<readonly Entry[]> = {
 /** The sender's number for one attempt to transfer a snapshot. The number is never used again. */
 const transfer = u64;
 
+const storeFormat = line(storeFormatBytesMax, 'format of the store');
+
+const fileWish = record({ format: storeFormat, freeBytes: u64 });
+
+/** Says that a follower takes a store's file of this format, if it fits into this much space. */
+export type FileWish = ValueOf<typeof fileWish>;
+
 const messages = {
   /** The sender offers this snapshot. The follower answers with what it already has. */
   offer: {
     code: 1,
     body: record({
+      /** Set if the snapshot is the store's file, and not rows: the format of that file. */
+      storeFormat: added(storeFormat),
       transfer,
       /** Identifies the snapshot's file: offers with the same id have the same bytes. */
       id: u64,
@@ -57,15 +72,24 @@ const messages = {
   },
   /** All log entries that the sender has with an index above `after`, up to `upTo`. */
   entries: { code: 2, body: record({ transfer, after: u64, upTo: u64, entries }) },
-  /** The bytes of the snapshot's file from `offset` on. An empty piece ends the transfer. */
+  /** The bytes of the snapshot's file from `offset` on. An empty piece ends the transfer. The
+   * pages of a store's file are packed (base/encoding/packed-pages.ts). */
   piece: { code: 3, body: record({ transfer, offset: u64, bytes: rest }) },
   /** The follower's acknowledgement: it has the entries up to `entriesAfter` on disk, and the first
    * `fileOffset` bytes of the snapshot's file. */
   taken: { code: 4, body: record({ transfer, entriesAfter: u64, fileOffset: u64 }) },
   /** The follower accepts nothing more of this transfer, and gives the reason in one line.
    * `isNeedless` is true if nothing has failed: the follower has the whole snapshot, or does not
-   * need it. */
-  declined: { code: 5, body: record({ transfer, isNeedless: flag, reason: line(1024, 'reason') }) },
+   * need it. With `isDamaged`, the store's file has failed its verification. */
+  declined: {
+    code: 5,
+    body: record({
+      isDamaged: added(flag),
+      transfer,
+      isNeedless: flag,
+      reason: line(1024, 'reason'),
+    }),
+  },
   /** The leader tells a follower that it needs a snapshot: the leader's log begins after this
    * entry, which the follower lacks. `senders` are the ids of the members that the follower may ask
    * for a snapshot, the best first. */
@@ -77,8 +101,9 @@ const messages = {
   /** The leader tells the voters to keep their log entries after this index, because a follower
    * will need them; 0: no follower does. */
   keep: { code: 8, body: record({ index: u64 }) },
-  /** The follower asks for a snapshot that reaches at least to this entry. */
-  wanted: { code: 9, body: record({ index: u64 }) },
+  /** The follower asks for a snapshot that reaches at least to this entry. Without `file`, it takes
+   * only rows. */
+  wanted: { code: 9, body: record({ file: added(fileWish), index: u64 }) },
   /** The sender has given up, so the follower must ask another server. */
   failed: { code: 10, body: record({}) },
 };

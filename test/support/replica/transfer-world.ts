@@ -5,6 +5,7 @@
  * follower's disk.
  */
 
+import { gapHeadBytes, packPages, pageBytes } from '../../../src/base/encoding/packed-pages.js';
 import { Rng } from '../../../src/base/rng.js';
 import { StoreDamageError, ViewEndedError } from '../../../src/base/store.js';
 import type { Entry, Index, MemberId } from '../../../src/raft/types.js';
@@ -13,6 +14,7 @@ import type {
   TransferSources,
   WantedRecords,
 } from '../../../src/replica/snapshots/outgoing-snapshot.js';
+import type { StoreFile } from '../../../src/replica/snapshots/page-bytes.js';
 import {
   type Declined,
   SnapshotReceiver,
@@ -22,10 +24,11 @@ import type { EncodedState } from '../../../src/replica/snapshots/state-bytes.js
 import type { SnapshotHeader } from '../../../src/storage/codecs/snapshot-codec.js';
 import type { DiskError, Done } from '../../../src/storage/disk/disk.js';
 import type { LogStore, RecordsDone } from '../../../src/storage/log/log-store.js';
-import type {
-  IncomingSnapshot,
-  SnapshotOffer,
-  Spool,
+import {
+  type IncomingSnapshot,
+  pagesWriteBytesMax,
+  type SnapshotOffer,
+  type Spool,
 } from '../../../src/storage/snapshots/snapshot-store.js';
 import {
   decodeTransfer,
@@ -78,6 +81,8 @@ export class Source {
   /** The spools that exist, and the error of their writes. */
   readonly spools = new Set<Spool>();
   spoolFault: DiskError | null = null;
+  /** Set if `file` can be sent as the pages of a store: their format. */
+  storeFormat: string | null = null;
 
   /** @param word what the snapshot's bytes are made of. */
   constructor(index: Index, word: string, recordBytes = 4000, fileBytes = 300_000) {
@@ -115,6 +120,25 @@ export class Source {
       this.encodedBytes += frameBytes;
       yield this.file.subarray(at, at + frameBytes);
     }
+  }
+
+  /** `file` as the pages of a store, which have no gaps. */
+  storeFile(format: string): StoreFile {
+    let isOpen = true;
+    this.openViews += 1;
+    const read = (offset: number, length: number): Uint8Array => {
+      if (!isOpen) throw new Error('the image is released');
+      if (this.areViewsEnded) throw new ViewEndedError();
+      const buffer = new Uint8Array(length + (length / pageBytes) * gapHeadBytes);
+      buffer.set(this.file.subarray(offset, offset + length), buffer.length - length);
+      return packPages(buffer, () => [100, 100]);
+    };
+    const release = (): void => {
+      if (isOpen) this.openViews -= 1;
+      isOpen = false;
+    };
+    const image = { bytes: this.file.length, read, release, verify: () => {} };
+    return { header: this.header, format, image, packedBytes: this.file.length };
   }
 
   /** The machine's view of the entries with records. */
@@ -215,7 +239,8 @@ export class Directory {
       if (this.fault !== null) return done(this.fault, null);
       const entries = this.half?.entries ?? new Map<Index, Entry>();
       const kept = this.half?.offer.id === offer.id ? this.half.file : Buffer.alloc(0);
-      const file = kept.subarray(0, kept.length - (kept.length % frameBytes));
+      const lostBytes = offer.storeFormat ? pagesWriteBytesMax : kept.length % frameBytes;
+      const file = kept.subarray(0, Math.max(0, kept.length - lostBytes));
       const half = { offer, entries, file };
       this.half = half;
       this.opened += 1;
@@ -283,6 +308,7 @@ export class Follower {
         },
       },
       send: (to, message) => world.send(id, to, encodeTransfer(message)),
+      fileWish: () => ({ format: 'pages', freeBytes: 1e12 }),
       validate: () => this.verdict ?? this.committed,
       arrived: () => {
         this.arrived += 1;
@@ -334,6 +360,10 @@ export class TransferWorld {
       log: this.log,
       refs: new Refs(new Rng(id)),
       appliedIndex: () => source.index,
+      files: {
+        open: ({ wish: { format } }) =>
+          format === source.storeFormat ? source.storeFile(format) : 'rows',
+      },
       damageMet: (index) => {
         this.met.push(index);
         return this.isLeaving;
@@ -409,7 +439,7 @@ export class TransferWorld {
       case 'keep':
         return;
       case 'wanted':
-        return senders?.asked(sent.from, message.index);
+        return senders?.asked(sent.from, message.index, message.file);
       case 'taken':
       case 'declined':
         return senders?.answered(sent.from, message);

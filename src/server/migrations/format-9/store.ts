@@ -10,13 +10,14 @@ import { createHash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { pageBytes } from '../../../base/encoding/packed-pages.js';
 import { QuorateError } from '../../../base/errors.js';
 import { StoreDamageError } from '../../../base/store.js';
 import { mebibyte } from '../../../base/text/units.js';
 import { isOutOfSpace } from '../../../storage/disk/disk.js';
 import { addonPath } from '../../../storage/store/addon-path.js';
 import { type LmdbFile, loadAddon } from '../../../storage/store/lmdb-file.js';
-import { checkPages, pageBytes } from '../../../storage/store/lmdb-pages.js';
+import { checkPages } from '../../../storage/store/lmdb-pages.js';
 import {
   checksumOf,
   RecordCursor,

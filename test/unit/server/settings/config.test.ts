@@ -111,7 +111,7 @@ test('nothing said gives the defaults', () => {
     stabilisation: 5000,
     segmentBytesMax: 64 * 1024 * 1024,
     snapshotEntries: 50_000,
-    snapshotBytesPerSecond: 134_217_728,
+    snapshotBytesPerSecond: 1_073_741_824,
     catchUpBytes: 536_870_912,
     stateCheck: 600_000,
     scrubBytesPerSecond: 4_194_304,

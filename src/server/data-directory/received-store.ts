@@ -1,0 +1,46 @@
+/**
+ * Verifies a store's file that another server has sent, before anything of this server is replaced.
+ *
+ * Invariant: LMDB opens the file only after the walk over its pages has found it intact.
+ */
+
+import { WireError } from '../../base/encoding/wire-error.js';
+import { checkpointHeader } from '../../replica/checkpoints/checkpoint.js';
+import type { SnapshotHeader } from '../../storage/codecs/snapshot-codec.js';
+import type { IncomingLocation } from '../../storage/snapshots/incoming-files.js';
+import { damageIn } from '../../storage/store/lmdb-pages.js';
+import { Snapshot } from '../../storage/store/snapshot.js';
+import { storeError, toThrow } from '../../storage/store/store-error.js';
+import { openToRead } from '../../storage/store/store-files.js';
+import { verifyFile } from '../../storage/store/verifier.js';
+
+/** Verifies all pages and rows of the file, and reads the header of its checkpoint. */
+export const verifyStoreFile: NonNullable<IncomingLocation['verifyStoreFile']> = (
+  path,
+  { signal, onProgress },
+  done,
+) => {
+  verifyFile(path, { onProgress, ...(signal && { signal }) })
+    .then((error) => {
+      if (error !== null) throw toThrow(error);
+      return headerIn(path);
+    })
+    .then(
+      (header) => process.nextTick(done, null, header),
+      (error) => process.nextTick(done, storeError(error), null),
+    );
+};
+
+function headerIn(path: string): SnapshotHeader | null {
+  const file = openToRead(path);
+  let rows: Snapshot | undefined;
+  try {
+    rows = new Snapshot(file, () => {});
+    return checkpointHeader(rows);
+  } catch (error) {
+    throw error instanceof WireError ? damageIn(path, error.message) : error;
+  } finally {
+    rows?.release();
+    file.close();
+  }
+}
