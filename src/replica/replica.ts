@@ -29,6 +29,7 @@ import {
   type Term,
 } from '../raft/types.js';
 import type { Reply } from '../state/commands/commands.js';
+import { sharedEntriesVersion } from '../state/commands/shared-entry.js';
 import type { Machine } from '../state/machine.js';
 import { sessionsMax } from '../state/sessions/sessions.js';
 import type { MachineVersions } from '../state/versions.js';
@@ -550,6 +551,7 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
       driver: this.#driver,
       port: this.links,
       gate: (command) => this.versions.error(command),
+      sharesEntries: () => this.machine.version >= sharedEntriesVersion,
       quota: (command) => this.quota.admit(command),
       reach: () => this.alarm.reach,
     });

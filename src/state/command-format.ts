@@ -35,6 +35,12 @@ export interface CommandFormat<C = never> extends Variant<object> {
   readonly since?: number | ((command: C) => number);
 }
 
+/** The version of the byte layout of commands. It is the second byte of every encoded command. */
+export const commandVersion = 1;
+
+/** The length of an encoded command's header: one byte for the op, one for the layout version. */
+export const headBytes = 2;
+
 /** Tells whether a stream with the given name exists. */
 export type HasStream = (name: string) => boolean;
 

@@ -24,6 +24,7 @@ import {
 import type { Command } from './commands/commands.js';
 import { groupCommands } from './commands/group-commands.js';
 import { leaseCommands } from './commands/lease-commands.js';
+import { sharedCommands } from './commands/shared-entry.js';
 import { idempotencyCommands, keyCommands } from './keys/key-format.js';
 import { type Kind, type StateRow, stateRows } from './snapshots/state-rows.js';
 import { streamCommands } from './streams/stream-format.js';
@@ -39,7 +40,7 @@ const commands = {
   leases: leaseCommands,
   store: {},
   keys: keyCommands,
-  sessions: sessionCommands,
+  sessions: { ...sessionCommands, ...sharedCommands },
   streams: streamCommands,
   groups: groupCommands,
   idempotency: idempotencyCommands,

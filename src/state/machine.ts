@@ -26,7 +26,16 @@ import { PolicySettings } from './cluster/policy-settings.js';
 import type { AuthView, Caller } from './commands/auth-commands.js';
 import { needOf } from './commands/built-commands.js';
 import type { Alarm, Listings } from './commands/cluster-commands.js';
-import type { ApplyMeta, Command, PutReply, Reply, WriteOnce } from './commands/commands.js';
+import type {
+  ApplyMeta,
+  Command,
+  PutReply,
+  Reply,
+  SharedEntry,
+  SharedWrite,
+  SingleReply,
+  WriteOnce,
+} from './commands/commands.js';
 import { isReadOnly, type PutOp, type RangeOp, type TxnOp } from './commands/key-commands.js';
 import { rejectedWith } from './commands/rejected.js';
 import { kindOf, kinds } from './formats.js';
@@ -56,6 +65,15 @@ import { StreamTable } from './streams/stream-table.js';
 import { Streams, type StreamsView } from './streams/streams.js';
 import { VersionActive } from './versions.js';
 import { Znodes, type ZnodeView } from './zookeeper/znodes.js';
+
+const restoreEnds: ErrorInfo = { code: 'STOPPING', message: 'the restore ends' };
+
+/** The error for a small write whose sequence number belongs to another write with a large reply.
+ * Repeating many such replies would make the reply to a shared entry too large to be sent. */
+const sequenceReused: ErrorInfo = {
+  code: 'BAD_REQUEST',
+  message: 'the session has used this sequence number for another write',
+};
 
 /** The components of the state machine, such as keys, leases and streams: one for each kind of
  * state in `stateRows`. Each component reaches the others through this object. */
@@ -194,6 +212,36 @@ export class Machine {
    */
   apply(meta: ApplyMeta, command: Command): Reply {
     this.#advance(meta);
+    return command.op === 'shared' ? this.#applyShared(meta, command) : this.#once(meta, command);
+  }
+
+  #applyShared(meta: ApplyMeta, { writes }: SharedEntry): Reply {
+    const { index, term, timeMillis } = meta;
+    const recordCounts = new Map<string, number>();
+    const replies = writes.map((write) => {
+      if (write.op !== 'append') return this.#applySharedWrite(meta, write);
+      // The records of a rejected or repeated append stay in the entry. If they were not counted,
+      // readers would get them in place of the records of later appends.
+      const recordsBefore = recordCounts.get(write.stream) ?? 0;
+      recordCounts.set(write.stream, recordsBefore + write.records.length);
+      return this.#applySharedWrite({ index, term, timeMillis, recordsBefore }, write);
+    });
+    return { kind: 'shared', replies, index, term };
+  }
+
+  #applySharedWrite(meta: ApplyMeta, write: SharedWrite): SingleReply {
+    const { sessions, stored, lastRevision } = this.#parts;
+    // The writes after the end of a restore must leave no trace, not even in their sessions.
+    if (this.revision === lastRevision) return rejectedWith(meta, restoreEnds);
+    if (write.tag !== null && sessions.hasLargeReply(write.tag)) {
+      return rejectedWith(meta, sequenceReused);
+    }
+    stored.flush();
+    return this.#once(meta, write) as SingleReply;
+  }
+
+  /** Performs a command, unless its session has done so before or does not admit it. */
+  #once(meta: ApplyMeta, command: Command): Reply {
     const { tag = null } = command as { readonly tag?: SessionTag | null };
     if (tag === null) return this.#perform(meta, command, tag);
     const { sessions, rates, store } = this.#parts;
@@ -469,7 +517,7 @@ export class Machine {
    * state at the command's position in the log decides, not the state when the command was sent. */
   #validate(command: Command | PutOp, caller: Caller | null): ErrorInfo | null {
     const { auth, stored, alarms, lifecycle, lastRevision } = this.#parts;
-    if (this.revision === lastRevision) return { code: 'STOPPING', message: 'the restore ends' };
+    if (this.revision === lastRevision) return restoreEnds;
     const denial =
       caller && (auth.denial(caller, needOf(command)) ?? stored.validate(caller.name, command));
     if (denial !== null) return denial;

@@ -7,20 +7,17 @@
  * their calls. A write that may have been applied fails only with TIMEOUT.
  */
 
-import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/clock.js';
 import { Queue } from '../../base/collections/queue.js';
 import { WireError } from '../../base/encoding/wire-error.js';
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { NumberedWrite, SessionSender } from '../../base/sessions/session-sender.js';
 import type { SessionTag } from '../../base/sessions/session-tag.js';
-import { TurnBatcher } from '../../base/turn-batcher.js';
 import type { CommandOutcome, Outcome, ReplicaApi } from '../../replica/api.js';
 import type { Caller } from '../../state/commands/auth-commands.js';
 import { noKeys, type UntaggedCommand, withTag } from '../../state/commands/built-commands.js';
 import { encodeCommand, retag } from '../../state/commands/command-codec.js';
 import type { Command, Reply } from '../../state/commands/commands.js';
-import { type PutOp, putsTogetherMax } from '../../state/commands/key-commands.js';
 import type { ClientMemory } from '../admission/client-memory.js';
 
 /** How long a write is repeated before it fails, milliseconds. etcd gives up after the same
@@ -34,11 +31,6 @@ const pauseMillis = 5;
 /** `writesMax` is half of the replies that the state machine stores for a session. Every round of
  * repeats sends all open writes, because a write's deadline is only checked when it is answered. */
 const senderLimits = { writesMax: 2048, fullRoundsMax: Number.POSITIVE_INFINITY };
-
-/** The largest put that shares a log entry with other puts, bytes of key and value. A larger put
- * gains nothing from sharing. The size is also below the limits for keys and values, so one put
- * cannot make the shared command invalid. */
-const putBytesMax = 2048;
 
 /** The estimated memory of an open write without its command, bytes. */
 const callBytes = 1024;
@@ -94,11 +86,6 @@ class Write extends NumberedWrite {
   }
 }
 
-interface WaitingPut {
-  readonly put: PutOp;
-  readonly answer: WriteAnswer;
-}
-
 /** The options of a `ServerSession`. */
 export interface ServerSessionOptions {
   /** The memory budget in which the open writes are counted. @default they are not counted */
@@ -119,7 +106,6 @@ export class ServerSession {
   /** The user whose permissions the session's writes need; null: they need no permissions. */
   readonly #caller: Caller | null;
   readonly #origin: ServerSession;
-  readonly #puts: TurnBatcher<WaitingPut>;
   readonly #waiting = new Queue<Write>();
   readonly #sender = new SessionSender<Write>(
     {
@@ -151,7 +137,6 @@ export class ServerSession {
     this.#origin = of?.origin ?? this;
     this.#replica = replica;
     this.#clock = clock;
-    this.#puts = new TurnBatcher(clock, putsTogetherMax, (puts) => this.#enqueuePuts(puts));
   }
 
   /** Makes another session, whose writes need the permissions of `caller`. The new session must be
@@ -163,39 +148,16 @@ export class ServerSession {
 
   /** Whether all writes are answered. */
   get isIdle(): boolean {
-    return this.#bytes === 0 && this.#puts.isEmpty;
+    return this.#bytes === 0;
   }
 
   /** Has a write applied exactly once. `answer` is called once, perhaps before this method
    * returns. */
   execute(command: UntaggedCommand, answer: WriteAnswer): void {
-    if (isSmallPut(command)) return this.#puts.add({ put: command, answer });
-    this.#puts.flush();
-    this.#enqueue(command, answer);
-  }
-
-  /** Combines the small puts of one turn of the event loop into one command. Each put still gets
-   * its own reply. */
-  #enqueuePuts(waiting: readonly WaitingPut[]): void {
-    const first = waiting[0] as WaitingPut;
-    if (waiting.length === 1) return this.#enqueue(first.put, first.answer);
-    this.#enqueue({ op: 'putEach', puts: waiting.map(({ put }) => put) }, (outcome) => {
-      if (!outcome.ok) {
-        for (const { answer } of waiting) answer(outcome);
-        return;
-      }
-      assert(outcome.value.kind === 'putEach', 'a reply is of the kind of its command');
-      outcome.value.replies.forEach((value, at) => {
-        (waiting[at] as WaitingPut).answer(withoutRejection({ ok: true, value }));
-      });
-    });
-  }
-
-  #enqueue(command: UntaggedCommand, answer: WriteAnswer): void {
     const bytes = checkedEncoding(withTag(command));
     if (!(bytes instanceof Uint8Array)) return answer({ ok: false, error: bytes });
     if (this.#isStopped) return answer({ ok: false, error: stopping });
-    const weight = bytes.length + callBytes * (command.op === 'putEach' ? command.puts.length : 1);
+    const weight = bytes.length + callBytes;
     if (this.#memory?.tryReserveWrite(weight) === false)
       return answer({ ok: false, error: overloaded });
     this.#bytes += weight;
@@ -226,7 +188,6 @@ export class ServerSession {
   /** Fails all open writes, and sends nothing more. */
   stop(): void {
     this.#isStopped = true;
-    this.#puts.flush();
     for (const write of this.#sender.writes) this.#fail(write, inDoubt);
     for (const write of this.#waiting.drain()) this.#fail(write, stopping);
   }
@@ -327,11 +288,6 @@ export class ServerSession {
     this.#memory?.releaseWrite(write.weight);
     answer(outcome);
   }
-}
-
-function isSmallPut(command: UntaggedCommand): command is PutOp {
-  if (command.op !== 'put' || command.prevKv || command.value === null) return false;
-  return command.key.length + command.value.length <= putBytesMax;
 }
 
 /** Turns a `rejected` reply of the state machine into a failed outcome. */

@@ -74,6 +74,9 @@ const overloaded: ErrorInfo = {
   retryAfterMillis: 50,
 };
 
+/** No client sees this error: its server sends the writes again, one by one (consensus/combiner.ts). */
+const notAllFit: ErrorInfo = { code: 'STATE_FULL', message: 'a write of the entry does not fit' };
+
 const noBounds: ErrorInfo = {
   code: 'STATE_FULL',
   message:
@@ -135,6 +138,7 @@ export class StateQuota {
    */
   admit(command: Command): Admission {
     if (this.#bounds === null) return admitted;
+    if (command.op === 'shared') return this.#admitAll(command.writes);
     const hasStream = (name: string): boolean => this.#deps.machine.stream(name) !== null;
     if (command.op === 'consume' && this.isFull) {
       // A `consume` command must not be rejected, because it may empty a queue. Only the state
@@ -159,6 +163,26 @@ export class StateQuota {
     const release = (): void => {
       this.#reservedBytes -= bytes;
     };
+    return { ok: true, value: { release } };
+  }
+
+  /** Admits the writes of a shared entry only if each is admitted. */
+  #admitAll(writes: readonly Command[]): Admission {
+    const releases: (() => void)[] = [];
+    const release = (): void => {
+      for (const one of releases) one();
+    };
+    const rejections = this.#rejections;
+    for (const write of writes) {
+      const admission = this.admit(write);
+      if (!admission.ok) {
+        release();
+        // The write comes again alone, and is counted then.
+        this.#rejections = rejections;
+        return { ok: false, error: notAllFit };
+      }
+      if (admission.value.release !== undefined) releases.push(admission.value.release);
+    }
     return { ok: true, value: { release } };
   }
 

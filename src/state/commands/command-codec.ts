@@ -12,17 +12,12 @@ import { bodyReader, encode } from '../../base/encoding/format.js';
 import { WireError } from '../../base/encoding/wire-error.js';
 import { commandBytesMax } from '../../base/limits.js';
 import type { SessionTag } from '../../base/sessions/session-tag.js';
-import { sessionTag } from '../command-format.js';
+import { commandVersion, headBytes, sessionTag } from '../command-format.js';
 import { commandFormats } from '../formats.js';
 import type { AuthChange } from './auth-commands.js';
-import { type Command, operationsOf } from './commands.js';
-import type { KeyOp, TxnOp } from './key-commands.js';
-
-/** The version of the byte layout of commands. It is the second byte of every encoded command. */
-const commandVersion = 1;
-
-/** The length of an encoded command's header: one byte for the op, one for the layout version. */
-const headBytes = 2;
+import { type Command, operationsOf, type SharedEntry } from './commands.js';
+import type { AppendOp, KeyOp, TxnOp } from './key-commands.js';
+import { sharedAppends } from './shared-entry.js';
 
 const writer = new ByteWriter();
 const readBody = bodyReader<Command>('op', commandFormats, 'a command');
@@ -84,12 +79,14 @@ export interface RecordContent {
   readonly key: string | undefined;
 }
 
-/** Returns record number `offset` (from 0) among those that one command appends to `stream`; null:
- * the record was removed from the command by `onlyRecords`. */
+/** Returns record number `offset` (from 0) among those that one command has for `stream`; null: the
+ * record was removed from the command by `onlyRecords`. In a shared entry, the records of rejected
+ * and repeated appends count too. */
 export type RecordsOfCommand = (stream: string, offset: number) => RecordContent | null;
 
 /** Finds the records in an encoded command. @throws WireError as `decodeCommand` does. */
 export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
+  if (bytes[0] === commandFormats.shared.code) return recordsInShared(bytes);
   const command = decodeCommand(bytes);
   const write = command.op === 'writeOnce' ? command.write : command;
   if (write.op === 'append') {
@@ -108,20 +105,56 @@ export function recordsIn(bytes: Uint8Array): RecordsOfCommand {
   return (stream, offset) => byStream.get(stream)?.[offset] ?? null;
 }
 
+/** Decodes the appends to a stream only when a record of that stream is asked for. */
+function recordsInShared(bytes: Uint8Array): RecordsOfCommand {
+  const appends = sharedAppends(bytes);
+  const decoded = new Map<string, readonly RecordContent[]>();
+  const contentsOf = (append: Uint8Array): RecordContent[] => {
+    const { records, key } = decodeCommand(append) as AppendOp;
+    return records.map((data) => ({ data, key }));
+  };
+  return (stream, offset) => {
+    if (!decoded.has(stream)) decoded.set(stream, appends.get(stream)?.flatMap(contentsOf) ?? []);
+    return decoded.get(stream)?.[offset] ?? null;
+  };
+}
+
 /**
- * Shrinks an encoded transaction to its appends to the given streams, to save space in the log.
+ * Shrinks an encoded transaction or shared entry to its appends to the given streams, to save space in the log.
  * `recordsIn` finds these records as before, but the result must never be applied.
- * @returns `bytes` itself if the command is no transaction, or if no space would be saved.
+ * @returns `bytes` itself if the command is neither, or if no space would be saved.
  * @throws WireError as `decodeCommand` does.
  */
 export function onlyRecords(bytes: Uint8Array, streams: readonly string[]): Uint8Array {
-  const { txn, writeOnce } = commandFormats;
-  if (bytes[0] !== txn.code && bytes[0] !== writeOnce.code) return bytes;
+  const { txn, writeOnce, shared } = commandFormats;
+  if (bytes[0] !== txn.code && bytes[0] !== writeOnce.code && bytes[0] !== shared.code)
+    return bytes;
   const command = decodeCommand(bytes);
-  const write = command.op === 'writeOnce' ? command.write : command;
+  const inner = command.op === 'writeOnce' ? command.write : command;
+  const write = inner.op === 'shared' ? joinedAppends(inner) : inner;
   if (write.op !== 'txn') return bytes;
   const reduced = encodeCommand({ ...onlyAppends(write, new Set(streams)), tag: null });
   return reduced.length < bytes.length ? reduced : bytes;
+}
+
+/** A transaction that has the records of a shared entry at the same offsets. Successive appends with
+ * the same stream and key become one, so that a record takes the space that the cleaner expects
+ * (streams/retained-records.ts). */
+function joinedAppends({ writes }: SharedEntry): TxnOp {
+  const success: AppendOp[] = [];
+  const newest = new Map<string, AppendOp & { readonly records: Uint8Array[] }>();
+  for (const write of writes) {
+    if (write.op !== 'append') continue;
+    const { op, stream, key, records } = write;
+    let joined = newest.get(stream);
+    if (joined === undefined || joined.key !== key) {
+      joined = { op, stream, records: [], ...(key !== undefined && { key }) };
+      newest.set(stream, joined);
+      success.push(joined);
+    }
+    joined.records.push(...records);
+  }
+  return { op: 'txn', compares: [], success, failure: [] };
 }
 
 /** Strips a transaction of everything but its appends to `streams`. The nesting stays, because a

@@ -85,12 +85,26 @@ export interface ChangeStream extends SameStream {
 /** Commands about streams. */
 export type StreamCommand = Append | ChangeStream | DeleteStream;
 
+/** The commands of which the small ones may share a log entry (`mayShare` in shared-entry.ts). */
+export type SharedWrite = Extract<
+  Append | KeyCommand | ZnodeCommand,
+  { readonly op: 'append' | 'put' | 'add' | 'deleteRange' | 'txn' | 'writeZnodes' }
+>;
+
+/** Independent writes in one log entry. Each has its own session, user, revision and reply. Reply:
+ * `shared`. */
+export interface SharedEntry {
+  readonly op: 'shared';
+  readonly writes: readonly SharedWrite[];
+}
+
 /** Every command. */
 export type Command =
   | SessionCommand
   | StreamCommand
   | KeyCommand
   | PutEach
+  | SharedEntry
   | LeaseCommand
   | GroupCommand
   | WriteOnce
@@ -111,6 +125,9 @@ export interface ApplyMeta {
   readonly term: Term;
   /** The leader's timestamp, milliseconds since 1970. It goes back when a clock is corrected. */
   readonly timeMillis: number;
+  /** For an append in a shared entry: how many records the entry's earlier appends have for the same
+   * stream, whether or not they were applied. @default 0 */
+  readonly recordsBefore?: number;
 }
 
 /** The position of the log entry that applied a command. The reply to a repeated command has the
@@ -147,6 +164,12 @@ export type KeyReply =
 
 /** The reply to a command, or the error if it was rejected. */
 export type Reply =
+  | SingleReply
+  /** The reply to a shared entry: one reply for each write, in the order of the writes. */
+  | ({ readonly kind: 'shared'; readonly replies: readonly SingleReply[] } & Done);
+
+/** The reply to any command but a shared entry. */
+export type SingleReply =
   | StreamReply
   | KeyReply
   | LeaseReply

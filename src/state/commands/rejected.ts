@@ -5,14 +5,14 @@
 
 import type { ErrorCode, ErrorInfo } from '../../base/errors.js';
 import { oneLine } from '../../base/text/one-line.js';
-import type { ApplyMeta, Reply } from './commands.js';
+import type { ApplyMeta, Reply, SingleReply } from './commands.js';
 
 /** The longest error message in a reply. Without a limit, a message could quote a name of megabytes
  * from its command, and the client's session would store it. */
 export const messageCharsMax = 512;
 
 /** Builds the reply that rejects a command with `error`. A long message is shortened. */
-export function rejectedWith({ index, term }: ApplyMeta, error: ErrorInfo): Reply {
+export function rejectedWith({ index, term }: ApplyMeta, error: ErrorInfo): SingleReply {
   if (error.message.length <= messageCharsMax) return { kind: 'rejected', error, index, term };
   const message = oneLine(error.message, messageCharsMax);
   return { kind: 'rejected', error: { ...error, message }, index, term };

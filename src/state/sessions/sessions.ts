@@ -51,6 +51,9 @@ const userShare = 1 / 4;
 /** Estimated bytes in V8 of a reply, and of each result and key-value pair in its lists. */
 const resultCost = 100;
 
+/** No reply to a write that may share a log entry counts as more bytes: the largest is an error. */
+const sharedReplyBytesMax = resultCost + messageCharsMax;
+
 /** Delay after which a client that did not acknowledge may retry, milliseconds. */
 const retryAfterMillis = 100;
 
@@ -181,6 +184,15 @@ export class Sessions implements StatePart<SessionCommand, Row> {
     return (
       tag.sequence === this.#byId.get(tag.session)?.nextSequence && this.admit(tag) === proceed
     );
+  }
+
+  /** Whether the stored reply for this tag is larger than any reply to a write that may share a log
+   * entry. */
+  hasLargeReply({ session: id, sequence }: SessionTag): boolean {
+    const session = this.#byId.get(id);
+    if (session === undefined || sequence < session.firstKept) return false;
+    const reply = session.replies[sequence - session.firstKept];
+    return reply !== undefined && replyBytes(reply) > sharedReplyBytesMax;
   }
 
   /** Stores the reply of the command that was just admitted, and deletes the acknowledged ones. */

@@ -4,7 +4,7 @@
  * `chunkItems` items.
  *
  * Invariants: a chunk never changes. The tail is only empty if the list is. Chunks and tail depend
- * only on the calls of `push` and `trim`, so they are equal on all replicas.
+ * only on the calls that change the list, so they are equal on all replicas.
  */
 
 import { assert } from '../../base/assert.js';
@@ -84,6 +84,11 @@ export class ChunkedList {
   /** Returns the number in one column of the last item. The list must not be empty. */
   last(column: number): number {
     return this.#tail[this.#tail.length - this.#width + column] as number;
+  }
+
+  /** Changes the number in one column of the last item. The list must not be empty. */
+  setLast(column: number, value: number): void {
+    this.#tail[this.#tail.length - this.#width + column] = value;
   }
 
   push(...item: number[]): void {

@@ -2,10 +2,11 @@
  * Maps the records of one stream to log entries. A *run* is a range of consecutive log entries with
  * the same number of records each. A stream that is written steadily and alone is one run, whatever
  * its length. A stream that alternates with others needs one run of about five bytes in the store
- * for each entry.
+ * for each entry. A shared entry may hold records that the stream has not taken; a run that begins
+ * within an entry ends in that entry.
  *
- * Invariants: first sequences and first indexes strictly ascend. The first run contains the first
- * kept record. Without kept records there is no run.
+ * Invariants: first sequences strictly ascend, and first indexes never fall. The first run contains
+ * the first kept record. Without kept records there is no run.
  */
 
 import { assert } from '../../base/assert.js';
@@ -17,8 +18,13 @@ import { ChunkedList, type StreamRowsAt } from './chunked-list.js';
 import { section } from './stream-table.js';
 
 /** The columns of a run (consecutive log entries with equally many records): its first sequence
- * number, its first log index, and the number of records in each entry. */
-const [seqColumn, indexColumn, recordsColumn] = [0, 1, 2];
+ * number, its first log index, and its extent. */
+const [seqColumn, indexColumn, extentColumn] = [0, 1, 2];
+
+/** The extent of a run is the number of its records in each entry, plus this unit times the offset
+ * of its first record in the entry. The unit is above `batchRecordsMax`, so the runs of released
+ * data have the offset 0. */
+const offsetUnit = 2 ** 14;
 
 /** Maps the records of one stream to log entries. Sequences begin at 1. */
 export class OffsetIndex {
@@ -53,20 +59,26 @@ export class OffsetIndex {
   }
 
   /**
-   * Adds a log entry with `records` records (1 … batchRecordsMax). `index` must be above all
-   * earlier indexes.
-   * @returns the sequence number of the entry's first record.
+   * Adds `records` consecutive records of a log entry. They must come after all earlier records in
+   * the log.
+   * @param offset the position of the first record among the entry's records for this stream
+   * @returns the sequence number of the first record.
    */
-  append(index: Index, records: number): number {
-    assert(index > this.#lastIndex, 'a stream grows by rising log indexes');
+  append(index: Index, records: number, offset = 0): number {
+    const isSameEntry = index === this.#lastIndex && offset > 0;
+    assert(index > this.#lastIndex || isSameEntry, 'a stream grows by rising log indexes');
     assert(
-      records >= 1 && records <= batchRecordsMax,
+      records >= 1 && offset + records <= batchRecordsMax,
       'an entry holds 1 … batchRecordsMax records',
     );
     const runs = this.#runs;
     const seq = this.#nextSeq;
-    if (runs.isEmpty || index !== this.#lastIndex + 1 || records !== runs.last(recordsColumn)) {
-      runs.push(seq, index, records);
+    const last = runs.isEmpty ? 0 : runs.last(extentColumn);
+    const isNextEntry = index === this.#lastIndex + 1 && offset === 0;
+    if (last > 0 && runs.last(indexColumn) === index && offsetOf(last) + countOf(last) === offset) {
+      runs.setLast(extentColumn, last + records);
+    } else if (!isNextEntry || last !== records) {
+      runs.push(seq, index, offset * offsetUnit + records);
     }
     this.#lastIndex = index;
     this.#nextSeq = seq + records;
@@ -91,13 +103,14 @@ export class OffsetIndex {
     const endSeq = Math.min(this.#nextSeq, seq + limit);
     if (seq >= endSeq) return positions;
     for (let run = this.#lastUpTo(seqColumn, seq); seq < endSeq; run++) {
-      const perEntry = runs.get(run, recordsColumn);
+      const extent = runs.get(run, extentColumn);
+      const [perEntry, firstOffset] = [countOf(extent), offsetOf(extent)];
       const skipped = seq - runs.get(run, seqColumn);
       let index = runs.get(run, indexColumn) + Math.floor(skipped / perEntry);
       let offset = skipped % perEntry;
       const runEnd = Math.min(endSeq, this.#endSeqOf(run));
       for (; seq < runEnd; seq++) {
-        positions.push({ seq, index, offset });
+        positions.push({ seq, index, offset: firstOffset + offset });
         if (++offset === perEntry) {
           offset = 0;
           index++;
@@ -111,9 +124,10 @@ export class OffsetIndex {
   seqFrom(index: Index): number {
     const runs = this.#runs;
     if (runs.isEmpty) return this.#nextSeq;
-    const run = this.#lastUpTo(indexColumn, index);
+    // Several runs may begin in the entry `index`, so the search ends before that entry.
+    const run = this.#lastUpTo(indexColumn, index - 1);
     const entries = Math.max(0, index - runs.get(run, indexColumn));
-    const seq = runs.get(run, seqColumn) + entries * runs.get(run, recordsColumn);
+    const seq = runs.get(run, seqColumn) + entries * countOf(runs.get(run, extentColumn));
     return Math.max(this.#firstSeq, Math.min(seq, this.#endSeqOf(run)));
   }
 
@@ -137,7 +151,8 @@ export class OffsetIndex {
     const entries = lastIndex - runs.last(indexColumn) + 1;
     const isSound = runs.isEmpty
       ? firstSeq === nextSeq
-      : firstSeq < nextSeq && runs.last(seqColumn) + entries * runs.last(recordsColumn) === nextSeq;
+      : firstSeq < nextSeq &&
+        runs.last(seqColumn) + entries * countOf(runs.last(extentColumn)) === nextSeq;
     if (!isSound) throw new StateRowError('runs that do not hold the records kept');
     this.#firstSeq = firstSeq;
     this.#nextSeq = nextSeq;
@@ -155,4 +170,12 @@ export class OffsetIndex {
   #endSeqOf(run: number): number {
     return run + 1 === this.#runs.end ? this.#nextSeq : this.#runs.get(run + 1, seqColumn);
   }
+}
+
+function countOf(extent: number): number {
+  return extent % offsetUnit;
+}
+
+function offsetOf(extent: number): number {
+  return Math.floor(extent / offsetUnit);
 }

@@ -11,7 +11,7 @@
 import { assert } from '../../base/assert.js';
 import type { Retention, StreamState } from '../../base/data.js';
 import type { Index } from '../../raft/types.js';
-import type { RecordPosition } from '../commands/commands.js';
+import type { ApplyMeta, RecordPosition } from '../commands/commands.js';
 import { type RowOf, type RowsOf, StateRowError, type Trim } from '../snapshots/state-rows.js';
 import type { StreamRowsAt } from './chunked-list.js';
 import { OffsetIndex } from './offset-index.js';
@@ -137,12 +137,12 @@ export class Stream {
   }
 
   /**
-   * Adds `records` records of the entry at `index`, with `bytes` bytes in total.
+   * Adds `records` records of a log entry, with `bytes` bytes in total.
    * @returns the sequence of the first new record.
    */
-  append(index: Index, timeMillis: number, records: number, bytes: number): number {
+  append({ index, timeMillis, recordsBefore }: ApplyMeta, records: number, bytes: number): number {
     assert(!this.views.isSealed, 'a sealed view takes no record');
-    const seq = this.#runs.append(index, records);
+    const seq = this.#runs.append(index, records, recordsBefore);
     this.#marks.append(seq, timeMillis, bytes);
     return seq;
   }

@@ -464,17 +464,12 @@ export class Streams implements Timed, StatePart<StreamCommand, RowsOf<'streams'
     return found === undefined ? this.make(name, index) : this.own(found);
   }
 
-  /** Adds all records that a log entry has for a stream. @returns the first record's sequence
-   * number */
-  #addRecords(
-    { index, timeMillis }: ApplyMeta,
-    stream: Stream,
-    records: readonly Uint8Array[],
-  ): number {
+  /** Adds all records that a write has for a stream. @returns the first record's sequence number */
+  #addRecords(meta: ApplyMeta, stream: Stream, records: readonly Uint8Array[]): number {
     this.#changed.add(stream.name);
-    const firstSeq = stream.append(index, timeMillis, records.length, lengthOf(records));
+    const firstSeq = stream.append(meta, records.length, lengthOf(records));
     assert(stream.nextSeq <= counterMax, 'a sequence can be counted');
-    this.#retain(stream, index);
+    this.#retain(stream, meta.index);
     return firstSeq;
   }
 

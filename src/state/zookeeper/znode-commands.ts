@@ -22,6 +22,7 @@ import { WireError } from '../../base/encoding/wire-error.js';
 import { commandBytesMax, txnOpsMax } from '../../base/limits.js';
 import { type CommandTable, logPosition, sessionTag } from '../command-format.js';
 import { caller } from '../commands/auth-commands.js';
+import { quotaPath } from './znode-path.js';
 
 /** ZooKeeper's error codes, as its clients get them. */
 export const zkError = {
@@ -250,4 +251,11 @@ export type ZnodeReply = UnionOf<'kind', typeof znodeReplies>;
 export function addsData(request: ZnodeRequest): boolean {
   if (request.op === 'multi') return request.ops.some(addsData);
   return request.op === 'create' || request.op === 'setData' || request.op === 'setAcl';
+}
+
+/** Whether a request takes little time, whatever the tree holds. Closing a session deletes its
+ * ephemeral nodes, and a new quota measures its subtree. */
+export function isQuickRequest(request: ZnodeRequest): boolean {
+  if (request.op === 'multi') return request.ops.every(isQuickRequest);
+  return request.op === 'create' ? !request.path.startsWith(quotaPath) : request.op !== 'close';
 }

@@ -37,7 +37,7 @@ export class AgeChecker {
 
   /** Called after the model executed a committed command. */
   applied(moment: AppendTime, { index }: ApplyMeta, command: Command): void {
-    if (command.op === 'append') this.#appended.set(index, moment);
+    if (command.op === 'append' || command.op === 'shared') this.#appended.set(index, moment);
     if (command.op === 'changeStream') this.#limited.set(command.stream, this.#nowMillis());
     for (const { stream, youngest, ageMillisMax } of this.#model.aged) {
       const born = this.#appended.get(youngest);

@@ -11,6 +11,7 @@ import { stateHash } from '../../support/state/state-hash.js';
 import type { Marks } from '../marks.js';
 import { type MachineModel, replyWord } from '../models/machine-model.js';
 import type { CommittedPrefixes } from './log-checker.js';
+import { checkSharedEntry } from './shared-entry-checker.js';
 import type { TrackedMember } from './tracked-member.js';
 import { demand } from './violation.js';
 
@@ -79,6 +80,9 @@ export class MachineChecker {
       given === word,
       () => `${name} answers entry ${index} with "${given}" instead of "${word}"`,
     );
+    if (command?.op === 'shared' && !this.#harmed.has(machine)) {
+      checkSharedEntry(machine, command, reply, this.#marks);
+    }
     const first = this.#model.repeats.get(index);
     if (first !== undefined && first <= (this.#restoredAt.get(machine) ?? 0)) {
       this.#marks.hit('idempotency key repeated after a snapshot');
@@ -132,7 +136,6 @@ export class MachineChecker {
     const { retentionTrims } = model;
     const word = model.apply(meta, command);
     if (command !== null) this.#validate(meta, command);
-    if (command?.op === 'putEach') this.#marks.hit('puts shared an entry');
     if (model.retentionTrims > retentionTrims) this.#marks.hit('retention trimmed a stream');
     return word;
   }
@@ -146,7 +149,8 @@ export class MachineChecker {
 
   #marksOf(reply: Reply | null, index: Index): void {
     if (reply === null || this.#model.repeats.has(index)) return;
-    if (reply.kind !== 'rejected') {
+    if (reply.kind === 'shared') for (const one of reply.replies) this.#marksOf(one, index);
+    else if (reply.kind !== 'rejected') {
       if (reply.index !== index) this.#marks.hit('session command repeated');
       else if (reply.kind === 'streamDeleted') this.#marks.hit('stream deleted');
     } else if (reply.error.code === 'CONFLICT') this.#marks.hit('condition of a write failed');

@@ -24,7 +24,6 @@ import type {
   AppendOp,
   Claim,
   KeyCommand,
-  PutEach,
   WriteOp,
 } from '../../../src/state/commands/key-commands.js';
 import type { LeaseCommand } from '../../../src/state/commands/lease-commands.js';
@@ -74,7 +73,6 @@ type OnceCommand =
   | ChangeStream
   | DeleteStream
   | KeyCommand
-  | PutEach
   | CommandOf<'grantLease'>
   | CommandOf<'revokeLease'>
   | GroupCommand
@@ -98,7 +96,7 @@ export function replyWord(reply: Reply): string {
       const { revision, index, term } = reply;
       return `${JSON.stringify(writeResult(reply))} ${revision} ${index} ${term}`;
     }
-    case 'putEach':
+    case 'shared':
       return reply.replies.map(replyWord).join('; ');
     case 'compacted':
       return `compacted ${reply.revision} ${reply.index} ${reply.term}`;
@@ -237,6 +235,9 @@ export class MachineModel {
   }
 
   #reply(index: Index, term: number, command: Command): string {
+    if (command.op === 'shared') {
+      return command.writes.map((write) => this.#reply(index, term, write)).join('; ');
+    }
     if (command.op === 'registerSession' || command.op === 'registerCaller') {
       const isGuest = command.op === 'registerCaller' && command.caller.name === guest;
       this.#sessions.set(index, { next: 1, acknowledged: 1, replies: new Map(), isGuest });
@@ -256,7 +257,12 @@ export class MachineModel {
       return this.#lease(index, term, command);
     }
     if (command.op === 'giveUp') throw new Error('the cluster of the world was to be given up');
-    if (command.op === 'setAlarm' || command.op === 'setListings' || command.op === 'editZnodes') {
+    if (
+      command.op === 'setAlarm' ||
+      command.op === 'setListings' ||
+      command.op === 'editZnodes' ||
+      command.op === 'putEach'
+    ) {
       throw new Error(`no world sends ${command.op}`);
     }
     const { tag } = command;
@@ -274,7 +280,7 @@ export class MachineModel {
       session.isGuest &&
       !isFiller &&
       !this.auth.admitsGuest(command.op === 'append' ? 'streams' : 'keys');
-    const word = isDenied ? deniedWord(index, command) : this.#do(index, term, command);
+    const word = isDenied ? `rejected PERMISSION_DENIED ${index} ` : this.#do(index, term, command);
     session.replies.set(tag.sequence, word);
     session.next += 1;
     session.acknowledged = Math.max(session.acknowledged, tag.acknowledgedBelow);
@@ -333,9 +339,6 @@ export class MachineModel {
       const outcome = this.groups.consume(index, command);
       if ('done' in outcome) return `${outcome.done} ${index} ${term}`;
       return `rejected ${outcome.rejected} ${index} `;
-    }
-    if (command.op === 'putEach') {
-      return command.puts.map((put) => this.#write(index, term, put)).join('; ');
     }
     if (command.op === 'writeZnodes') {
       for (const write of command.writes) this.znodes.apply(index, write);
@@ -454,11 +457,6 @@ export class MachineModel {
     this.streams.set(name, stream);
     return `streamChanged ${JSON.stringify(inOrder(stream.state()))} ${index} ${term}`;
   }
-}
-
-function deniedWord(index: Index, command: OnceCommand): string {
-  const writes = command.op === 'putEach' ? command.puts : [command];
-  return writes.map(() => `rejected PERMISSION_DENIED ${index} `).join('; ');
 }
 
 function keyWord(result: WriteResult, index: Index, place: string): string {

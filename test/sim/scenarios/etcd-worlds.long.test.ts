@@ -52,7 +52,7 @@ test('clients of etcd get what they are promised, while servers fail', async () 
     'etcd watch resumed',
     'etcd watch overtaken by a compaction',
     'etcd lock passed on',
-    'puts shared an entry',
+    'writes of a session shared an entry',
     'etcd watch lost its permission',
     'native reader lost its permission',
     'zookeeper guest denied',

@@ -9,7 +9,9 @@ import { leaderMethods } from '../../../src/proto/client/operator-methods.js';
 import type { SignedBootstrap } from '../../../src/proto/peer/bootstrap-record.js';
 import type { Message } from '../../../src/raft/messages.js';
 import type { Configuration, Entry, LogBase, MemberInfo } from '../../../src/raft/types.js';
+import { encodeCommand } from '../../../src/state/commands/command-codec.js';
 import type { Command, Reply, StreamChange } from '../../../src/state/commands/commands.js';
+import { mayShare, sharedWriteBytesMax } from '../../../src/state/commands/shared-entry.js';
 import {
   clusterRelations,
   startupStates,
@@ -78,6 +80,11 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
     replies: fc.array(fc.oneof(putReply, rejection), { maxLength: 3 }),
     ...place,
   }),
+  fc.record({
+    kind: fc.constant('shared' as const),
+    replies: fc.array(fc.oneof(putReply, rejection), { maxLength: 3 }),
+    ...place,
+  }),
   fc.record({ kind: fc.constant('compacted' as const), revision: counter, ...place }),
   fc.record({ kind: fc.constant('streamChanged' as const), state: streamState, ...place }),
   leaseReply,
@@ -114,6 +121,16 @@ export const command: fc.Arbitrary<Command> = fc.oneof(
     tag,
     puts: fc.array(
       put.map((op) => ({ ...op, value: op.value ?? op.key, prevKv: false })),
+      { maxLength: 3 },
+    ),
+  }),
+  fc.record({
+    op: fc.constant('shared' as const),
+    writes: fc.array(
+      fc
+        .record({ op: keyCommandOp, tag })
+        .map(({ op, tag: session }) => ({ ...op, tag: session }))
+        .filter((write) => mayShare(write) && encodeCommand(write).length <= sharedWriteBytesMax),
       { maxLength: 3 },
     ),
   }),

@@ -11,13 +11,11 @@ import { ServerSession } from '../../../../src/api/common/server-session.js';
 import type { ErrorCode } from '../../../../src/base/errors.js';
 import { Rng } from '../../../../src/base/rng.js';
 import type { CommandOutcome, Outcome } from '../../../../src/replica/api.js';
-import type { UntaggedCommand } from '../../../../src/state/commands/built-commands.js';
 import { decodeCommand } from '../../../../src/state/commands/command-codec.js';
 import type { Reply } from '../../../../src/state/commands/commands.js';
 import { Machine } from '../../../../src/state/machine.js';
 import { sample } from '../../../soak.js';
 import { FakeClock } from '../../../support/fake-clock.js';
-import { text } from '../../../support/state/fixtures.js';
 import { bootstrapMembers } from '../../raft/checker.js';
 
 /** What the replica may do with a command, besides applying and answering it. */
@@ -196,35 +194,6 @@ test('more writes than the machine stores replies for wait, and all count as mem
   assert.ok(large.memory.usage().used > 3e6);
   large.run(0);
   assert.equal([codesOf(large), large.memory.usage().used], [['ok', 'ok', 'ok'], 0]);
-});
-
-test('the small puts of a turn share entries, but keep their order and their own outcomes', () => {
-  const world = new World(1, [], 0);
-  const outcomes: (number | string)[] = [];
-  const entries = new Set<number>();
-  const put = { op: 'put', key: text('k'), value: text('v'), lease: 0, prevKv: false } as const;
-  const write = (order: UntaggedCommand): void => {
-    world.session.execute(order, (outcome) => {
-      if (!outcome.ok) outcomes.push(outcome.error.code);
-      else if ('revision' in outcome.value) outcomes.push(outcome.value.revision);
-      if (outcome.ok) entries.add(outcome.value.index);
-    });
-  };
-  write(put);
-  write({ ...put, lease: 7 });
-  write({ ...put, key: text('') });
-  write(put);
-  write({ op: 'deleteRange', key: put.key, end: null, prevKv: false });
-  for (let count = 0; count < 130; count++) write(put);
-  world.clock.settle();
-  world.run(0);
-  const rest = Array.from({ length: 130 }, (_, at) => 5 + at);
-  assert.equal(outcomes, [2, 'LEASE_NOT_FOUND', 'BAD_REQUEST', 3, 4, ...rest]);
-  assert.is(entries.size, 4);
-  write(put);
-  assert.not(world.session.isIdle);
-  world.session.stop();
-  assert.is(outcomes.at(-1), 'STOPPING');
 });
 
 test('a stop answers all writes', () => {

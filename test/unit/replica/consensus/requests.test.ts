@@ -54,6 +54,7 @@ class Stage {
         noLeader: () => ({ code: 'NO_LEADER', message: 'a majority is missing' }),
       },
       gate: () => this.gated,
+      sharesEntries: () => true,
       quota: () => this.quota,
       reach: () => this.reach,
     });

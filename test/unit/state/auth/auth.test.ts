@@ -148,6 +148,18 @@ test('of puts that share an entry, only those without a permission are rejected'
   assert.equal(outcomes, ['put', 'PERMISSION_DENIED', 'put']);
 });
 
+test('each write of a shared entry has the permissions of its own session', () => {
+  const bench = new Users({ access: 'write', ...range('a') }).enable();
+  const { index: ann } = bench.apply({ op: 'registerCaller', caller: bench.ann });
+  const root = bench.register();
+  const write = (session: number, sequence: number, key: string) =>
+    ({ ...put(key), tag: { session, sequence, acknowledgedBelow: 1 } }) as const;
+  const writes = [write(root, 1, 'c'), write(ann, 1, 'c'), write(root, 2, 'c'), write(ann, 2, 'a')];
+  const reply = bench.apply({ op: 'shared', writes });
+  const outcomes = reply.kind === 'shared' ? reply.replies.map(outcome) : [];
+  assert.equal(outcomes, ['put', 'PERMISSION_DENIED', 'put', 'put']);
+});
+
 test('a user needs a permission for every part of a command, and root for all others', () => {
   const bench = new Users({ access: 'write', ...range('w') }, { access: 'read', ...range('r') });
   const ann = bench.enable().session(bench.ann);

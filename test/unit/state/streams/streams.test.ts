@@ -11,13 +11,15 @@ import { streamViewsMax } from '../../../../src/state/streams/stream-views.js';
 import { locatedRecordsMax } from '../../../../src/state/streams/streams.js';
 import { StreamBench, word } from './stream-bench.js';
 
+const entry = (index: number, timeMillis = 0) => ({ index, term: 1, timeMillis });
+
 test('streams count by themselves', () => {
   const { streams } = new MachineParts();
   const a = streams.make('a', 1);
   const b = streams.make('b', 1);
-  assert.is(a.append(2, 0, 3, 3), 1);
-  assert.is(b.append(3, 0, 1, 1), 1);
-  assert.is(a.append(4, 0, 1, 1), 4);
+  assert.is(a.append(entry(2), 3, 3), 1);
+  assert.is(b.append(entry(3), 1, 1), 1);
+  assert.is(a.append(entry(4), 1, 1), 4);
   assert.equal([streams.find('a'), streams.find('b'), streams.find('c')], [a, b, undefined]);
   assert.equal([a.nextSeq, b.nextSeq], [5, 2]);
   assert.equal(streams.locate('a', 3, 9), [
@@ -30,7 +32,7 @@ test('streams count by themselves', () => {
 test('one question is answered with a bounded list', () => {
   const { streams } = new MachineParts();
   const a = streams.make('a', 1);
-  for (let index = 1; index <= 3; index++) a.append(index, 0, 9000, 9000);
+  for (let index = 1; index <= 3; index++) a.append(entry(index), 9000, 9000);
   assert.is(streams.locate('a', 1, 2 ** 53 - 1).length, locatedRecordsMax);
   assert.is(streams.locate('a', 2 ** 53 - 1, 2 ** 53 - 1).length, 0);
 });
@@ -220,8 +222,8 @@ test('a million records take less than 7 MB of rows and 6 KB of heap, alone and 
   const records = 1_000_000;
   for (let i = 1; i <= records; i++) {
     const timeMillis = Math.floor(i / 75);
-    alone.append(i, timeMillis, 1, 256);
-    inTurns.append(i * 2, timeMillis, 1, 256);
+    alone.append(entry(i, timeMillis), 1, 256);
+    inTurns.append(entry(i * 2, timeMillis), 1, 256);
   }
   assert.ok(alone.rowBytes < 100_000, `${alone.rowBytes}`);
   assert.ok(inTurns.rowBytes < 7_000_000, `${inTurns.rowBytes}`);

@@ -1,0 +1,151 @@
+/**
+ * The combiner, with the real state machine behind it.
+ */
+
+import { test } from 'uvu';
+import * as assert from 'uvu/assert';
+import type { ErrorCode } from '../../../../src/base/errors.js';
+import { Combiner } from '../../../../src/replica/consensus/combiner.js';
+import { type UntaggedCommand, withTag } from '../../../../src/state/commands/built-commands.js';
+import { decodeCommand, encodeCommand } from '../../../../src/state/commands/command-codec.js';
+import type { Command } from '../../../../src/state/commands/commands.js';
+import { writeCountOf } from '../../../../src/state/commands/shared-entry.js';
+import { FakeClock } from '../../../support/fake-clock.js';
+import { Bench, outcome, text } from '../../../support/state/fixtures.js';
+
+const put = { op: 'put', key: text('k'), value: text('v'), lease: 0, prevKv: false } as const;
+const deletion = { op: 'deleteRange', key: put.key, end: null, prevKv: false } as const;
+const append = (stream: string) => ({ op: 'append', stream, records: [text('r')] }) as const;
+
+class Stage {
+  readonly clock = new FakeClock();
+  readonly bench = new Bench();
+  /** The number of writes in each command that was sent. */
+  readonly sizes: number[] = [];
+  readonly outcomes: string[] = [];
+  isActive = true;
+  /** Why the leader refuses a command; null: it does not. */
+  refusal: (command: Command) => ErrorCode | null = () => null;
+  readonly #open: (() => void)[] = [];
+  readonly #sessions = new Map<number, { session: number; sequence: number }>();
+  readonly combiner = new Combiner({
+    clock: this.clock,
+    isActive: () => this.isActive,
+    send: (bytes, answer) => {
+      this.sizes.push(writeCountOf(bytes));
+      this.#open.push(() => {
+        const command = decodeCommand(bytes);
+        const code = this.refusal(command);
+        if (code !== null) return answer({ ok: false, error: { code, message: '' } });
+        const entry = this.bench.meta();
+        answer({ ok: true, value: this.bench.apply(command), entry });
+      });
+    },
+  });
+
+  write(command: UntaggedCommand, client = 0): void {
+    const own = this.#sessions.get(client) ?? { session: this.bench.register(), sequence: 0 };
+    this.#sessions.set(client, own);
+    own.sequence += 1;
+    const bytes = encodeCommand(withTag(command, { ...own, acknowledgedBelow: 1 }));
+    this.combiner.execute(bytes, (result) => {
+      this.outcomes.push(
+        result.ok ? outcome(result.value) : `not in the log: ${result.error.code}`,
+      );
+    });
+  }
+
+  /** Ends the turn, and lets the leader answer all that was sent. */
+  commit(): void {
+    this.clock.settle();
+    while (this.#open.length > 0) this.#open.shift()?.();
+  }
+}
+
+test('a lone write leaves at once, and the next ones of the turn share an entry', () => {
+  const stage = new Stage();
+  stage.write(put);
+  assert.equal(stage.sizes, [1]);
+  stage.write({ ...put, lease: 7 }, 1);
+  stage.write(append('a'), 2);
+  stage.write(deletion, 1);
+  assert.is(stage.combiner.waiting, 3);
+  stage.commit();
+  assert.equal([stage.sizes, stage.combiner.waiting], [[1, 3], 0]);
+  assert.equal(stage.outcomes, ['put', 'LEASE_NOT_FOUND', 'appended', 'deleted']);
+});
+
+test('a write that cannot share does not overtake the collected ones', () => {
+  const stage = new Stage();
+  for (const write of [put, put, put, { ...put, value: new Uint8Array(3000) }, put])
+    stage.write(write);
+  stage.commit();
+  assert.equal([stage.sizes, stage.outcomes], [[1, 2, 1, 1], Array(5).fill('put')]);
+});
+
+test('within an entry, the appends of a session go to streams of rising names', () => {
+  const stage = new Stage();
+  for (const stream of 'zabb') stage.write(append(stream));
+  stage.write(append('a'), 1);
+  stage.write(put);
+  stage.write(append('a'));
+  stage.commit();
+  assert.equal(stage.sizes, [1, 5, 1]);
+});
+
+test('an entry is limited by its writes and by its bytes', () => {
+  for (const [bytes, sizes] of [
+    [1, [1, 256, 43]],
+    [1000, [1, 62, 62, 62, 62, 51]],
+  ] as const) {
+    const stage = new Stage();
+    for (let count = 0; count < 300; count++) stage.write({ ...put, value: new Uint8Array(bytes) });
+    stage.commit();
+    assert.equal(stage.sizes, sizes);
+  }
+});
+
+test('nothing is shared before the state machine has the version', () => {
+  const stage = new Stage();
+  stage.isActive = false;
+  for (const client of [0, 1, 2]) stage.write(put, client);
+  assert.equal(stage.sizes, [1, 1, 1]);
+});
+
+test('a deletion succeeds beside a write for which there is no space', () => {
+  for (const code of ['STATE_FULL', 'DISK_FAILED'] as const) {
+    const stage = new Stage();
+    stage.refusal = ({ op }) => (op === 'deleteRange' ? null : code);
+    for (const [client, write] of [put, put, deletion].entries()) stage.write(write, client);
+    stage.commit();
+    const refused = `not in the log: ${code}`;
+    assert.equal(stage.outcomes, [refused, refused, 'deleted']);
+  }
+});
+
+test('the writes of an entry that may be in the log are not sent again', () => {
+  const stage = new Stage();
+  stage.refusal = () => 'LEADER_CHANGED';
+  for (const client of [0, 1, 2]) stage.write(put, client);
+  stage.commit();
+  assert.equal(stage.sizes, [1, 2]);
+  assert.equal(stage.outcomes, Array(3).fill('not in the log: LEADER_CHANGED'));
+});
+
+test('writes wait for an unanswered entry only if many sessions are in it, and at most 2 ms', () => {
+  for (const [clients, waits] of [
+    [1, false],
+    [20, true],
+  ] as const) {
+    const stage = new Stage();
+    for (let count = 0; count < 20; count++) stage.write(put, count % clients);
+    stage.clock.settle();
+    stage.write(put);
+    stage.clock.settle();
+    assert.equal(stage.sizes, waits ? [1, 19] : [1, 19, 1]);
+    stage.clock.pass(2);
+    assert.equal(stage.sizes, [1, 19, 1]);
+  }
+});
+
+test.run();
