@@ -120,8 +120,8 @@ function recordsInShared(bytes: Uint8Array): RecordsOfCommand {
 }
 
 /**
- * Shrinks an encoded transaction or shared entry to its appends to the given streams, to save space in the log.
- * `recordsIn` finds these records as before, but the result must never be applied.
+ * Shrinks an encoded transaction or shared entry to its appends to the given streams, to save space
+ * in the log. `recordsIn` finds these records as before, but the result must never be applied.
  * @returns `bytes` itself if the command is neither, or if no space would be saved.
  * @throws WireError as `decodeCommand` does.
  */
@@ -137,9 +137,9 @@ export function onlyRecords(bytes: Uint8Array, streams: readonly string[]): Uint
   return reduced.length < bytes.length ? reduced : bytes;
 }
 
-/** A transaction that has the records of a shared entry at the same offsets. Successive appends with
- * the same stream and key become one, so that a record takes the space that the cleaner expects
- * (streams/retained-records.ts). */
+/** A transaction that has the records of a shared entry at the same offsets. Successive appends
+ * with the same stream and key become one, so that a record takes the space that the cleaner
+ * expects (streams/retained-records.ts). */
 function joinedAppends({ writes }: SharedEntry): TxnOp {
   const success: AppendOp[] = [];
   const newest = new Map<string, AppendOp & { readonly records: Uint8Array[] }>();

@@ -125,8 +125,8 @@ export interface ApplyMeta {
   readonly term: Term;
   /** The leader's timestamp, milliseconds since 1970. It goes back when a clock is corrected. */
   readonly timeMillis: number;
-  /** For an append in a shared entry: how many records the entry's earlier appends have for the same
-   * stream, whether or not they were applied. @default 0 */
+  /** For an append in a shared entry: how many records the entry's earlier appends have for the
+   * same stream, whether or not they were applied. @default 0 */
   readonly recordsBefore?: number;
 }
 

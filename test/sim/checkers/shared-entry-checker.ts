@@ -2,7 +2,8 @@
  * Checks entries that several writes share. The model knows no such entries, and applies their
  * writes one by one, so each reply is already compared with that of a lone write. This file checks
  * what replies do not show. A reader finds each appended record at its place in the entry, whatever
- * became of the appends before it. A follow of a prefix gets the appends of a session in their order.
+ * became of the appends before it. A follow of a prefix gets the appends of a session in their
+ * order.
  */
 
 import { encodeCommand, recordsIn } from '../../../src/state/commands/command-codec.js';

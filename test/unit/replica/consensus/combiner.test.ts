@@ -132,7 +132,7 @@ test('the writes of an entry that may be in the log are not sent again', () => {
   assert.equal(stage.outcomes, Array(3).fill('not in the log: LEADER_CHANGED'));
 });
 
-test('writes wait for an unanswered entry only if many sessions are in it, and at most 2 ms', () => {
+test('writes wait only for an entry of many sessions, and at most 2 ms', () => {
   for (const [clients, waits] of [
     [1, false],
     [20, true],

@@ -175,7 +175,7 @@ test('a shared entry needs version 2, and is made of the bytes of its writes', (
   assert.is(machineVersions.neededBy(entry), 2);
 });
 
-test('a shared entry with a write of unbounded work, or one that needs its index, is invalid', () => {
+test('a write of unbounded work, or one that needs its own index, cannot share', () => {
   const append = { op: 'append', stream: 'a', records: [text('r')] } as const;
   const txn = { op: 'txn', tag: null, compares: [], success: [], failure: [] } as const;
   const commands: Command[] = [
