@@ -7,6 +7,7 @@
  */
 
 import sortedBTree from 'sorted-btree';
+import { trimBuffer } from '../../base/encoding/join-bytes.js';
 import type { ByteText } from '../../base/text/byte-text.js';
 import type { StateDigest } from '../snapshots/state-digest.js';
 import type { KeyChange } from './key-history.js';
@@ -15,9 +16,21 @@ import type { KeyReader } from './key-reader.js';
 import type { KeyValues } from './key-values.js';
 import type { KeyVersion } from './key-version.js';
 
-/** The most memory for sorting keys by age, and the bytes that each key takes besides its name. */
+/** The most memory for sorting keys by age, bytes. */
 const sortedBytesMax = 32 * 1024 * 1024;
-const sortedKeyCost = 80;
+
+/** The memory of one item in the sorted tree, bytes: a number, a key besides its name, and a
+ * version besides its key and value. */
+const sortedCost = { number: 40, key: 80, version: 400 };
+
+/** What is sorted in the place of a version. */
+type Kept = number | ByteText | KeyVersion;
+
+/** Selects the keys at `revision` whose last change is older than the revision `before`. */
+export interface OldKeys {
+  readonly revision: number;
+  readonly before: number;
+}
 
 /** A point-in-time view of the keys and their history. Call `done` when finished: until then, the
  * history cannot be removed. After each pause, check `isLost` before reading on. */
@@ -58,36 +71,22 @@ export class FrozenKeys {
     for (let at = this.#history.positionOf(first); at < end; at++) yield this.reader.changeAt(at);
   }
 
-  /**
-   * Yields the keys at `revision` whose last change is older than the revision `before`, the oldest
-   * first. If these keys do not fit into memory, all keys are scanned several times, and each pass
-   * yields the next oldest keys.
-   */
-  *byAge(
-    revision: number,
-    before: number,
-    bytesMax = sortedBytesMax,
-  ): Generator<KeyVersion | null> {
-    const position = this.#history.positionOf(revision + 1);
-    for (let from = 0; from < position; ) {
-      const oldest = new sortedBTree.default<number, ByteText>();
-      let end = position;
-      let bytes = 0;
-      for (const version of this.keysAt(revision)) {
-        yield null;
-        if (version === null || version.modRevision >= before) continue;
-        if (version.position < from || version.position >= end) continue;
-        oldest.set(version.position, version.key);
-        bytes += sortedKeyCost + version.key.length;
-        while (bytes > bytesMax && oldest.size > 1) {
-          end = oldest.maxKey() as number;
-          bytes -= sortedKeyCost + (oldest.get(end) as ByteText).length;
-          oldest.delete(end);
-        }
-      }
-      for (const key of oldest.values()) yield this.reader.get(key, position);
-      from = end;
+  /** Yields these keys, the oldest first. */
+  *byAge(old: OldKeys, bytesMax = sortedBytesMax): Generator<KeyVersion | null> {
+    const position = this.#history.positionOf(old.revision + 1);
+    // A key's name takes least memory, but a replaced version would be slow to find again.
+    const keep = (version: KeyVersion, isReplaced: boolean) =>
+      isReplaced
+        ? { ...version, inline: version.inline && trimBuffer(version.inline) }
+        : version.key;
+    for (const kept of this.#sorted(old, keep, bytesMax)) {
+      yield typeof kept === 'string' ? this.reader.get(kept, position) : kept;
     }
+  }
+
+  /** Yields a number for each key of `byAge`, in the same order. That needs far fewer reads. */
+  measuredByAge(old: OldKeys, measure: (version: KeyVersion) => number): Iterable<number | null> {
+    return this.#sorted(old, measure, sortedBytesMax);
   }
 
   /** Adds all keys and changes to a digest. Each step yields about how many bytes were read, so
@@ -111,6 +110,49 @@ export class FrozenKeys {
       yield now.key.length + add(liveOf(previous));
     }
   }
+
+  /** Yields what `keep` makes of each old key, the oldest first. If that does not fit into memory,
+   * all keys are scanned several times, and each pass yields the next oldest keys. */
+  *#sorted<T extends Kept>(
+    { revision, before }: OldKeys,
+    keep: (version: KeyVersion, isReplaced: boolean) => T,
+    bytesMax: number,
+  ): Generator<T | null> {
+    const position = this.#history.positionOf(revision + 1);
+    // No change is older than the first position, which is 1.
+    for (let from = 1; from < position; ) {
+      const oldest = new sortedBTree.default<number, T>();
+      let end = position;
+      let bytes = 0;
+      const add = (version: KeyVersion | null, isReplaced: boolean): null => {
+        if (version === null || version.modRevision >= before) return null;
+        if (version.position < from || version.position >= end) return null;
+        const kept = keep(version, isReplaced);
+        if (oldest.setIfNotPresent(version.position, kept)) bytes += costOf(kept);
+        while (bytes > bytesMax && oldest.size > 1) {
+          end = oldest.maxKey() as number;
+          bytes -= costOf(oldest.get(end) as T);
+          oldest.delete(end);
+        }
+        return null;
+      };
+      // Each old key is either still current when the scan passes, or a change has replaced it by
+      // the end of the scan. `keysAt` would instead look up the history for each changed key, in no
+      // order.
+      for (const version of this.reader.list({ from: '', end: null })) yield add(version, false);
+      for (let at = position, last = this.#history.end; at < last; at++) {
+        yield add(liveOf(this.reader.changeAt(at).previous), true);
+      }
+      yield* oldest.values();
+      from = end;
+    }
+  }
+}
+
+function costOf(kept: Kept): number {
+  if (typeof kept === 'number') return sortedCost.number;
+  if (typeof kept === 'string') return sortedCost.key + kept.length;
+  return sortedCost.version + kept.key.length + (kept.inline?.length ?? 0);
 }
 
 /** The cost of reading one row, expressed as the number of bytes that can be hashed in that

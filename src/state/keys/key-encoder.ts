@@ -39,21 +39,50 @@ export class KeyEncoder {
   }
 
   /** Appends a live key with this value. */
-  add({ key, createRevision, modRevision, version, lease }: KeyVersion, value: Uint8Array): void {
-    const fields = this.#fields;
-    const keyBytes = key.length;
-    const valueBytes = value.length;
+  add(version: KeyVersion, value: Uint8Array): void {
+    const bytes = this.lengthOf(version, value.length);
+    this.#ensure(headBytes(bytes) + bytes);
+    this.#head(this.#fields.list, wireType.bytes, bytes);
+    this.#write(version, value);
+    this.#lastKey = version.key;
+    this.#count += 1;
+  }
+
+  /** Encodes a live key as a message of its own. Do not use it together with `add`. */
+  alone(version: KeyVersion, value: Uint8Array): Uint8Array {
+    // Without this, `#ensure` would keep all buffers for `finish`.
+    if (this.#parts.length > 0) this.#parts.length = 0;
+    this.#ensure(this.lengthOf(version, value.length));
+    const start = this.#at;
+    this.#write(version, value);
+    return this.#buffer.subarray(start, this.#at);
+  }
+
+  /** The length of the message of a live key, bytes. */
+  lengthOf({ key, createRevision, modRevision, version, lease }: KeyVersion, valueBytes: number) {
     if (lease !== 0 && lease !== this.#lease) this.#encodeLease(lease);
-    const bytes =
-      headBytes(keyBytes) +
-      keyBytes +
+    return (
+      headBytes(key.length) +
+      key.length +
       headBytes(createRevision) +
       headBytes(modRevision) +
       headBytes(version) +
       (valueBytes === 0 ? 0 : headBytes(valueBytes) + valueBytes) +
-      (lease === 0 ? 0 : this.#leaseField.length);
-    this.#ensure(headBytes(bytes) + bytes);
-    this.#head(fields.list, wireType.bytes, bytes);
+      (lease === 0 ? 0 : this.#leaseField.length)
+    );
+  }
+
+  /** Returns all keys that were added. No key may be added afterwards. */
+  finish(): EncodedKeys {
+    this.#endPart();
+    return { parts: this.#parts, count: this.#count, lastKey: textBytes(this.#lastKey) };
+  }
+
+  /** Writes the fields of a key. `lengthOf` must have encoded its lease. */
+  #write({ key, createRevision, modRevision, version, lease }: KeyVersion, value: Uint8Array) {
+    const fields = this.#fields;
+    const keyBytes = key.length;
+    const valueBytes = value.length;
     this.#head(fields.key, wireType.bytes, keyBytes);
     const into = this.#buffer;
     const keyAt = this.#at;
@@ -68,14 +97,6 @@ export class KeyEncoder {
       this.#at += valueBytes;
     }
     if (lease !== 0) for (const byte of this.#leaseField) into[this.#at++] = byte;
-    this.#lastKey = key;
-    this.#count += 1;
-  }
-
-  /** Returns all keys that were added. No key may be added afterwards. */
-  finish(): EncodedKeys {
-    this.#endPart();
-    return { parts: this.#parts, count: this.#count, lastKey: textBytes(this.#lastKey) };
   }
 
   /** Writes the tag of a field, and its number or its length. */

@@ -36,6 +36,10 @@ export const decodedBytes = 256 * 1024;
 /** The most decoded blocks of the history that are cached in memory. */
 const cachedBlocks = 16;
 
+/** `entryAt` decodes and caches a whole block only if the block is among the last so many that it
+ * did not find in the cache. That is enough for a few readers that take turns. */
+const rememberedMisses = 4;
+
 /** A change of one key. */
 export interface KeyChange {
   readonly now: KeyVersion;
@@ -87,6 +91,8 @@ export class KeyHistory {
   /** How many bytes of `#writer` have already been saved in the table `history`. */
   #writtenBytes = 0;
   readonly #decoded = new RecentlyUsed<number, Block>(cachedBlocks * decodedBytes);
+  /** Where the blocks begin that `entryAt` has last missed in the cache, the oldest first. */
+  readonly #missed: number[] = [];
   #end = 1;
   #cost = 0;
 
@@ -129,10 +135,19 @@ export class KeyHistory {
   /** The entry that contains the change at `position`, which must be from `start` to below
    * `end`. */
   entryAt(position: number): HistoryEntry {
-    return this.#first(
-      (start) => start.position > position,
-      (entry) => endOf(entry) > position,
-    ).entry as HistoryEntry;
+    const starts = this.#starts;
+    const late = firstIndex(
+      starts.length,
+      (at) => (starts.at(at) as BlockStart).position > position,
+    );
+    const start = starts.at(Math.max(0, late - 1)) as BlockStart;
+    const isOpen = late === starts.length;
+    // A range of the past needs one entry for each key, each from another block if the keys were
+    // written in no order. Decoding all these blocks would take ten times as long.
+    if (!isOpen && this.#isNewMiss(start)) return entryIn(this.#rowOf(start), position);
+    const { entries } = isOpen ? this.#open : this.#closedBlock(start);
+    const at = firstIndex(entries.length, (i) => endOf(entries[i] as HistoryEntry) > position);
+    return entries[at] as HistoryEntry;
   }
 
   /** The position of the first change at or after a revision; `end` when there is none. */
@@ -239,6 +254,13 @@ export class KeyHistory {
     return { entry: null, costBefore: this.#cost };
   }
 
+  /** Whether a block is not in the cache, and was not missed there a moment ago. */
+  #isNewMiss({ position }: BlockStart): boolean {
+    if (this.#decoded.get(position) !== undefined || this.#missed.includes(position)) return false;
+    if (this.#missed.push(position) > rememberedMisses) this.#missed.shift();
+    return true;
+  }
+
   #closedBlock(start: BlockStart): Block {
     const known = this.#decoded.get(start.position);
     if (known !== undefined) return known;
@@ -318,9 +340,19 @@ function decodeBlock(row: Uint8Array, start: BlockStart): Block {
   return block;
 }
 
-function readEntry(reader: ByteReader): HistoryEntry {
+/** Decodes only the entry of a block that contains the change at `position`. */
+function entryIn(row: Uint8Array, position: number): HistoryEntry {
+  for (const reader = new ByteReader(row); ; ) {
+    const at = row.length - reader.remaining;
+    if (endOf(readEntry(reader, skipKey)) > position) {
+      return readEntry(new ByteReader(row.subarray(at)));
+    }
+  }
+}
+
+function readEntry(reader: ByteReader, keyOf = readKey): HistoryEntry {
   const kind = reader.u8();
-  const key = readKey(reader);
+  const key = keyOf(reader);
   if (kind === entryKind.deletion) {
     const span = { from: key, end: readKey(reader) || null };
     const lease = reader.i64();
@@ -335,6 +367,12 @@ function readEntry(reader: ByteReader): HistoryEntry {
 function writeKey(writer: ByteWriter, key: ByteText): void {
   writer.varint(key.length);
   writer.latin1(key);
+}
+
+/** Passes a key without making a string, which is the costliest part of an entry. */
+function skipKey(reader: ByteReader): ByteText {
+  reader.raw(reader.varint());
+  return '';
 }
 
 function readKey(reader: ByteReader): ByteText {

@@ -186,6 +186,7 @@ export class KeyReader {
     let at = newest;
     while (at !== null && at.version.position >= position) {
       const { version } = at;
+      if (version.depth === 0) return null;
       at = this.#previous(version.shortcuts.findLast((to) => to >= position) ?? version.position);
     }
     if (at === null || (at.deletedAt > 0 && at.deletedAt < position)) return null;

@@ -128,12 +128,32 @@ export class Store {
   }
 }
 
+/** At each revision, `byAge` has the keys of a range, also if they do not fit into its memory. */
+function checkOrderByAge({ keys }: Store, first: number, seed: string): void {
+  const frozen = new FrozenKeys(keys);
+  for (let revision = first; revision <= keys.revision; revision += 3) {
+    const old = { revision, before: revision };
+    const expected = [...frozen.keysAt(revision)]
+      .flatMap((one) => (one !== null && one.modRevision < old.before ? one : []))
+      .sort((one, other) => one.position - other.position);
+    const found = [...frozen.byAge(old, 500)].filter((one) => one !== null);
+    assert.equal(found, expected, `${seed}: by age at revision ${revision}`);
+    const measured = [...frozen.measuredByAge(old, ({ position }) => position)];
+    assert.equal(
+      measured.filter((one) => one !== null),
+      expected.map(({ position }) => position),
+    );
+  }
+  frozen.done();
+}
+
 /** Every revision that may be read, and all changes that may be asked for. */
 export function checkPast(store: Store, model: KeyModel, seed: string): void {
   for (let revision = Math.max(1, model.compacted); revision <= model.revision; revision++) {
     const op = range('..', { revision });
     assert.equal(store.perform(op), model.perform(op), `${seed}: at revision ${revision}`);
   }
+  checkOrderByAge(store, Math.max(1, model.compacted), seed);
   // What was before the compacted revision may be there, or not.
   const known = (change: ModelChange): ModelChange =>
     change.revision === model.compacted ? { ...change, before: null } : change;

@@ -1,7 +1,7 @@
 /**
  * Makes a bbolt file (bolt-format.ts): the meta pages, then the pages of each bucket, each branch
- * after its children. The meta pages point to the end, so a first pass only counts pages. Memory:
- * one page for each level of the tree.
+ * after its children. The meta pages point to the end, so a first pass only counts pages, from
+ * the lengths of the entries. Memory: one page for each level of the tree.
  */
 
 import { assert } from '../../../base/assert.js';
@@ -17,6 +17,10 @@ import {
 
 const pageBytes = 4096;
 
+/** The length up to which a leaf is filled, bytes. Leaves of one page would stay a quarter empty
+ * with values of 1 KB. bbolt splits a long leaf when it first changes it. */
+const leafBytes = 8 * pageBytes;
+
 /** The id of the page that lists the free pages. This page follows the two meta pages, and its list
  * is empty. */
 const freeListPage = 2;
@@ -25,9 +29,12 @@ const freeListPage = 2;
  * one page. */
 const childrenMax = 100;
 
-/** The entries of each bucket by the bucket's name, sorted by key. The writer iterates over them
- * twice. A null item is no entry, but a point at which the caller may pause. */
-export type Buckets = Readonly<Record<string, Iterable<BoltEntry | null>>>;
+/** The entries of each bucket by the bucket's name, sorted by key. A null item is no entry, but a
+ * point at which the caller may pause. */
+export type Buckets<Entry = BoltEntry> = Readonly<Record<string, Iterable<Entry | null>>>;
+
+/** The lengths of an entry's key and value. */
+export type SizedEntry = Readonly<Record<keyof BoltEntry, { readonly length: number }>>;
 
 /** A part of a file, and the number of bytes that follow the part. */
 export interface FilePart {
@@ -36,17 +43,21 @@ export interface FilePart {
 }
 
 /** Yields the pages of a bbolt file with these buckets. A null item is no page, but a point at
- * which the caller may pause. */
-export function* boltPages(buckets: Buckets): Generator<FilePart | null> {
-  const counted = new Pages();
-  for (const _ of counted.ofBuckets(buckets)) yield null;
+ * which the caller may pause.
+ * @param sizes the same buckets, of whose entries only the lengths are read */
+export function* boltPages(
+  buckets: Buckets,
+  sizes: Buckets<SizedEntry>,
+): Generator<FilePart | null> {
+  const counted = new Pages('counting');
+  for (const _ of counted.ofBuckets(sizes as Buckets)) yield null;
   let remaining = counted.count * pageBytes;
   const first = [
     counted.meta(0),
     counted.meta(1),
     page(freeListPage, pageKind.freeList, headBytes),
   ];
-  for (const pages of [first, new Pages().ofBuckets(buckets)]) {
+  for (const pages of [first, new Pages('writing').ofBuckets(buckets)]) {
     for (const bytes of pages) {
       remaining -= bytes?.length ?? 0;
       yield bytes && { bytes, remaining };
@@ -65,6 +76,12 @@ class Pages {
   /** The number of pages so far, which is also the id of the next page. */
   count = freeListPage + 1;
   #root = 0;
+  /** If true, no page is filled, and nothing of an entry is read but its lengths. */
+  readonly #isCounting: boolean;
+
+  constructor(pass: 'counting' | 'writing') {
+    this.#isCounting = pass === 'counting';
+  }
 
   *ofBuckets(buckets: Buckets): Generator<Buffer | null> {
     const entries: BoltEntry[] = [];
@@ -100,7 +117,7 @@ class Pages {
         yield null;
         continue;
       }
-      if (leaf.length > 0 && length + bytesOf(entry) > pageBytes) {
+      if (leaf.length > 0 && length + bytesOf(entry) > leafBytes) {
         yield* this.#add(levels, 0, yield* this.#leaf(leaf, 0));
         leaf = [];
         length = headBytes;
@@ -118,51 +135,59 @@ class Pages {
 
   /** Adds a page to a level of the tree. When the level is full, a branch is written for all but
    * the last two pages: bbolt requires at least two children in each branch. */
-  *#add(levels: Child[][], level: number, child: Child): Generator<Buffer> {
+  *#add(levels: Child[][], level: number, child: Child): Generator<Buffer | null> {
     levels[level] ??= [];
     const children = levels[level];
     if (children.push(child) <= childrenMax) return;
     yield* this.#add(levels, level + 1, yield* this.#branch(children.splice(0, childrenMax - 1)));
   }
 
-  #leaf(entries: readonly BoltEntry[], flags: number): Generator<Buffer, Child> {
-    return this.#node(pageKind.leaf, entries, (element, distance, { key, value }) => {
-      for (const [i, number] of [flags, distance, key.length, value.length].entries()) {
-        element.writeUInt32LE(number, 4 * i);
-      }
+  #leaf(entries: readonly BoltEntry[], flags: number): Generator<Buffer | null, Child> {
+    return this.#node(pageKind.leaf, entries, (bytes, at, distance, { key, value }) => {
+      bytes.writeUInt32LE(flags, at);
+      bytes.writeUInt32LE(distance, at + 4);
+      bytes.writeUInt32LE(key.length, at + 8);
+      bytes.writeUInt32LE(value.length, at + 12);
     });
   }
 
-  #branch(children: readonly Child[]): Generator<Buffer, Child> {
+  #branch(children: readonly Child[]): Generator<Buffer | null, Child> {
     const entries = children.map((child) => ({ ...child, value: new Uint8Array(0) }));
-    return this.#node(pageKind.branch, entries, (element, distance, { key, id }) => {
-      element.writeUInt32LE(distance, 0);
-      element.writeUInt32LE(key.length, 4);
-      element.writeBigUInt64LE(BigInt(id), 8);
+    return this.#node(pageKind.branch, entries, (bytes, at, distance, { key, id }) => {
+      bytes.writeUInt32LE(distance, at);
+      bytes.writeUInt32LE(key.length, at + 4);
+      bytes.writeBigUInt64LE(BigInt(id), at + 8);
     });
   }
 
+  /** @param describe writes the element of an entry into the page, at this offset */
   *#node<Entry extends BoltEntry>(
     kind: number,
     entries: readonly Entry[],
-    describe: (element: Buffer, distance: number, entry: Entry) => void,
-  ): Generator<Buffer, Child> {
+    describe: (bytes: Buffer, at: number, distance: number, entry: Entry) => void,
+  ): Generator<Buffer | null, Child> {
     const id = this.count;
     const length = entries.reduce((sum, entry) => sum + bytesOf(entry), headBytes);
+    const key = entries[0]?.key ?? new Uint8Array(0);
+    this.count += Math.ceil(length / pageBytes);
+    if (this.#isCounting) {
+      yield null;
+      return { id, key };
+    }
     const bytes = page(id, kind, length);
     bytes.writeUInt16LE(entries.length, pageAt.count);
     let at = (1 + entries.length) * headBytes;
-    for (const [i, entry] of entries.entries()) {
-      const elementAt = (1 + i) * headBytes;
-      describe(bytes.subarray(elementAt), at - elementAt, entry);
+    let elementAt = 0;
+    for (const entry of entries) {
+      elementAt += headBytes;
+      describe(bytes, elementAt, at - elementAt, entry);
       bytes.set(entry.key, at);
       bytes.set(entry.value, at + entry.key.length);
       at += entry.key.length + entry.value.length;
     }
-    this.count += bytes.length / pageBytes;
     yield bytes;
     // The key is copied, because it may be a view that would keep a much larger buffer in memory.
-    return { id, key: Uint8Array.from(entries[0]?.key ?? []) };
+    return { id, key: Uint8Array.from(key) };
   }
 }
 

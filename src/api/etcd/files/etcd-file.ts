@@ -23,13 +23,20 @@ export const compactionNames = ['finishedCompactRev', 'scheduledCompactRev'];
  * deletion has one more byte. */
 export const positionBytes = 17;
 
+/** The characters `_` and `t` of a position. */
+const marks = { number: 0x5f, deletion: 0x74 };
+
 /** Encodes a key of etcd's bucket `key`: the revision, the number of the change within the
  * revision, and a mark for a deletion. */
 export function positionOf(revision: number, number: number, isDeletion: boolean): Uint8Array {
-  const bytes = Buffer.alloc(positionBytes + Number(isDeletion), 't');
-  bytes.writeBigInt64BE(BigInt(revision), 0);
-  bytes.write('_', 8);
-  bytes.writeBigInt64BE(BigInt(number), 9);
+  const bytes = Buffer.allocUnsafe(positionBytes + Number(isDeletion));
+  // Each number is written in two halves, because bigints would take longer than the rest of a key.
+  bytes.writeUInt32BE(Math.floor(revision / 2 ** 32), 0);
+  bytes.writeUInt32BE(revision % 2 ** 32, 4);
+  bytes[8] = marks.number;
+  bytes.writeUInt32BE(0, 9);
+  bytes.writeUInt32BE(number, 13);
+  if (isDeletion) bytes[positionBytes] = marks.deletion;
   return bytes;
 }
 
@@ -37,7 +44,7 @@ export function positionOf(revision: number, number: number, isDeletion: boolean
  * @throws WireError if the key is malformed, or the revision is too high */
 export function revisionOf(position: Uint8Array): number {
   const bytes = Buffer.from(position.buffer, position.byteOffset, position.length);
-  const isDeletion = bytes.length === positionBytes + 1 && bytes[positionBytes] === 0x74;
+  const isDeletion = bytes.length === positionBytes + 1 && bytes[positionBytes] === marks.deletion;
   if (bytes.length !== positionBytes && !isDeletion) throw new WireError('an invalid revision');
   const revision = Number(bytes.readBigInt64BE(0));
   if (revision > revisionSkippedMax) throw new WireError(`revision ${revision} is too high`);

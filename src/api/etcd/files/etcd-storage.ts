@@ -5,6 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { joinBytes } from '../../../base/encoding/join-bytes.js';
 import { QuorateError } from '../../../base/errors.js';
 import type { LeaseId } from '../../../base/lease-id.js';
 import { textBytes } from '../../../base/text/byte-text.js';
@@ -13,12 +14,14 @@ import { StoredLease } from '../../../proto/generated/etcdstoragepb/storage.js';
 import { encode } from '../../../proto/protobuf.js';
 import type { StateView } from '../../../replica/api.js';
 import type { FrozenKeys } from '../../../state/keys/frozen-keys.js';
+import { KeyEncoder } from '../../../state/keys/key-encoder.js';
 import type { KeyVersion } from '../../../state/keys/key-version.js';
 import type { StateRow } from '../../../state/snapshots/state-rows.js';
 import type { EtcdStorage, Steps } from '../etcd-context.js';
+import { keyFields } from '../key-requests.js';
 import type { BoltEntry } from './bolt-format.js';
-import { type Buckets, boltPages, type FilePart } from './bolt-writer.js';
-import { compactionNames, positionOf } from './etcd-file.js';
+import { type Buckets, boltPages, type FilePart, type SizedEntry } from './bolt-writer.js';
+import { compactionNames, positionBytes, positionOf } from './etcd-file.js';
 import { authBuckets } from './etcd-users.js';
 
 /** The buckets that a snapshot file of etcd has, but that Quorate leaves empty. */
@@ -49,27 +52,30 @@ function* withFrozenKeys<T>(state: StateView, steps: (keys: FrozenKeys) => Steps
 
 function* snapshot(state: StateView, keys: FrozenKeys): Steps<FilePart> {
   const buckets = yield* bucketsOf(state, keys);
+  const entries = new KeyEntries(keys);
   const sha256 = createHash('sha256');
+  const all = boltPages({ ...buckets, key: entries.all() }, { ...buckets, key: entries.sizes() });
   let pages: Uint8Array[] = [];
-  for (const page of boltPages(buckets)) {
+  let length = 0;
+  for (const page of all) {
     if (page !== null) pages.push(page.bytes);
-    const length = pages.reduce((sum, { length }) => sum + length, 0);
+    length += page?.bytes.length ?? 0;
     if (page === null || (length < partBytes && page.remaining > 0)) yield null;
     else {
-      const all = Buffer.concat(pages);
-      pages = [];
+      const joined = joinBytes(pages);
       for (let at = 0; at < length; at += partBytes) {
-        const bytes = all.subarray(at, at + partBytes);
+        const bytes = joined.subarray(at, at + partBytes);
         sha256.update(bytes);
         yield { bytes, remaining: page.remaining + length - at - bytes.length };
       }
+      [pages, length] = [[], 0];
     }
   }
   yield { bytes: sha256.digest(), remaining: 0 };
 }
 
-/** Builds the buckets of a snapshot file. `state` is read only before the first `yield`, because
- * the server changes it afterwards. */
+/** Builds the buckets of a snapshot file, except `key`. `state` is read only before the first
+ * `yield`, because the server changes it afterwards. */
 function* bucketsOf(state: StateView, keys: FrozenKeys): Generator<null, Buckets> {
   const value = positionOf(keys.historyFrom, 0, false);
   const compactions = keys.historyFrom === 0 ? [] : compactionNames;
@@ -78,35 +84,60 @@ function* bucketsOf(state: StateView, keys: FrozenKeys): Generator<null, Buckets
     ...authBuckets(state.auth.state),
     meta: compactions.map((name) => ({ key: Buffer.from(name), value })),
   };
-  const lease = yield* leaseEntries(state.leases.freeze().rows);
-  return { ...small, lease, key: { [Symbol.iterator]: () => keyEntries(keys) } };
+  return { ...small, lease: yield* leaseEntries(state.leases.freeze().rows) };
 }
 
-/** Yields the entries of etcd's bucket `key`: all versions of keys that may still be read or
+/** Makes the entries of etcd's bucket `key`: all versions of keys that may still be read or
  * watched, oldest first. A null item lets the caller pause. */
-function* keyEntries(keys: FrozenKeys): Generator<BoltEntry | null> {
-  const { revision, historyFrom } = keys;
-  for (const version of keys.byAge(historyFrom, historyFrom)) {
-    yield version && entryOf(keys, version);
-  }
-  let last = Math.max(1, historyFrom);
-  for (const { now } of keys.changes(historyFrom, revision)) {
-    last = now.modRevision;
-    yield entryOf(keys, now);
-  }
-  // A restored etcd continues at the revision of its last change or compaction, which may be too
-  // low. A deletion without a key raises that revision to the current value.
-  if (revision > last) yield { key: positionOf(revision, 0, true), value: new Uint8Array(0) };
-}
+class KeyEntries {
+  readonly #keys: FrozenKeys;
+  readonly #encoder = new KeyEncoder(keyFields);
 
-function entryOf({ reader }: FrozenKeys, stored: KeyVersion): BoltEntry {
-  const { createRevision: create_revision, modRevision: mod_revision, version, lease } = stored;
-  const [key, value] = [textBytes(stored.key), reader.valueOf(stored)];
-  const pair = { key, create_revision, mod_revision, version, value, lease };
-  return {
-    key: positionOf(mod_revision, stored.subRevision, version === 0),
-    value: encode(KeyValue, version > 0 ? pair : { key }),
-  };
+  constructor(keys: FrozenKeys) {
+    this.#keys = keys;
+  }
+
+  *all(): Generator<BoltEntry | null> {
+    const { historyFrom } = this.#keys;
+    for (const version of this.#keys.byAge({ revision: historyFrom, before: historyFrom })) {
+      yield version && this.of(version);
+    }
+    yield* this.#changes((version) => this.of(version));
+  }
+
+  /** The lengths of the same entries. No value is read for them. */
+  *sizes(): Generator<SizedEntry | null> {
+    const { historyFrom } = this.#keys;
+    const measure = (live: KeyVersion): number => this.#encoder.lengthOf(live, live.valueBytes);
+    const sized = (length: number) => ({ key: { length: positionBytes }, value: { length } });
+    const old = { revision: historyFrom, before: historyFrom };
+    for (const length of this.#keys.measuredByAge(old, measure)) {
+      yield length === null ? null : sized(length);
+    }
+    yield* this.#changes((one) => (one.version > 0 ? sized(measure(one)) : this.of(one)));
+  }
+
+  of(stored: KeyVersion): BoltEntry {
+    const isDeletion = stored.version === 0;
+    return {
+      key: positionOf(stored.modRevision, stored.subRevision, isDeletion),
+      value: isDeletion
+        ? encode(KeyValue, { key: textBytes(stored.key) })
+        : this.#encoder.alone(stored, this.#keys.reader.valueOf(stored)),
+    };
+  }
+
+  *#changes<Entry>(entryOf: (version: KeyVersion) => Entry): Generator<Entry | BoltEntry> {
+    const { revision, historyFrom } = this.#keys;
+    let last = Math.max(1, historyFrom);
+    for (const { now } of this.#keys.changes(historyFrom, revision)) {
+      last = now.modRevision;
+      yield entryOf(now);
+    }
+    // A restored etcd continues at the revision of its last change or compaction, which may be too
+    // low. A deletion without a key raises that revision to the current value.
+    if (revision > last) yield { key: positionOf(revision, 0, true), value: new Uint8Array(0) };
+  }
 }
 
 /** Collects the leases in steps, and returns the entries of etcd's bucket `lease`.
@@ -145,12 +176,14 @@ function* hash(keys: FrozenKeys, revision: number): Steps<number> {
     yield null;
   }
   let crc = crc32c(Buffer.from('key'), 0);
+  const entries = new KeyEntries(keys);
   const add = (version: KeyVersion | null): null => {
-    const entry = version && entryOf(keys, version);
+    const entry = version && entries.of(version);
     if (entry !== null) crc = crc32c(entry.value, crc32c(entry.key, crc));
     return null;
   };
-  for (const version of keys.byAge(liveAt, compactedRevision + 1)) yield add(version);
+  const old = { revision: liveAt, before: compactedRevision + 1 };
+  for (const version of keys.byAge(old)) yield add(version);
   for (const { now } of keys.changes(compactedRevision + 1, revision)) yield add(now);
   yield crc;
 }

@@ -257,11 +257,58 @@ test('a read passes 40,000 later versions of a key in few steps', () => {
 test('keys come by age, also if they do not fit into memory', () => {
   const store = filled(300);
   const frozen = new FrozenKeys(store.keys);
-  const found = [...frozen.byAge(frozen.revision, 202, 2000)].flatMap((one) => one?.key ?? []);
+  const old = { revision: frozen.revision, before: 202 };
+  const found = [...frozen.byAge(old, 2000)].flatMap((one) => one?.key ?? []);
   assert.equal(
     found,
     Array.from({ length: 200 }, (_, i) => `key ${i}`),
   );
+});
+
+test('keys come by age as they were, whatever is written and deleted at any step', () => {
+  const changes: readonly ((store: Store) => unknown)[] = [
+    (store) => write(store, 'key 17', 3),
+    ({ keys }) => keys.delete('key 3'),
+    ({ keys }) => keys.deleteSpan({ from: 'key 1', end: 'key 3' }),
+    (store) => store.endLease(1, false),
+  ];
+  for (const change of changes) {
+    for (let changeAt = 0; changeAt < 130; changeAt += 3) {
+      const store = new Store('tiny');
+      for (let i = 0; i < 40; i++) write(store, `key ${i}`, i + 1, i % 2);
+      const frozen = new FrozenKeys(store.keys);
+      const found: number[] = [];
+      let step = 0;
+      for (const one of frozen.byAge({ revision: frozen.revision, before: 99 }, 2000)) {
+        if (one !== null) found.push(frozen.reader.valueOf(one).length);
+        if (step++ !== changeAt) continue;
+        change(store);
+        store.keys.commit();
+      }
+      assert.equal(
+        found,
+        Array.from({ length: 40 }, (_, i) => i + 1),
+      );
+    }
+  }
+});
+
+test('keys of the past are found without the history if they are newer, or sorted by age', () => {
+  const store = filled(1000);
+  const { history, reader } = store.keys;
+  const [frozen, position] = [new FrozenKeys(store.keys), history.end];
+  for (let i = 0; i < 1000; i++) write(store, `key ${(i * 37) % 1000}`, 10);
+  for (let i = 0; i < 1000; i++) write(store, `new ${(i * 37) % 1000}`, 10);
+  const entryAt = history.entryAt.bind(history);
+  let [last, jumps] = [position - 1, 0];
+  history.entryAt = (at) => {
+    jumps += Number(at !== last + 1);
+    last = at;
+    return entryAt(at);
+  };
+  assert.not.ok([...reader.list({ from: 'new', end: null }, position)].some(Boolean));
+  const old = [...frozen.byAge({ revision: frozen.revision, before: frozen.revision + 1 })];
+  assert.equal([old.filter(Boolean).length, jumps], [1000, 0]);
 });
 
 /** Lease 7 has 3,000 keys `a…`. The 1,200 keys `b…` have a time to live. */
