@@ -201,7 +201,7 @@ const table = [
       ...['api/etcd/(?:files/|etcd-version)', 'client/', 'server/', 'tools/'],
     ],
     node: anyNode,
-    packages: ['cli-progress', 'cli-table3', 'commander'],
+    packages: ['cli-progress', 'commander', 'string-width'],
   },
   { name: 'index', from: 'index\\.ts', files: ['base/', 'proto/client/', 'client/', 'server/'] },
 ];

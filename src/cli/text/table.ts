@@ -4,36 +4,30 @@
 
 import { printable } from '../../base/text/one-line.js';
 
-const bare = {
-  top: '',
-  'top-mid': '',
-  'top-left': '',
-  'top-right': '',
-  bottom: '',
-  'bottom-mid': '',
-  'bottom-left': '',
-  'bottom-right': '',
-  left: '',
-  'left-mid': '',
-  mid: '',
-  'mid-mid': '',
-  right: '',
-  'right-mid': '',
-  middle: '  ',
-} as const;
+/** Text in which each character takes one column of a terminal. */
+const narrow = /^[ -~]*$/;
 
 /** A table with headings. Control characters in its cells are escaped. */
 export async function table(
   head: readonly string[],
   rows: readonly (readonly string[])[],
 ): Promise<string> {
-  const { default: Table } = await import('cli-table3');
-  const style = { head: [], border: [], 'padding-left': 0, 'padding-right': 0 };
-  const made = new Table({ chars: bare, style, head: [...head] });
-  for (const row of rows) made.push(row.map(printable));
-  return made
-    .toString()
-    .split('\n')
-    .map((line) => line.trimEnd())
+  const { default: stringWidth } = await import('string-width');
+  // `stringWidth` alone would take a minute for some hundred megabytes of values.
+  const cellOf = (given: string) => {
+    if (narrow.test(given)) return { text: given, width: given.length };
+    const text = printable(given);
+    return { text, width: stringWidth(text) };
+  };
+  const lines = (head.length > 0 ? [head, ...rows] : rows).map((row) => row.map(cellOf));
+  const widths: number[] = [];
+  for (const cells of lines) {
+    for (const [at, { width }] of cells.entries()) widths[at] = Math.max(widths[at] ?? 0, width);
+  }
+  return lines
+    .map((cells) =>
+      cells.map(({ text, width }, at) => text + ' '.repeat((widths[at] ?? 0) - width)),
+    )
+    .map((cells) => cells.join('  ').trimEnd())
     .join('\n');
 }

@@ -35,6 +35,14 @@ test('no command prints a control character, and JSON keeps its meaning', async 
   assert.not.match(await table(['A'], [[`${hostile}\n`]]), /[^\n -~]|\n.*\n/);
 });
 
+test('the columns of a table are aligned, also after wide characters and empty cells', async () => {
+  const rows = [
+    ['日本語', '', 'x'],
+    ['é', 'long', ''],
+  ];
+  assert.is(await table(['A', 'B', 'C'], rows), 'A       B     C\n日本語        x\né       long');
+});
+
 test('an error is one short line without control characters', () => {
   const { write } = process.stderr;
   let written = '';
