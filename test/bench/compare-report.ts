@@ -94,7 +94,7 @@ export function chartOf(all: readonly Comparison[], results: readonly Result[]):
 }
 
 /** Three digits at least. */
-function shown(figure: number): string {
+export function shown(figure: number): string {
   if (Number.isNaN(figure)) return '–';
   return figure < 100 ? figure.toFixed(figure < 10 ? 2 : 1) : counted(Math.round(figure));
 }

@@ -1,0 +1,106 @@
+/**
+ * `make bench-features`: the time of each feature that users call, small and large, beside the peer
+ * that can do the same. In each round, each system gets a new cluster of three servers, in turn.
+ * Plain writes, reads, ranges and watchers are in compare.ts. Exit code 1: something has failed.
+ *
+ * Settings, from the environment: ONLY=import,zk-multi,… (a wrong name lists them all);
+ * SYSTEMS=quorate,etcd,zookeeper,baseline; ROUNDS (1); REPORT=FILE for the table;
+ * BASELINE=DIRECTORY, a built checkout of another commit, which then takes its turns too.
+ */
+
+import { writeFileSync } from 'node:fs';
+import { play, type Scene } from '../demo/scene.js';
+import { markdown, shown } from './compare-report.js';
+import { chosenOf, everyContender, installedOf, inTurn, introduce } from './contenders.js';
+import { commandFeatures } from './features/command-features.js';
+import { etcdFeatures } from './features/etcd-features.js';
+import { type Feature, Site, type Timing } from './features/site.js';
+import { zookeeperFeatures } from './features/zookeeper-features.js';
+import type { System } from './load-client.js';
+import type { Contender } from './peers/cluster.js';
+import { medianOf } from './points.js';
+import { baselineBuild, ownBuild } from './quorate-client.js';
+import { Settings } from './settings.js';
+
+const all = [...etcdFeatures, ...zookeeperFeatures, ...commandFeatures];
+const settings = new Settings(process.env);
+const ids = settings.some(
+  'ONLY',
+  all.map(({ id }) => id),
+);
+const features = all.filter(({ id }) => ids.includes(id));
+const rounds = settings.whole('ROUNDS', 1);
+// Each feature brings its own client, so "Quorate as etcd" is not needed.
+const systems = everyContender.filter(({ system }) => !system.includes('-'));
+const chosen = chosenOf(systems, settings);
+settings.endIfFaulty('bench-features');
+
+/** The milliseconds of each round, by system and feature. NaN: it has failed. */
+const results = new Map<string, number[]>();
+const failures: string[] = [];
+
+await play(rounds * 900_000, async (scene) => {
+  scene.reporter.title('The features of Quorate beside its peers: one machine, in turn');
+  const about = introduce(chosen, scene.reporter);
+  for (let round = 0; round < rounds; round++) {
+    for (const contender of inTurn(installedOf(chosen), round)) {
+      if (!features.some((feature) => timingOf(feature, contender.system))) continue;
+      scene.reporter.step(`Round ${round + 1} of ${rounds}: ${contender.name}`);
+      await measure(scene, contender);
+    }
+  }
+  const method = `Rounds: ${rounds}. Three servers. With a ratio above 1, Quorate is slower.`;
+  const report = [about.join('\n'), method, table(), ...failures].join('\n\n');
+  scene.reporter.show(`\n${report}`);
+  if (settings.text('REPORT') !== '') writeFileSync(settings.text('REPORT'), `${report}\n`);
+  if (failures.length > 0) throw new Error(`${failures.length} features could not be measured`);
+});
+
+function timingOf(feature: Feature, system: System): Timing | undefined {
+  return system === 'etcd' || system === 'zookeeper' ? feature[system] : feature.own;
+}
+
+function timesOf({ id }: Feature, system: System): readonly number[] {
+  return results.get(`${system} ${id}`) ?? [];
+}
+
+async function measure(scene: Scene, { system, name, cluster: clusterOf }: Contender) {
+  const cluster = await clusterOf(3);
+  scene.atEnd(() => cluster.stop());
+  await cluster.start();
+  await cluster.level();
+  const build = system === 'baseline' ? (baselineBuild as string) : ownBuild;
+  const site = new Site((await cluster.leader()).address, build);
+  scene.atEnd(() => site.close());
+  for (const feature of features) {
+    const timing = timingOf(feature, system);
+    if (timing === undefined) continue;
+    const millis = await site.once(timing).catch((error: Error) => {
+      failures.push(`${name}, ${feature.id}: ${error.message}`);
+      return Number.NaN;
+    });
+    results.set(`${system} ${feature.id}`, [...timesOf(feature, system), millis]);
+    scene.reporter.say(`${feature.id}: ${shown(millis)} ms`);
+  }
+  await site.close();
+  await cluster.stop();
+}
+
+/** A ratio is formed within each round, so that both of its times come from the same minutes. */
+function table(): string {
+  const lines = features.map((feature) => {
+    const own = timesOf(feature, 'quorate');
+    const beside = (system: System): readonly string[] => {
+      const theirs = timesOf(feature, system);
+      if (theirs.length === 0) return ['', ''];
+      const ratios = theirs.map((millis, round) => (own[round] ?? Number.NaN) / millis);
+      const range = ` (${shown(Math.min(...ratios))} to ${shown(Math.max(...ratios))})`;
+      return [shown(medianOf(theirs)), shown(medianOf(ratios)) + (rounds > 1 ? range : '')];
+    };
+    const peer = beside(feature.zookeeper ? 'zookeeper' : 'etcd');
+    return [feature.id, feature.name, shown(medianOf(own)), ...peer, ...beside('baseline')];
+  });
+  const head = ['ONLY', 'feature', 'Quorate, ms', 'peer, ms', 'ratio', 'baseline, ms', 'ratio'];
+  const cut = (cells: readonly string[]) => cells.slice(0, baselineBuild === null ? -2 : undefined);
+  return markdown(cut(head), lines.map(cut));
+}
