@@ -271,8 +271,8 @@ export const backupMutants: readonly Mutant[] = [
   {
     name: 'import-overwrites',
     file: 'src/cli/keys/import.ts',
-    from: 'return overwrite ? put',
-    to: 'return true ? put',
+    from: '= overwrite ? await',
+    to: '= true ? await',
     killer: { file: 'unit/cli/export.test.ts', test: 'a wrong deletion is undone' },
     why: 'an import overwrites newer values without being told to',
   },

@@ -46,10 +46,10 @@ export function jsonValues(text: string, valuesMax: number): readonly unknown[] 
 
 /** The position after the closing quote of the JSON string whose characters begin at `from`. */
 function endOfString(text: string, from: number): number {
-  const marks = /"|\\./gs;
-  marks.lastIndex = from;
-  for (let found = marks.exec(text); found !== null; found = marks.exec(text)) {
-    if (found[0] === '"') return marks.lastIndex;
+  for (let at = text.indexOf('"', from); at >= 0; at = text.indexOf('"', at + 1)) {
+    let escapes = 0;
+    while (text[at - 1 - escapes] === '\\') escapes += 1;
+    if (escapes % 2 === 0) return at + 1;
   }
   return text.length;
 }

@@ -5,7 +5,7 @@
 // This folder is compiled without the types of Node and the DOM, to keep I/O out of it. TextEncoder
 // and TextDecoder do no I/O, so they are declared by hand.
 declare const TextEncoder: new () => {
-  encodeInto(text: string, into: Uint8Array): { readonly written: number };
+  encodeInto(text: string, into: Uint8Array): { readonly read: number; readonly written: number };
 };
 declare const TextDecoder: new (
   encoding: 'utf-8',
@@ -40,6 +40,9 @@ export function encodeUtf8(text: string, into: Uint8Array, position: number): nu
 /** Encodes `text` into a new array. A lone surrogate becomes U+FFFD. */
 export function utf8Bytes(text: string): Uint8Array {
   // In Jest, the result of `encoder.encode` would not be an `instanceof Uint8Array`.
+  const ascii = new Uint8Array(text.length);
+  // Counting the bytes takes ten times as long as encoding them, and most text needs no count.
+  if (encoder.encodeInto(text, ascii).read === text.length) return ascii;
   const bytes = new Uint8Array(utf8Length(text));
   encoder.encodeInto(text, bytes);
   return bytes;

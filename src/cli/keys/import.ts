@@ -7,10 +7,11 @@
  */
 
 import { createReadStream, statSync } from 'node:fs';
+import { setImmediate } from 'node:timers/promises';
 import { hasCode } from '../../base/errors.js';
 import type { LeaseId } from '../../base/lease-id.js';
 import type { Client } from '../../client/client.js';
-import type { KeyAction } from '../../client/types/key-shapes.js';
+import type { KeyAction, Transaction } from '../../client/types/key-shapes.js';
 import { batchesOf } from '../../proto/client/key-batches.js';
 import { type FileKey, KeyFileError, readKeyFile } from '../../proto/client/key-file.js';
 import type { KeyLine } from '../../proto/client/key-lines.js';
@@ -28,6 +29,9 @@ import { base64 } from '../text/printable.js';
  */
 const batchMillisMax = 30_000;
 
+/** How much of a file is read at once, bytes: a whole batch. */
+const readBytes = 1024 * 1024;
+
 const parameters = {
   '[file]': kind.name('file of an export, or of etcdctl get -w json; "-" is standard input', {
     default: '-',
@@ -41,6 +45,8 @@ const parameters = {
 
 type Options = Omit<Values<typeof parameters>, 'file'>;
 
+type Put = Extract<KeyAction, { readonly put: unknown }>;
+
 /** The command `import`. */
 export const importKeys = command({
   description: 'write the keys of an export that do not exist',
@@ -48,12 +54,15 @@ export const importKeys = command({
   examples: ['import config.jsonl', 'import --overwrite < config.jsonl'],
   async run({ file, ...options }, context) {
     const totalBytes = file === '-' ? 0 : statSync(file).size;
-    const open = () => (file === '-' ? redirectedInput(context) : createReadStream(file));
+    const open = () =>
+      file === '-'
+        ? redirectedInput(context)
+        : createReadStream(file, { highWaterMark: readBytes });
     const writer = new KeyWriter(await context.connect(), options, context);
     await withProgress('imported', async (update) => {
       const input = open();
       try {
-        for await (const batch of batchesOf(readKeyFile(input, base64))) {
+        for await (const batch of oneAhead(batchesOf(readKeyFile(input, base64)))) {
           await writer.write(batch);
           update(input.bytesRead, totalBytes, counted(writer.counts.imported, 'key'));
         }
@@ -65,6 +74,27 @@ export const importKeys = command({
   },
 });
 
+/** Reads each batch while the cluster writes the one before. An error still comes in its turn. */
+async function* oneAhead<Batch>(batches: AsyncGenerator<Batch, void>): AsyncGenerator<Batch> {
+  const read = async () => {
+    // The client sends at the end of a turn of the event loop, which reading would delay.
+    await setImmediate();
+    await setImmediate();
+    return batches.next();
+  };
+  let next = batches.next();
+  try {
+    for (let step = await next; !step.done; step = await next) {
+      next = read();
+      next.catch(() => {});
+      yield step.value;
+    }
+  } finally {
+    // This closes the file. It is not awaited, because standard input may stay silent.
+    next.finally(() => batches.return()).catch(() => {});
+  }
+}
+
 /** Writes batches, and counts what happens to their keys. */
 class KeyWriter {
   /**
@@ -74,6 +104,8 @@ class KeyWriter {
   readonly #client: Client;
   readonly #options: Options;
   readonly #context: CommandContext;
+  /** Whether keys of the last batch existed, so that keys of the next probably do too. */
+  #hasMetKeys = false;
 
   constructor(client: Client, options: Options, context: CommandContext) {
     this.#client = client;
@@ -111,18 +143,39 @@ class KeyWriter {
 
   async #write(pairs: readonly KeyLine[]): Promise<void> {
     const { overwrite, leases } = this.#options;
-    const limits = this.#context.limits(batchMillisMax);
     const kept = leases === 'keep' ? await this.#existingLeases(pairs) : new Set<LeaseId>();
     const wanted = pairs.filter(({ lease }) => lease === 0 || leases === 'drop' || kept.has(lease));
-    const actions = wanted.map(({ key, value, lease }): KeyAction => {
-      const put = { put: key, value, lease: kept.has(lease) ? lease : 0 };
-      return overwrite ? put : { txn: { if: [{ keys: key, version: 0 }], do: [put] } };
+    const puts = wanted.map(({ key, value, lease }): Put => {
+      return kept.has(lease) ? { put: key, value, lease } : { put: key, value };
     });
-    const { results } = await this.#client.txn({ do: actions }, { ...heldFence(), ...limits });
-    const existing = results.filter((result) => result.kind === 'txn' && !result.succeeded).length;
+    const existing = overwrite ? await this.#putAll(puts) : await this.#putMissing(puts);
     this.counts.imported += wanted.length - existing;
     this.counts.existing += existing;
     this.counts.leased += pairs.length - wanted.length;
+  }
+
+  async #putAll(puts: readonly Put[]): Promise<0> {
+    await this.#txn({ do: puts });
+    return 0;
+  }
+
+  /** Writes the keys that do not exist. @returns the number of the others */
+  async #putMissing(puts: readonly Put[]): Promise<number> {
+    const isMissing = ({ put }: Put) => ({ keys: put, version: 0 });
+    // Mostly no key exists. A transaction inside for each key would then double the servers' work.
+    if (!this.#hasMetKeys) {
+      if ((await this.#txn({ if: puts.map(isMissing), do: puts })).succeeded) return 0;
+    }
+    const each = puts.map((put) => ({ txn: { if: [isMissing(put)], do: [put] } }));
+    const { results } = await this.#txn({ do: each });
+    const existing = results.filter((result) => result.kind === 'txn' && !result.succeeded).length;
+    this.#hasMetKeys = existing > 0;
+    return existing;
+  }
+
+  #txn(transaction: Transaction): ReturnType<Client['txn']> {
+    const limits = this.#context.limits(batchMillisMax);
+    return this.#client.txn(transaction, { ...heldFence(), ...limits });
   }
 
   async #existingLeases(pairs: readonly KeyLine[]): Promise<ReadonlySet<LeaseId>> {

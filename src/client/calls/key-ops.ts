@@ -237,9 +237,10 @@ export function putRequest(
     readonly lease: LeaseId | null;
     readonly ttlMillis: number | undefined;
     readonly prevKv?: boolean;
+    readonly sequential?: boolean;
   },
 ): Writable<v1.PutRequest> {
-  const { lease: id, ttlMillis, prevKv } = options;
+  const { lease: id, ttlMillis, prevKv, sequential } = options;
   if (ttlMillis !== undefined && id !== 0) {
     throw wrong('cannot be given together with lease', 'ttlMillis');
   }
@@ -251,6 +252,7 @@ export function putRequest(
     prevKv,
     keepValue: value === null,
     keepLease: id === null,
+    sequential,
   };
 }
 
@@ -285,10 +287,7 @@ function operation<In, Read>(fields: v.GenericSchema<In, Read>, opOf: (read: Rea
 
 /** The schema of each kind of operation in a transaction, by the field that identifies the kind. */
 const operations: Readonly<Record<string, v.GenericSchema<KeyAction, Op>>> = {
-  put: operation(put, (read) => ({
-    $case: 'put',
-    value: { ...putRequest(read.put, read.value, read), sequential: read.sequential },
-  })),
+  put: operation(put, (read) => ({ $case: 'put', value: putRequest(read.put, read.value, read) })),
   delete: operation(deletion, (read) => ({
     $case: 'delete',
     value: { ...read.delete, prevKv: read.prevKv },
@@ -309,9 +308,11 @@ export function isReadOnly({ success = [], failure = [] }: Writable<v1.TxnReques
   return success.every(reads) && failure.every(reads);
 }
 
+const kinds = Object.keys(operations);
+const noOperation = v.never(`an object with ${kinds.join(', ')}`);
+
 const action = v.lazy((given) => {
-  const found = Object.entries(operations).find(([name]) => name in Object(given));
-  return found?.[1] ?? v.never(`an object with ${Object.keys(operations).join(', ')}`);
+  return operations[kinds.find((name) => name in Object(given)) ?? ''] ?? noOperation;
 });
 
 /** The schema of the operations in one branch of a transaction. */
@@ -354,11 +355,15 @@ const condition = objectOf<KeyCondition>()({
 const targets = ['version', 'createRevision', 'modRevision', 'lease', 'value'] as const;
 
 function comparesOf(read: v.InferOutput<typeof condition>): readonly Writable<v1.Compare>[] {
-  const found = targets.flatMap(($case) => {
-    const [relation, operand] = read[$case] ?? [];
-    const target = { $case, value: $case === 'lease' ? String(operand) : operand };
-    return relation === undefined ? [] : [{ ...read.keys, relation, target } as v1.Compare];
-  });
+  // An object spread and `flatMap` would take longer than checking the condition.
+  const { key, prefix, end } = read.keys;
+  const found: Writable<v1.Compare>[] = [];
+  for (const $case of targets) {
+    const wanted = read[$case];
+    if (wanted === undefined) continue;
+    const target = { $case, value: $case === 'lease' ? String(wanted[1]) : wanted[1] };
+    found.push({ key, prefix, end, relation: wanted[0], target } as v1.Compare);
+  }
   if (found.length === 0) throw wrong('has no condition beside its keys');
   return found;
 }

@@ -59,8 +59,11 @@ export async function* readKeyFile(
       size += bytes.length;
       if (size > objectBytesMax || parts.length > etcdItemsMax) throw tooLong();
       if (parts[0] === '{' && parts.at(-1) !== '}') continue;
-      for (const key of keysIn(parts.join('\n'), base64)) yield { ...key, line };
-      [line, parts, size] = [line + parts.length, [], 0];
+      for (const { key, value, lease } of keysIn(parts.join('\n'), base64)) {
+        yield { key, value, lease, line };
+      }
+      line += parts.length;
+      [parts, size] = [[], 0];
     }
     if (parts.length > 0) throw new Error('the file ends within this object');
   } catch (error) {

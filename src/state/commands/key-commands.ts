@@ -256,5 +256,12 @@ export function isReadOnly(op: KeyOp): boolean {
 
 /** Flattens a transaction: returns the operations of all its branches, at any depth, in order. */
 export function leavesOf(op: KeyOp): readonly Exclude<KeyOp, TxnOp>[] {
-  return op.op === 'txn' ? [...op.success, ...op.failure].flatMap(leavesOf) : [op];
+  const leaves: Exclude<KeyOp, TxnOp>[] = [];
+  // `flatMap` would take a tenth of the time of a large transaction.
+  const add = (one: KeyOp): void => {
+    if (one.op !== 'txn') leaves.push(one);
+    else for (const branch of [one.success, one.failure]) for (const each of branch) add(each);
+  };
+  add(op);
+  return leaves;
 }

@@ -206,6 +206,9 @@ export class KeyTransactions implements StatePart<KeyCommand> {
 
   #holds(compare: Compare): boolean {
     const { reader } = this.#keys;
+    if (compare.end === null) {
+      return isMetBy(compare, this.#keys.getToCompare(byteText(compare.key)), reader);
+    }
     let isAny = false;
     const holdsForAll = this.#eachLive(compare, (version) => {
       isAny = true;

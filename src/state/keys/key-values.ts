@@ -44,6 +44,10 @@ import {
 } from './key-version.js';
 import { LeaseKeys } from './lease-keys.js';
 
+/** The most compared keys that are cached, and their greatest length. A batch of an import has 500
+ * keys. */
+const comparedMax = { keys: 512, keyBytes: 1024 };
+
 /** The sizes of the key-value store's structures. Tests use small sizes, to hit boundaries
  * often. */
 export interface KeySizes {
@@ -153,6 +157,9 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   /** Caches the key that was looked up last, until the next change. A put reads its key three
    * times. */
   #found: { readonly key: ByteText; readonly newest: StoredVersion | null } | null = null;
+  /** Caches the keys that a transaction has compared, each until it changes. Transactions mostly
+   * write those keys next. */
+  readonly #compared = new Map<ByteText, StoredVersion | null>();
   /** During a restore: the snapshot's counters, against which the restored rows are checked. */
   #restoring: RowOf<'keys'> | null = null;
 
@@ -254,6 +261,14 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     return liveOf(this.#find(key));
   }
 
+  /** Like `get`, for a key that the current command will probably write. */
+  getToCompare(key: ByteText): KeyVersion | null {
+    const newest = this.#find(key);
+    const fits = this.#compared.size < comparedMax.keys && key.length <= comparedMax.keyBytes;
+    if (fits) this.#compared.set(key, newest);
+    return liveOf(newest);
+  }
+
   /** Writes a key. `lease` must exist or be 0. */
   put(key: ByteText, value: Uint8Array, lease: LeaseId): KeyVersion {
     const old = this.get(key);
@@ -329,6 +344,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   /** Ends the current command. @returns the command's new revision, or the current revision if the
    * command has changed nothing. */
   commit(): number {
+    if (this.#compared.size > 0) this.#compared.clear();
     if (this.#changes === 0) return this.#revision;
     this.#changes = 0;
     this.#deletedNameBytes = 0;
@@ -401,7 +417,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     let revision = this.#historyFrom;
     for (const hold of this.#holds) revision = Math.min(revision, hold.revision);
     this.#sweptRevision = Math.max(this.#sweptRevision, revision);
-    this.#found = null;
+    this.#forgetAll();
     return this.#sweeper.step(this.#sweptRevision);
   }
 
@@ -488,8 +504,16 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
   // ---- internals ----
 
   #find(key: ByteText): StoredVersion | null {
-    if (this.#found?.key !== key) this.#found = { key, newest: this.#index.find(key) };
+    if (this.#found?.key === key) return this.#found.newest;
+    const compared = this.#compared.size > 0 ? this.#compared.get(key) : undefined;
+    this.#found = { key, newest: compared === undefined ? this.#index.find(key) : compared };
     return this.#found.newest;
+  }
+
+  /** Empties the caches of keys, because rows change without `#write`. */
+  #forgetAll(): void {
+    this.#found = null;
+    if (this.#compared.size > 0) this.#compared.clear();
   }
 
   #write(key: ByteText, numbers: VersionNumbers, value: Uint8Array): KeyVersion {
@@ -499,6 +523,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     const next = nextVersion(old, { key, position: this.history.end }, numbers, value);
     const now = this.#index.write(next, value, previous);
     this.#found = null;
+    if (this.#compared.size > 0) this.#compared.delete(key);
     this.#changes += 1;
     this.history.push({ now, previous });
     this.leaseKeys.add(now);
@@ -572,7 +597,7 @@ export class KeyValues implements StatePart<never, RowsOf<'store'>> {
     const numbers = { position, modRevision: this.#revision + 1, subRevision: this.#changes };
     this.history.push({ span, lease, count, bytes, ...numbers });
     this.#changes += count;
-    this.#found = null;
+    this.#forgetAll();
     return count;
   }
 }

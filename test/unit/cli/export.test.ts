@@ -173,6 +173,28 @@ test('an import takes many lines, a key twice, and the output of range --json', 
   assert.equal(await contents(stage), ['a=last']);
 });
 
+test('an import skips exactly the keys that exist, in whichever batches they are', async () => {
+  const stage = new CommandStage();
+  const existing = ['k0', 'k499', 'k500', 'k1999', 'k2200'];
+  for (const key of existing) await stage.client.put(key, 'mine');
+  const file = fileWith(Array.from({ length: 2300 }, (_, at) => line(`k${at}`)).join(''));
+  assert.equal(await stage.command(`import ${file}`), [
+    'imported 2295 keys, skipped 5 existing keys (see --overwrite)',
+  ]);
+  const kept = (await contents(stage)).filter((pair) => !pair.endsWith('=v'));
+  assert.equal(kept, existing.map((key) => `${key}=mine`).sort());
+});
+
+test('an import writes nothing after a refused batch, although it has read on', async () => {
+  const stage = new CommandStage();
+  const lines = Array.from({ length: 1600 }, (_, at) => line(`k${at}`));
+  lines[500] = line('large', 'x'.repeat(recordBytesMaxDefault + 1));
+  lines[700] = 'wrong\n';
+  const said = await stage.command(`import ${fileWith(lines.join(''))}`);
+  assert.match(said.join(), 'error: line 501 (before that: imported 500 keys): a value of');
+  assert.is((await contents(stage)).length, 500);
+});
+
 test('an import takes the output of etcdctl, and empties no key for a list of keys', async () => {
   const stage = new CommandStage();
   const kvs = Array.from({ length: 600 }, (_, at) => ({ key: btoa(`k${at}`), value: btoa('v') }));

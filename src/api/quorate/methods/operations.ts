@@ -156,18 +156,16 @@ const comparedNumbers = {
 function compareOf(compare: Decoded<v1.Compare>): Compare {
   const { target } = compare;
   if (target === null) throw badRequest('a comparison needs a version, revision, value or lease');
-  const what = {
-    ...rangeOf(compare),
-    relation: oneOf('relation', compare.relation || '=', relations),
-  };
-  switch (target.$case) {
-    case 'value':
-      return { ...what, target: { of: 'value', value: target.value } };
-    case 'lease':
-      return { ...what, target: { of: 'lease', number: leaseIdOf64(target.value) } };
-    default:
-      return { ...what, target: { of: comparedNumbers[target.$case], number: target.value } };
-  }
+  // Here and for the result of a put, an object spread would take longer than all the rest.
+  const { key, end } = rangeOf(compare);
+  const relation = oneOf('relation', compare.relation || '=', relations);
+  return { key, end, relation, target: targetOf(target) };
+}
+
+function targetOf({ $case, value }: NonNullable<v1.Compare['target']>): Compare['target'] {
+  if ($case === 'value') return { of: 'value', value };
+  if ($case === 'lease') return { of: 'lease', number: leaseIdOf64(value) };
+  return { of: comparedNumbers[$case], number: value };
 }
 
 /** Converts a stored key with its value to the message of the API. */
@@ -185,11 +183,11 @@ function opResult(result: KeyResult): Writable<v1.OpResult['result']> {
   switch (result.kind) {
     case 'range':
       return { $case: 'get', value: { ...result, keys: result.keys.map(keyValueOf) } };
-    case 'put':
-      return {
-        $case: 'put',
-        value: { ...result, prevKv: result.prevKv && keyValueOf(result.prevKv) },
-      };
+    case 'put': {
+      const { createRevision, version, prevKv } = result;
+      const value = { createRevision, version, prevKv: prevKv && keyValueOf(prevKv) };
+      return { $case: 'put', value };
+    }
     case 'added':
       return { $case: 'add', value: result };
     case 'deleted':
