@@ -7,16 +7,15 @@
 
 import type { Clock } from './clock.js';
 import { Queue } from './collections/queue.js';
-import { Lane, turnMillis } from './scheduler.js';
-
-/** The longest slice of a snapshot's sender, milliseconds. */
-export const busyMillisMax = turnMillis / 2;
+import { Lane } from './scheduler.js';
 
 interface Entry {
   /** The work to run; null: the task was cancelled. */
   task: (() => void) | null;
   /** When the task began to wait, monotonic milliseconds; null: the task could run at once. */
   readonly sinceMillis: number | null;
+  /** How many tasks waited when this task came. */
+  readonly ahead: number;
 }
 
 /** Runs one kind of a server's tasks in order, as far as the budget of each turn allows. */
@@ -36,10 +35,21 @@ export class Pacer {
     this.#isBacklogged = isBacklogged;
   }
 
+  get length(): number {
+    return this.#waiting.length;
+  }
+
   /** How long the oldest task has waited, milliseconds. */
   get waitMillis(): number {
     const sinceMillis = this.#waiting.at(0)?.sinceMillis ?? null;
     return sinceMillis === null ? 0 : this.#clock.monotonicMillis() - sinceMillis;
+  }
+
+  /** How long a new task would wait, at the rate of tasks since the oldest came, milliseconds. The
+   * estimate is at most twice `waitMillis`, because one pause of the process distorts that rate. */
+  get expectedMillis(): number {
+    const ahead = Math.max(1, this.#waiting.at(0)?.ahead ?? 0);
+    return this.waitMillis * Math.min(2, this.#waiting.length / ahead);
   }
 
   /** Whether the running task, if it has many steps, must leave the rest to another task. */
@@ -52,7 +62,8 @@ export class Pacer {
   run(task: () => void): () => void {
     // A running task may call `run` itself. The new task must then queue, not run inside it.
     const mayRun = this.#state === 'idle';
-    const entry: Entry = { task, sinceMillis: mayRun ? null : this.#clock.monotonicMillis() };
+    const sinceMillis = mayRun ? null : this.#clock.monotonicMillis();
+    const entry: Entry = { task, sinceMillis, ahead: this.#waiting.length };
     this.#waiting.push(entry);
     if (mayRun) this.#work();
     return () => {

@@ -11,17 +11,18 @@
 
 import type { Clock } from './clock.js';
 
+/** Each priority's share of a turn, milliseconds. A share that is not used is not passed on: the
+ * turn is then shorter, and the next one comes sooner. So background work delays a lone request
+ * only a little. Besides, clients begin almost nothing while `apply` is behind (`Pacer`). */
+const shareMillis = { apply: 8, reading: 20, clients: 10, background: 2 } as const;
+
 /** The budget of one turn, milliseconds. A heartbeat is due every 50. */
-export const turnMillis = 20;
+export const turnMillis = Object.values<number>(shareMillis).reduce((sum, one) => sum + one);
 
-/** Each priority's share of a turn. A share that is not used is not passed on: the turn is then
- * shorter, and the next one comes sooner. So background work delays a lone request only a little.
- * Besides, clients begin almost nothing while `apply` is behind (`Pacer`). */
-const shares = { apply: 0.4, clients: 0.5, background: 0.1 } as const;
-
-/** `apply`: committed entries. `clients`: work that somebody waits for. `background`: upkeep, and
- * reads of the whole state. */
-export type Priority = keyof typeof shares;
+/** `apply`: committed entries. `reading`: clients' sockets; the largest share, because renewals of
+ * leases are found only by reading. `clients`: other work that somebody waits for. `background`:
+ * upkeep, and reads of the whole state. */
+export type Priority = keyof typeof shareMillis;
 
 /** Less work than this is carried over into the next turn, milliseconds. Noticing the end of a turn
  * takes a callback, which would slow down a lone request. */
@@ -39,7 +40,7 @@ class Share {
   behind = new Set<Lane>();
 
   constructor(priority: Priority) {
-    this.limitMillis = shares[priority] * turnMillis;
+    this.limitMillis = shareMillis[priority];
   }
 }
 
@@ -47,6 +48,7 @@ class Share {
 class Scheduler {
   readonly shares: Readonly<Record<Priority, Share>> = {
     apply: new Share('apply'),
+    reading: new Share('reading'),
     clients: new Share('clients'),
     background: new Share('background'),
   };

@@ -7,6 +7,7 @@
 
 import { randomInt } from 'node:crypto';
 import { EtcdUpkeep } from '../api/etcd/etcd-upkeep.js';
+import { readInTurns } from '../api/http/socket-reads.js';
 import { serveStream } from '../api/quorate/batch/stream-call.js';
 import { type Address, hostOf, portOf } from '../base/encoding/addresses.js';
 import type { Log } from '../base/log.js';
@@ -284,6 +285,7 @@ export class RunningServer implements ServerRun {
           isOpen: this.#config.zookeeperOpen,
           accept: (socket, client) => {
             expiry?.connected(socket);
+            readInTurns(this.#fronts.memory.reads, socket);
             this.#fronts.zooKeeper.accept(socket, client);
           },
         },

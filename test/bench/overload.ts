@@ -9,7 +9,8 @@
  * - `burst`: 10,000 clients of the library write at the same moment, with a time limit of 120 s.
  *
  * ONLY chooses one of the two, and SYSTEMS among quorate, etcd and quorate-etcd. Each rate is
- * measured for SECONDS (15), after the time that the queues need to fill.
+ * measured for SECONDS (15), after the time that the queues need to fill. FACTORS chooses among the
+ * four rates, and WARM (45) is the seconds of load before the first.
  */
 
 import { writeFileSync } from 'node:fs';
@@ -30,10 +31,11 @@ const settings = new Settings(process.env);
 const parts = settings.some('ONLY', ['rates', 'burst']);
 const share = settings.number('PERCENT', 30) / 100;
 const seconds = settings.number('SECONDS', 15);
+const warmSeconds = settings.number('WARM', 45);
+const factors = settings.some('FACTORS', ['0.5', '1', '2', '5']).map(Number);
 const chosen = chosenOf([quorate, etcd, quorateAs(etcd)], settings);
 settings.endIfFaulty('bench-overload');
 
-const factors = [0.5, 1, 2, 5];
 const timeoutMillis = 5000;
 const value = new Uint8Array(256);
 
@@ -134,7 +136,7 @@ async function rates(scene: Scene, contender: Contender): Promise<Curve> {
   const cluster = await started(scene, contender);
   const clients = await connected(contender, cluster, 1000, timeoutMillis);
   // Servers compile their code, and the library's clients move to the leader.
-  await closedRate(clients, 45_000);
+  await closedRate(clients, 1000 * warmSeconds);
   const holders = clients.filter((_, at) => at % 20 === 0);
   const locks = await Promise.all(holders.map((client, at) => client.lock?.(`lock ${at}`)));
   const term = async () => (await cluster.progress(await cluster.leader())).term;
@@ -161,7 +163,8 @@ async function rates(scene: Scene, contender: Contender): Promise<Curve> {
     return [offered, rate] as const;
   });
   const best = Math.max(capacity, ...points.map(([, rate]) => rate));
-  say(`at 5 times: ${Math.round((100 * (points.at(-1)?.[1] ?? 0)) / best)} % of the best rate`);
+  const percent = Math.round((100 * (points.at(-1)?.[1] ?? 0)) / best);
+  say(`at ${factors.at(-1)} times: ${percent} % of the best rate`);
   say(`5 to 8 s after the overload, at half the capacity: ${offers.latency(afterwards)}`);
   const lost = locks.filter((lock) => lock?.aborted).length;
   await lift();

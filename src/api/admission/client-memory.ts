@@ -19,6 +19,7 @@ import { type Log, silentLog } from '../../base/log.js';
 import type { Usage } from '../../base/metrics/usage.js';
 import { Pacer } from '../../base/pacer.js';
 import { mebibyte } from '../../base/text/units.js';
+import { type Reader, ReadTurns } from './read-turns.js';
 
 /** Largest message that is decoded before a login, bytes. A name and a password fit many times. */
 export const smallMessageBytes = 4096;
@@ -112,10 +113,11 @@ function count({ bytes, pools, sums }: Abandoned, sign: 1 | -1): void {
 
 /** The memory budget that all clients of one server share. */
 export class ClientMemory {
-  /** The clock, the log, the queue of calls and the pools are public for `Account`. */
+  /** The clock, the log, the queues and the pools are public for `Account`. */
   readonly clock: Clock;
   readonly log: Log;
   readonly pacer: Pacer;
+  readonly reads: ReadTurns;
   readonly authenticated: Pools;
   readonly unauthenticated: Pools;
   /** `holding` has the accounts with bytes in transit, and `waiting` the accounts that wait for
@@ -124,6 +126,8 @@ export class ClientMemory {
   readonly waiting = new Set<Account>();
   /** How often a call was rejected or a client disconnected for lack of memory. */
   overflows = 0;
+  /** How many calls in the queue are from sockets that `reads` may defer. */
+  deferrableCalls = 0;
   /** The replica that the clients use; null: there is none. While it is busy applying committed
    * entries, few new calls begin. Their entries would only wait behind that backlog, and so would
    * the renewals of leases. */
@@ -140,6 +144,11 @@ export class ClientMemory {
     this.log = log;
     this.clock = clock;
     this.pacer = new Pacer(clock, () => this.replica?.isApplying === true);
+    this.reads = new ReadTurns(clock, () => {
+      // If other clients fill the queue, deferred sockets would never get their part of it.
+      const { length, waitMillis } = this.pacer;
+      return 2 * this.deferrableCalls > length && waitMillis >= overloadMillisMin;
+    });
     this.#limit = limit;
     this.authenticated = poolsOf(limit, 1 - unauthenticatedShare);
     this.unauthenticated = poolsOf(limit, unauthenticatedShare);
@@ -249,6 +258,8 @@ export class Account {
   /** When the client last made progress, or began to hold memory in transit; monotonic
    * milliseconds. */
   progressAt = 0;
+  /** The place of the connection's socket among all that are read; null: it has no socket. */
+  reader: Reader | null = null;
   readonly disconnect: () => void;
   readonly #memory: ClientMemory;
   #pools: Pools;
@@ -273,6 +284,13 @@ export class Account {
   get overloadMillis(): number {
     const { waitMillis } = this.#memory.pacer;
     return waitMillis < overloadMillisMin ? 0 : waitMillis;
+  }
+
+  /** How long a call that arrives now has waited in its socket, and will wait to begin,
+   * milliseconds; 0: the server is not overloaded. */
+  get delayMillis(): number {
+    const millis = (this.reader?.unreadMillis ?? 0) + this.#memory.pacer.expectedMillis;
+    return millis < overloadMillisMin ? 0 : millis;
   }
 
   /** True while the client waits for memory that is not free yet. */
@@ -325,7 +343,21 @@ export class Account {
    * long.
    * @returns a function that cancels the work */
   pace(work: () => void): () => void {
-    return this.#memory.pacer.run(() => this.guard(work));
+    const memory = this.#memory;
+    let counted = this.reader?.isDeferrable ? 1 : 0;
+    const uncount = (): void => {
+      memory.deferrableCalls -= counted;
+      counted = 0;
+    };
+    memory.deferrableCalls += counted;
+    const cancel = memory.pacer.run(() => {
+      uncount();
+      this.guard(work);
+    });
+    return () => {
+      uncount();
+      cancel();
+    };
   }
 
   /** Whether work that `pace` runs has used up its time, and must queue again for the rest. */

@@ -66,6 +66,13 @@ const leaderCheckMillis = { led: 1000, leaderless: 100 };
  * down puts. */
 const deadlineCheckMillis = 100;
 
+/** A call is rejected on arrival if it would begin only after this share of its time limit. That
+ * costs far less than a rejection after the wait, and the calls that stay have time to succeed. */
+const delayShareMax = 0.5;
+
+/** The same for a call without a time limit, milliseconds. etcd fails a write after this time. */
+const delayMillisMax = 7000;
+
 const timedOut: GrpcError = {
   code: statusCode.deadlineExceeded,
   message: 'context deadline exceeded',
@@ -80,6 +87,12 @@ function tooLate({ ':path': path = '' }: Headers): GrpcError {
   const code = statusCode.resourceExhausted;
   if (!path.startsWith('/quorate.')) return { code, message: 'etcdserver: too many requests' };
   return { code, message: queuedTooLong.message, details: { error: queuedTooLong.code } };
+}
+
+/** Whether a call shows that its connection must always be read: for renewals of leases, for the
+ * flow control of a stream, or for an operator. */
+function isLasting(method: Method, { headers }: Http2Stream): boolean {
+  return method.hasPriority || isStream(method) || headers[':path']?.includes('Lease') === true;
 }
 
 const stopping: GrpcError = { code: statusCode.unavailable, message: 'this server is stopping' };
@@ -202,9 +215,11 @@ class GrpcCall implements Call<never>, StreamListener {
     this.#meter = method.meter;
     this.#begun = method.meter?.begin(stream.rawHeaders) ?? 0;
     if (!account.isAuthenticated && method.login?.isValid(this)) account.authenticate();
+    const timeout = timeoutOf(stream.headers);
+    if (account.reader?.isUrgent === false) account.reader.isUrgent = isLasting(method, stream);
+    if (this.#isSurplus(method, timeout)) return this.fail(tooLate(stream.headers));
     if (!account.tryReserveKept(callCost)) return this.fail(noMemory);
     started.add(this);
-    const timeout = timeoutOf(stream.headers);
     if (timeout !== null) this.deadline = clock.monotonicMillis() + timeout;
     const receiver = 'open' in method ? method.open(this) : this.#unaryReceiver(method, timeout);
     const bytesMax = method.requestBytesMax ?? options.messageBytesMax;
@@ -215,6 +230,13 @@ class GrpcCall implements Call<never>, StreamListener {
     const isWaiting = options.leaderlessMillis() !== null;
     if (isWaiting) this.setPaused(true);
     this.#checkLeaderLater(isWaiting, isStream(method));
+  }
+
+  /** Whether an overloaded server could not begin the call in time. Streams always wait: a client
+   * opens a watch once, and its time limit is for the whole watch. */
+  #isSurplus(method: Method, timeout: number | null): boolean {
+    if (method.hasPriority || isStream(method)) return false;
+    return this.account.delayMillis > (timeout === null ? delayMillisMax : delayShareMax * timeout);
   }
 
   /** Schedules the next check for a leader, for a call with the header `hasleader`.
@@ -234,7 +256,7 @@ class GrpcCall implements Call<never>, StreamListener {
   /** Makes the receiver that runs the method's handler once the only request is complete.
    * @param timeout the time limit of the call, milliseconds; null: it has none */
   #unaryReceiver(method: UnaryMethod, timeout: number | null): MessageReceiver<never> {
-    const room = this.#room;
+    const [room, unreadMillis] = [this.#room, this.account.reader?.unreadMillis ?? 0];
     return {
       message: (request) => {
         room.repeat = () => method.handle(request, this);
@@ -243,7 +265,7 @@ class GrpcCall implements Call<never>, StreamListener {
         if (timeout !== null && this.account.overloadMillis > 0) {
           const leftMillis =
             (this.deadline as number) - this.#calls.options.clock.monotonicMillis();
-          const isLate = leftMillis < (1 - queueShareMax) * timeout;
+          const isLate = leftMillis - unreadMillis < (1 - queueShareMax) * timeout;
           if (isLate) throw new GrpcFailure(tooLate(this.#stream.headers));
         }
         if (room.repeat !== null) return room.repeat();

@@ -21,6 +21,7 @@ import { batchProtocol } from '../../proto/client/client-path.js';
 import type { Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
 import type { ReplicaApi } from '../../replica/api.js';
 import type { Account, ClientMemory } from '../admission/client-memory.js';
+import { Reader } from '../admission/read-turns.js';
 import type { Audit } from '../auth/audit.js';
 import { Authorizer, Principal } from '../auth/authorizer.js';
 import type { HostRules } from '../auth/foreign-page.js';
@@ -36,6 +37,7 @@ import { admit, type Exchange, isForConsole } from './http-exchange.js';
 import { Http2Session } from './http2-session.js';
 import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
 import { SocketCall } from './socket-call.js';
+import { joinReads, readInTurns, sessionValve, streamValve } from './socket-reads.js';
 
 /** After this time without data, TCP keepalive probes whether the client is still there,
  * milliseconds. */
@@ -267,6 +269,7 @@ export class GrpcFront implements Front {
       account.close();
     });
     this.#http.emit('connection', socket);
+    account.reader = readInTurns(this.#deps.memory.reads, socket);
     // Without a `data` listener, Node's HTTP parser reads from the socket directly, and the
     // detection of floods does not see tiny reads.
     socket.on('data', () => undefined);
@@ -279,16 +282,22 @@ export class GrpcFront implements Front {
     if (this.#served === null || socket.destroyed) return void socket.destroy();
     const call = new SocketCall(socket, this.#deps.clock, (handle) => server.account.guard(handle));
     const server: CallServer = this.acceptCalls(call, client);
+    readInTurns(this.#deps.memory.reads, socket);
     call.listen(server.open, server.closed);
   }
 
   #acceptHttp2(socket: Socket, client: ClientPath): void {
-    const { clock, repairsAuthority = false } = this.#deps;
+    const { clock, memory, repairsAuthority = false } = this.#deps;
+    const valve = repairsAuthority ? streamValve(socket) : sessionValve(socket, clock);
+    const reader = new Reader(valve, false);
+    joinReads(memory.reads, socket, reader);
     const session: Http2Session = new Http2Session(socket, {
       clock,
       guard: (handle) => server.account.guard(handle),
       repairsAuthority,
       shouldBeLeft: () => this.#isDrained() || this.#isCatchingUp(),
+      reads: memory.reads,
+      reader,
       call: (stream) => server.open(stream),
       request: (request, response) => {
         const exchange = { request, response, client, account: server.account } as unknown;
@@ -299,6 +308,7 @@ export class GrpcFront implements Front {
       },
     });
     const server: CallServer = this.acceptCalls(session, client);
+    server.account.reader = reader;
     socket.once('close', () => server.account.guard(server.closed));
   }
 

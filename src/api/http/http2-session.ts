@@ -19,9 +19,11 @@ import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../../base/clock.js';
 import { KeyedTokenBucket } from '../../base/token-bucket.js';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
+import type { Reader, ReadTurns } from '../admission/read-turns.js';
 import { isGrpc } from '../grpc/grpc-calls.js';
 import { withRepairedAuthority } from './authority-repair.js';
 import { BodyStream, type EventGuard, lingerMillis } from './body-stream.js';
+import { hasUnsentBytes } from './socket-reads.js';
 
 const options = {
   settings: {
@@ -81,6 +83,9 @@ export interface Http2SessionDeps {
   readonly repairsAuthority: boolean;
   /** Whether clients should use other servers, because this one is drained or is catching up. */
   readonly shouldBeLeft: () => boolean;
+  /** The sockets of all clients, and this socket's place among them. */
+  readonly reads: ReadTurns;
+  readonly reader: Reader;
   /** Serves a call of gRPC. */
   readonly call: (stream: Http2Stream) => StreamListener;
   /** Serves a request that is not gRPC. */
@@ -90,14 +95,6 @@ export interface Http2SessionDeps {
 /** Node's original methods that end a connection. Never call them during a read from the socket, or
  * Node may crash. */
 type Originals = Readonly<Record<'closeSession' | 'destroySocket', () => void>>;
-
-/** Node's internal native handle of a socket. */
-interface SocketHandle {
-  readonly writeQueueSize: number;
-  /** With TLS, the handle of the underlying TCP socket. Its write queue is used, because the queue
-   * of the TLS handle never empties after a reset. */
-  readonly _parent?: SocketHandle;
-}
 
 const nothing = (): void => undefined;
 
@@ -222,10 +219,9 @@ export class Http2Session {
     const [socket, session] = [this.#socket, this.#session];
     if (socket.writableFinished) return;
     if (this.#probeWrittenBytes !== null) {
-      const { _handle: handle } = socket as { _handle?: SocketHandle | null };
       // A PING also stays unwritten behind bytes that the client has not read, so the probe proves
       // nothing yet.
-      if ((handle?._parent ?? handle)?.writeQueueSize) return;
+      if (hasUnsentBytes(socket)) return;
       if (socket.bytesWritten === this.#probeWrittenBytes) this.destroy();
       this.#probeWrittenBytes = null;
     }
@@ -283,6 +279,11 @@ export class Http2Session {
     this.#allowedBytes += bytes + overheadBytes.perPiece;
   }
 
+  /** Called for each part of a response. With TLS, Node starts to read after each write. */
+  wrote(): void {
+    if ('encrypted' in this.#socket) this.#deps.reads.wrote(this.#deps.reader);
+  }
+
   /** Raises the flow-control window of all streams of the connection to at least `bytes`. */
   widen(bytes: number): void {
     if (bytes <= this.windowBytes || this.#session.destroyed) return;
@@ -291,7 +292,8 @@ export class Http2Session {
   }
 
   #open(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, rawHeaders: string[]): void {
-    const { clock, guard, call, request } = this.#deps;
+    const { clock, guard, call, request, reads, reader } = this.#deps;
+    reads.read(reader);
     stream.on('error', nothing);
     if (this.#isDestroyed || this.#socket.destroyed) return;
     if (this.#phase !== 'open') {
@@ -299,7 +301,8 @@ export class Http2Session {
       return;
     }
     this.#streams.add(stream);
-    const openedAt = clock.monotonicMillis();
+    // A call that has waited in the socket may come with its reset, which is then not early.
+    const openedAt = clock.monotonicMillis() - reader.unreadMillis;
     this.allow(rawHeaders.reduce((sum, { length }) => sum + length, 0));
     // Unlike `on('data')`, `prependListener` does not make the stream flow before it has a reader.
     stream.prependListener('data', this.#count);
@@ -308,6 +311,7 @@ export class Http2Session {
     stream.on('end', () => stream.closed && setImmediate(() => stream.destroy()));
     stream.on('close', () => {
       this.#streams.delete(stream);
+      this.wrote();
       if (this.#phase === 'closing') this.#close();
       if (stream.readableEnded && stream.headersSent) return;
       // The client may have sent the rest of the stream's window already, which must not count as a
@@ -391,6 +395,7 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
     if (this.isClosed) return;
     const options = { endStream: isLast, waitForTrailers: !isLast, sendDate: false };
     this.guard(() => this.stream.respond(headers, options));
+    this.#session.wrote();
     if (isLast) closeEarly(this.stream);
   }
 
@@ -399,6 +404,7 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
     this.afterBody(() => {
       stream.once('wantTrailers', () => {
         this.guard(() => stream.sendTrailers(trailers));
+        this.#session.wrote();
         closeEarly(stream);
       });
       stream.end();
@@ -419,5 +425,6 @@ class NodeStream extends BodyStream<ServerHttp2Stream> implements Http2Stream {
 
   protected override sending(bytes: number): void {
     this.#session.allow(bytes >> 6);
+    this.#session.wrote();
   }
 }

@@ -9,8 +9,8 @@
  */
 
 import type { Clock } from '../../base/clock.js';
-import { busyMillisMax } from '../../base/pacer.js';
 import { ProgressLog } from '../../base/progress-log.js';
+import { Lane, turnMillis } from '../../base/scheduler.js';
 import type { TokenBucket } from '../../base/token-bucket.js';
 import type { SnapshotOnItsWay } from '../../proto/client/client-messages.js';
 import type { Index } from '../../raft/types.js';
@@ -80,6 +80,7 @@ export class SnapshotSender {
    * Until this time, frames are made without yielding to the event loop; monotonic milliseconds.
    */
   #sliceEndsAt = 0;
+  readonly #lane: Lane;
   #hasSentAll = false;
   #isClosed = false;
 
@@ -89,6 +90,7 @@ export class SnapshotSender {
     this.#snapshot = snapshot;
     this.#deps = deps;
     this.#events = events;
+    this.#lane = new Lane(deps.clock, 'clients');
   }
 
   /** Offers the snapshot. */
@@ -183,8 +185,8 @@ export class SnapshotSender {
   /**
    * Makes the next frame, if the window and the rate limit allow it. Each time slice of frames
    * begins in a new turn of the event loop, so all transfers that wait for the rate limit get a
-   * frame. A slice lasts as long as it had to wait for other work: a busy server has few turns, and
-   * one frame per turn would take hours.
+   * frame. Within its lane, a slice lasts as long as it had to wait for other work: a busy server
+   * has few turns, and one frame per turn would take hours.
    */
   #next(): void {
     const sending = this.#sending;
@@ -193,10 +195,11 @@ export class SnapshotSender {
     this.#isBusy = true;
     const { clock } = this.#deps;
     const dueAt = clock.monotonicMillis();
-    if (dueAt < this.#sliceEndsAt) return this.#read(sending);
+    if (dueAt < this.#sliceEndsAt && !this.#lane.mustPause()) return this.#read(sending);
     clock.afterTurn(() => {
       const now = clock.monotonicMillis();
-      this.#sliceEndsAt = now + Math.min(now - dueAt, busyMillisMax);
+      this.#sliceEndsAt = now + Math.min(now - dueAt, turnMillis);
+      this.#lane.begin();
       this.#read(sending);
     });
   }

@@ -12,7 +12,9 @@ import { TLSSocket } from 'node:tls';
 import { WriteStream } from 'node:tty';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
+import { Reader, ReadTurns } from '../../../src/api/admission/read-turns.js';
 import { Http2Session } from '../../../src/api/http/http2-session.js';
+import { sessionValve } from '../../../src/api/http/socket-reads.js';
 import { terminal, testWith } from '../../requirements.js';
 import { realClock, within } from '../../support/transport/transport-world.js';
 
@@ -34,6 +36,8 @@ async function withSockets(body: (client: Socket, server: Socket) => unknown): P
 /** Answers each request with its raw headers. */
 function serveHttp2(socket: Socket): Http2Session {
   return new Http2Session(socket, {
+    reads: new ReadTurns(realClock, () => false),
+    reader: new Reader(sessionValve(socket, realClock), false),
     clock: realClock,
     guard: (handle) => handle(),
     shouldBeLeft: () => false,

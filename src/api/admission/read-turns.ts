@@ -1,0 +1,233 @@
+/**
+ * Decides when clients' sockets are read. What is not read waits in TCP's buffers and in the
+ * clients, and costs this server nothing. Source: docs/adr/0039.
+ *
+ * Node reads every socket that has bytes in one turn of the event loop, however long that takes. So
+ * after a long turn all sockets are stopped, and only as many are started in each turn as fit into
+ * the scheduler's budget.
+ *
+ * A socket that brings only short calls of HTTP/2 is *deferrable*: it also stays stopped while such
+ * calls fill the server's queue. Reading and rejecting a call costs a third of serving it.
+ *
+ * Invariant: each stopped socket is started again, whatever the other sockets bring.
+ */
+
+import type { Clock } from '../../base/clock.js';
+import { Queue } from '../../base/collections/queue.js';
+import { Lane, turnMillis } from '../../base/scheduler.js';
+
+/** The reading of one socket. `stop` and `start` may be called twice, and after its end. */
+export interface Valve {
+  stop(): void;
+  start(): void;
+  bytesRead(): number;
+}
+
+/** Sockets begin to take turns when reading has taken this long in one turn, milliseconds. It is
+ * more than the lane's share, because taking turns costs system calls, and most bursts end soon. */
+const burstMillisMax = turnMillis;
+
+/** A deferrable socket that has waited this long is *stale*, milliseconds, and comes after all
+ * others. If all waited equally, each call would be read only when its client has given up. */
+const staleMillis = 1500;
+
+/** A socket whose last read had at most this many calls never becomes stale. Its client waits for
+ * answers, or asks little, and so is not the cause of the overload. */
+const modestCallsMax = 2;
+
+/** Stale sockets get this many calls read for each call of the other sockets. Rejecting them takes
+ * about a twentieth of the time. */
+const staleShare = 1 / 8;
+
+/** A read of this many bytes has probably left more in the socket: Node reads 64 KiB at once. */
+const fullReadBytes = 48 * 1024;
+
+/** The place of one socket among all that are read. */
+export class Reader {
+  /** Whether the socket may carry something that must not wait behind its calls: renewals of
+   * leases, pings of a session, or the flow control of watches. */
+  isUrgent: boolean;
+  /** How long the bytes that are being read may have waited in the socket, milliseconds. */
+  unreadMillis = 0;
+  /** The other fields are only for `ReadTurns`. */
+  readonly valve: Valve;
+  /** Since when the socket has been unread, monotonic milliseconds. */
+  sinceMillis = 0;
+  /** The calls in the last read before a stop, and the socket's `bytesRead` before that read. */
+  calls = 0;
+  bytesBefore = 0;
+  /** Whether that read has left bytes in the socket. */
+  hasMore = false;
+  isStale = false;
+  /** True from a start until the socket is read, or has proved empty. */
+  isUnread = false;
+  hasLeft = false;
+
+  constructor(valve: Valve, isUrgent: boolean) {
+    this.valve = valve;
+    this.isUrgent = isUrgent;
+  }
+
+  /** A socket that is never read to its end is not deferred. Nobody would know how old its calls
+   * are, so they must wait in the server's queue, where they can be rejected in time. */
+  get isDeferrable(): boolean {
+    return !this.isUrgent && (this.isStale || !this.hasMore);
+  }
+}
+
+/** The sockets of all clients of one server. */
+export class ReadTurns {
+  readonly #clock: Clock;
+  readonly #lane: Lane;
+  readonly #isQueueFull: () => boolean;
+  readonly #open = new Set<Reader>();
+  /** The sockets that were stopped in this turn, and those that were started for it. */
+  readonly #stopped: Reader[] = [];
+  readonly #started: Reader[] = [];
+  /** The stopped sockets to which something was written in this turn. */
+  readonly #written = new Set<Reader>();
+  readonly #urgent = new Queue<Reader>();
+  readonly #fresh = new Queue<Reader>();
+  readonly #stale = new Queue<Reader>();
+  #isUrgentNext = true;
+  /** How many calls stale sockets may bring before they wait for the others. */
+  #staleCredit = 0;
+  /** How many sockets are started in a turn; null: sockets take no turns now. */
+  #perTurn: number | null = null;
+  /** When the first read of this turn came, monotonic milliseconds; null: there was none. */
+  #beganAt: number | null = null;
+  /** The reads of this turn: all, and those within the lane's budget. */
+  #reads = 0;
+  #fitting = 0;
+  #willEndTurn = false;
+
+  /** @param isQueueFull whether calls of deferrable sockets fill the server's queue */
+  constructor(clock: Clock, isQueueFull: () => boolean) {
+    this.#clock = clock;
+    this.#lane = new Lane(clock, 'reading');
+    this.#isQueueFull = isQueueFull;
+  }
+
+  join(reader: Reader): void {
+    this.#open.add(reader);
+  }
+
+  leave(reader: Reader): void {
+    reader.hasLeft = true;
+    this.#open.delete(reader);
+  }
+
+  /** Counts one read from a socket, or one call within a read. */
+  read(reader: Reader): void {
+    const nowMillis = this.#clock.monotonicMillis();
+    if (this.#beganAt === null) {
+      this.#beganAt = nowMillis;
+      this.#lane.begin();
+      this.#endTurnLater();
+    }
+    reader.isUnread = false;
+    this.#reads += 1;
+    if (!this.#lane.mustPause()) this.#fitting += 1;
+    const isBurst = nowMillis - this.#beganAt > burstMillisMax;
+    if (isBurst || (reader.isDeferrable && this.#isQueueFull())) this.#perTurn ??= this.#reads;
+    if (this.#perTurn === null) return;
+    this.#stop(reader, nowMillis);
+    reader.calls += 1;
+    if (reader.isDeferrable) this.#staleCredit += reader.isStale ? -1 : staleShare;
+    if (isBurst) for (const other of this.#open) this.#stop(other, nowMillis);
+  }
+
+  /** Call this when writing to a socket may make Node start it. It is then stopped again. */
+  wrote(reader: Reader): void {
+    if (this.#perTurn === null || this.#open.has(reader)) return;
+    this.#written.add(reader);
+    this.#clock.afterTurn(() => {
+      if (this.#written.delete(reader) && !this.#open.has(reader)) reader.valve.stop();
+    });
+  }
+
+  #stop(reader: Reader, nowMillis: number): void {
+    reader.valve.stop();
+    if (!this.#open.delete(reader)) return;
+    this.#stopped.push(reader);
+    if (reader.isUnread) return;
+    if (!reader.isStale) reader.sinceMillis = nowMillis;
+    reader.calls = 0;
+  }
+
+  #endTurnLater(): void {
+    if (this.#willEndTurn) return;
+    this.#willEndTurn = true;
+    this.#clock.afterTurn(() => {
+      const nowMillis = this.#clock.monotonicMillis();
+      const started = this.#started.splice(0);
+      this.#willEndTurn = false;
+      for (const reader of started) this.#measure(reader, nowMillis);
+      for (const reader of this.#stopped.splice(0)) this.#enqueue(reader);
+      if (this.#perTurn !== null) this.#startSome(this.#fitted(this.#perTurn, started), nowMillis);
+      [this.#beganAt, this.#reads, this.#fitting] = [null, 0, 0];
+    });
+  }
+
+  /** Notes what the read after a start has shown. A stale socket is fresh again once it is empty. */
+  #measure(reader: Reader, nowMillis: number): void {
+    const isStopped = !this.#open.has(reader);
+    reader.unreadMillis = 0;
+    if (isStopped && reader.isUnread) return;
+    reader.isUnread = false;
+    reader.hasMore = isStopped && reader.valve.bytesRead() - reader.bytesBefore >= fullReadBytes;
+    if (!reader.isStale || reader.hasMore) return;
+    reader.isStale = false;
+    reader.sinceMillis = nowMillis;
+  }
+
+  #enqueue(reader: Reader): void {
+    if (!reader.isDeferrable) this.#urgent.push(reader);
+    else (reader.isStale ? this.#stale : this.#fresh).push(reader);
+  }
+
+  /** How many sockets to start next. The cost of a read is known only afterwards, so the number
+   * shrinks by the part of this turn's reads that did not fit, and grows while all of it fits. */
+  #fitted(perTurn: number, { length }: readonly Reader[]): number {
+    if (this.#fitting === this.#reads) return Math.max(perTurn, 1.5 * length + 1);
+    return Math.max(1, ((length || perTurn) * this.#fitting) / this.#reads);
+  }
+
+  #startSome(perTurn: number, nowMillis: number): void {
+    const mayDefer = this.#isQueueFull();
+    // Each turn adds to the credit, so that stale sockets move even if no other socket is read.
+    this.#staleCredit = this.#stale.length === 0 ? 0 : Math.min(this.#staleCredit + staleShare, 1);
+    if (this.#staleCredit > 0) this.#start(this.#stale.shift(), nowMillis);
+    while (this.#started.length + 1 <= perTurn) {
+      const reader = mayDefer ? this.#urgent.shift() : this.#next(nowMillis);
+      if (reader === undefined) break;
+      this.#start(reader, nowMillis);
+    }
+    const isWaiting = this.#urgent.length + this.#fresh.length + this.#stale.length > 0;
+    this.#perTurn = isWaiting || this.#started.length > 0 ? perTurn : null;
+    if (this.#perTurn !== null) this.#endTurnLater();
+  }
+
+  /** The next socket to start. Urgent and deferrable sockets alternate. */
+  #next(nowMillis: number): Reader | undefined {
+    this.#isUrgentNext = !this.#isUrgentNext;
+    if (this.#isUrgentNext && this.#urgent.length > 0) return this.#urgent.shift();
+    for (let reader = this.#fresh.shift(); reader !== undefined; reader = this.#fresh.shift()) {
+      const isLate = nowMillis - reader.sinceMillis > staleMillis;
+      if (!isLate || reader.calls <= modestCallsMax || reader.isUrgent) return reader;
+      reader.isStale = true;
+      this.#stale.push(reader);
+    }
+    return this.#stale.shift() ?? this.#urgent.shift();
+  }
+
+  #start(reader: Reader | undefined, nowMillis: number): void {
+    if (reader === undefined || reader.hasLeft) return;
+    reader.unreadMillis = nowMillis - reader.sinceMillis;
+    reader.isUnread = true;
+    reader.bytesBefore = reader.valve.bytesRead();
+    this.#open.add(reader);
+    this.#started.push(reader);
+    reader.valve.start();
+  }
+}
