@@ -8,6 +8,7 @@ import { stat, writeFile } from 'node:fs/promises';
 import { CommandError } from '../../base/errors.js';
 import { nodeClock } from '../../base/node-clock.js';
 import { printable } from '../../base/text/one-line.js';
+import { sizeText } from '../../base/text/units.js';
 import type { RestoreReport } from '../../server/backup/restore-at-start.js';
 import type { LogPoint, RestorableSpan } from '../../tools/backup/continuous/backup-folder.js';
 import type { RecoveryListener } from '../../tools/backup/continuous/recovery.js';
@@ -17,7 +18,7 @@ import { command } from '../common/command.js';
 import { print, printJson, warn } from '../common/context.js';
 import { exitCodes } from '../common/error-text.js';
 import type { Values } from '../common/parameters.js';
-import { sizeText, withProgress } from '../common/progress.js';
+import { withProgress } from '../common/progress.js';
 import { table } from '../text/table.js';
 
 const keyFile = { '--key-file <file>': kind.name('key of encrypted backups') };

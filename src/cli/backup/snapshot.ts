@@ -5,6 +5,7 @@
 
 import type { EtcdSummary } from '../../api/etcd/files/etcd-file.js';
 import { printable } from '../../base/text/one-line.js';
+import { sizeText } from '../../base/text/units.js';
 import type { BackupSummary, Reported } from '../../tools/backup/backup.js';
 import type { RestoreArguments, RestoredCluster } from '../../tools/backup/restore-backup.js';
 import { defined, kind } from '../common/arguments.js';
@@ -12,7 +13,7 @@ import { command } from '../common/command.js';
 import { type CommandContext, print, printJson, timeLimitOf, warn } from '../common/context.js';
 import { UsageError } from '../common/error-text.js';
 import { oneOf, type Values } from '../common/parameters.js';
-import { sizeText, withProgress } from '../common/progress.js';
+import { withProgress } from '../common/progress.js';
 import { counted } from '../text/folded.js';
 import {
   continuousCommands,

@@ -3,6 +3,7 @@
  */
 
 import { printable } from '../../base/text/one-line.js';
+import { durationText } from '../../base/text/units.js';
 import { type CertificateExpiry, expirySoonMillis } from '../../proto/client/certificate-expiry.js';
 import type { ClusterStatus, MemberStatus } from '../../proto/client/client-messages.js';
 import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
@@ -175,7 +176,8 @@ const allColumns: readonly Column[] = [
 /** The health, for how long the member has been silent, and any other trouble. */
 function healthOf(member: MemberStatus): string {
   const { health, silentMillis } = member;
-  const silence = silentMillis === null || silentMillis === 0 ? '' : `, ${ago(silentMillis)}`;
+  const silence =
+    silentMillis === null || silentMillis === 0 ? '' : `, ${durationText(silentMillis)}`;
   return `${health}${silence}${troubles(member)}`;
 }
 
@@ -206,7 +208,7 @@ function isOff(clockOffsetMillis: number | null): boolean {
 
 function clockText({ name, clockOffsetMillis }: MemberStatus): string {
   const seconds = Math.round((clockOffsetMillis ?? 0) / 1000);
-  const far = ago(Math.abs(seconds) * 1000);
+  const far = durationText(Math.abs(seconds) * 1000);
   return `${printable(name)} is ${far} ${seconds > 0 ? 'ahead' : 'behind'}`;
 }
 
@@ -217,11 +219,12 @@ function noLeader({ leaderless }: ClusterStatus['self']): string {
     lastLeader === null
       ? 'none since this server started'
       : `last leader: ${printable(lastLeader)}`;
-  return `none for ${ago(millis)} (${before})`;
+  return `none for ${durationText(millis)} (${before})`;
 }
 
 function backupText({ ageMillis, shippers, error }: NonNullable<ClusterStatus['backup']>): string {
-  const full = ageMillis === null ? 'no full one yet' : `last full one ${ago(ageMillis)} ago`;
+  const full =
+    ageMillis === null ? 'no full one yet' : `last full one ${durationText(ageMillis)} ago`;
   const [shipper] = shippers;
   if (shipper === undefined || error !== null) return full;
   return `${full}, ${printable(shipper)} ships the log`;
@@ -231,13 +234,6 @@ function countsOf({ members, joint }: ClusterStatus): string {
   const voting = members.filter(({ role }) => role === 'voter').length;
   const change = joint ? ', a change of voters is in progress' : '';
   return `${counted(voting, 'voter')}, ${members.length - voting} non-voting${change}`;
-}
-
-function ago(millis: number): string {
-  if (millis < 1000) return `${millis} ms`;
-  if (millis < 120_000) return `${Math.floor(millis / 1000)} s`;
-  const minutes = Math.floor(millis / 60_000);
-  return minutes < 2880 ? `${minutes} min` : `${Math.floor(minutes / 1440)} days`;
 }
 
 /** How many more voters may fail, as text. */

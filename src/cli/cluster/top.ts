@@ -5,13 +5,13 @@
 
 import { topRowsDefault, topRowsMax } from '../../base/limits.js';
 import { printable } from '../../base/text/one-line.js';
+import { sizeText } from '../../base/text/units.js';
 import type { Client } from '../../client/client.js';
 import type { CallOptions } from '../../client/types/calls.js';
 import type { TopClient, TopReport } from '../../client/types/top-shapes.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { oneOf } from '../common/parameters.js';
-import { sizeText } from '../common/progress.js';
 import { shownKey } from '../text/notation.js';
 import { jsonBytes } from '../text/printable.js';
 import { table } from '../text/table.js';

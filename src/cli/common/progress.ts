@@ -4,9 +4,7 @@
  */
 
 import type { SingleBar } from 'cli-progress';
-
-const unitBytes = 1024;
-const units = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
+import { sizeText } from '../../base/text/units.js';
 
 /**
  * Updates a progress bar.
@@ -43,11 +41,4 @@ export async function withProgress<T>(
     bar = null;
   };
   return work(update, remove).finally(remove);
-}
-
-/** A count of bytes for people, such as `1.5 GiB`. */
-export function sizeText(bytes: number): string {
-  if (bytes < unitBytes) return `${bytes} ${units[0]}`;
-  const unit = units.findLastIndex((_, power) => bytes >= unitBytes ** power);
-  return `${(bytes / unitBytes ** unit).toFixed(1)} ${units[unit]}`;
 }

@@ -6,11 +6,12 @@
 
 import { CommandError } from '../../base/errors.js';
 import { printable } from '../../base/text/one-line.js';
+import { sizeText } from '../../base/text/units.js';
 import type { Finding } from '../../tools/verify/verify.js';
 import { kind } from '../common/arguments.js';
 import { command } from '../common/command.js';
 import { print, printJson } from '../common/context.js';
-import { sizeText, withProgress } from '../common/progress.js';
+import { withProgress } from '../common/progress.js';
 import { counted } from '../text/folded.js';
 
 const parameters = { '<data-dir>': kind.name('data directory of a stopped server') };

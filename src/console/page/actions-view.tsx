@@ -4,6 +4,7 @@
 
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { sizeText } from '../../base/text/units.js';
 import {
   type ClusterStatus,
   healthOf,
@@ -15,7 +16,7 @@ import { Confirm, type Run } from './confirm.js';
 import { Answer, Badge, Card, download, Headline, Opens, ReadOnlyNote, Table } from './parts.js';
 import { PolicyForm } from './policy-form.js';
 import { call, type Failure, type ResponseOf, useLive } from './server.js';
-import { counted, sentence, size } from './text.js';
+import { counted, sentence } from './text.js';
 
 /** The console's view with the operator's actions: on members, on the policy, and for a backup. */
 export function ActionsView(): VNode {
@@ -176,7 +177,10 @@ function Backup(): VNode {
   const stale = chosen ?? !hasLeader;
   const bytes = useLive('getBackupProgress').value?.bytes;
   const report = useRef<Parameters<Run>[1] | null>(null);
-  useEffect(() => report.current?.(`Saving and verifying: ${size(bytes ?? 0)} so far…`), [bytes]);
+  useEffect(
+    () => report.current?.(`Saving and verifying: ${sizeText(bytes ?? 0)} so far…`),
+    [bytes],
+  );
   const run: Run = async (signal, progressed) => {
     report.current = progressed;
     try {

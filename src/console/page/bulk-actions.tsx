@@ -10,6 +10,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { leaseIdOf64 } from '../../base/lease-id.js';
 import { byteText, textBytes, utf8Text } from '../../base/text/byte-text.js';
+import { sizeText } from '../../base/text/units.js';
 import { batchesOf } from '../../proto/client/key-batches.js';
 import { type KeyFileError, readKeyFile } from '../../proto/client/key-file.js';
 import { type Base64, formatKeyLine } from '../../proto/client/key-lines.js';
@@ -18,7 +19,7 @@ import type { Selection } from './key-tree.js';
 import { Answer, Button, dialog, download, Field, useMayWrite } from './parts.js';
 import type { Failure, Live } from './server.js';
 import { type Pair, readAll, type Space, search, write, writeNew } from './stored.js';
-import { counted, nounOf, number, shown, size, textOf } from './text.js';
+import { counted, nounOf, number, shown, textOf } from './text.js';
 
 /** The most keys that one bulk action loads, as `bytesMax` is the most bytes: what a browser can
  * hold without trouble. */
@@ -26,7 +27,7 @@ const keysMax = 200_000;
 const bytesMax = 128 * 1024 * 1024;
 
 const tooLargeFile =
-  `the console imports up to ${number(keysMax)} keys and ${size(2 * bytesMax)} at once: ` +
+  `the console imports up to ${number(keysMax)} keys and ${sizeText(2 * bytesMax)} at once: ` +
   'use quorate import';
 
 /** The bytes of a file that are read at once. */
@@ -233,7 +234,7 @@ async function pairsOf(
       bytes += pair.value.length;
     }
     if (pairs.size <= keysMax && bytes <= bytesMax) return;
-    const most = `${number(keysMax)} ${space} and ${size(bytesMax)}`;
+    const most = `${number(keysMax)} ${space} and ${sizeText(bytesMax)}`;
     throw new Error(`the console handles up to ${most} at once`);
   };
   for (const { name } of chosen.filter(({ isPrefix }) => isPrefix)) {

@@ -3,6 +3,7 @@
  */
 
 import type { VNode } from 'preact';
+import { sizeText } from '../../base/text/units.js';
 import { backupAlarm, secondClusterWarning } from '../../proto/client/cluster-advice.js';
 import { tagsText } from '../../proto/client/tags.js';
 import { toleranceText } from '../../proto/client/tolerance-text.js';
@@ -17,7 +18,7 @@ import {
 import { Answer, Badge, Card, Facts, Table, type Tone } from './parts.js';
 import { href } from './route.js';
 import { type Overview, type ResponseOf, useLive } from './server.js';
-import { duration, number, sentence, size } from './text.js';
+import { duration, number, sentence } from './text.js';
 import { Events } from './timeline-view.js';
 
 /** The leader's plan for the membership; undefined: there is no leader, or it has not answered
@@ -185,7 +186,7 @@ function Summary({ view, plan }: { view: Overview; plan: Plan }): VNode {
             'Log entries': number(status.commitIndex),
             Keys: number(view.keys),
             Streams: number(view.streams),
-            Data: dataBytes === null ? 'not measured' : size(dataBytes),
+            Data: dataBytes === null ? 'not measured' : sizeText(dataBytes),
             'Last full backup': ageMillis === null ? null : `${duration(ageMillis)} ago`,
           }}
         />

@@ -6,6 +6,7 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { formatLeaseId } from '../../base/lease-id.js';
 import { textBytes } from '../../base/text/byte-text.js';
+import { sizeText } from '../../base/text/units.js';
 import { Confirm, type Run } from './confirm.js';
 import { useDraft } from './drafts.js';
 import {
@@ -22,7 +23,7 @@ import {
 import { href } from './route.js';
 import { call, type Live, type ResponseOf, useLive } from './server.js';
 import { type Pair, type Space, write } from './stored.js';
-import { duration, nounOf, roughly, shownName, size } from './text.js';
+import { duration, nounOf, roughly, shownName } from './text.js';
 import { type Edit, editOf, isChanged, ValueEditor } from './value-editor.js';
 import { Difference, Value } from './value-view.js';
 
@@ -157,7 +158,7 @@ function Stored(props: {
           </div>
         )}
       </div>
-      {facts && <Facts of={{ ...facts, Size: size(now.value.length), Lease: left }} />}
+      {facts && <Facts of={{ ...facts, Size: sizeText(now.value.length), Lease: left }} />}
       {edit && <ValueEditor {...{ space, now, edit, change }} />}
       {!edit && (facts ? <Value bytes={now.value} /> : <Empty>{props.children}</Empty>)}
     </>
@@ -176,7 +177,7 @@ function History({ past, now }: { past: Past; now: Pair }): VNode {
       <span>Revision {revision}</span>
       {at === 0 && bytes !== null && <Badge tone="accent">current</Badge>}
       <small>
-        {bytes === null ? 'deleted' : size(bytes)} · {roughly(written)}
+        {bytes === null ? 'deleted' : sizeText(bytes)} · {roughly(written)}
       </small>
     </>
   );

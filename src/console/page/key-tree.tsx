@@ -8,11 +8,12 @@ import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { textBytes } from '../../base/text/byte-text.js';
 import { finderOf } from '../../base/text/excerpts.js';
+import { sizeText } from '../../base/text/units.js';
 import { Answer, Button, Empty, Problem } from './parts.js';
 import { hrefWith } from './route.js';
 import { type Failure, type ResponseOf, useLive } from './server.js';
 import { type Space, search } from './stored.js';
-import { counted, nounOf, number, shown, shownName, size } from './text.js';
+import { counted, nounOf, number, shown, shownName } from './text.js';
 
 type Entry = ResponseOf<'listDirectory'>['entries'][number];
 type Hit = ResponseOf<'search'>['hits'][number];
@@ -152,7 +153,7 @@ function Row(props: { list: ListProps; row: Entry; parent: string; isOnly: boole
             {name}
           </a>
         )}
-        <small>{prefix === null ? size(row.valueBytes) : number(row.count)}</small>
+        <small>{prefix === null ? sizeText(row.valueBytes) : number(row.count)}</small>
       </div>
       {isOpen && prefix !== null && (
         <ul>

@@ -5,6 +5,7 @@
 import type { VNode } from 'preact';
 import { utf8Text } from '../../base/text/byte-text.js';
 import { excerpt } from '../../base/text/excerpts.js';
+import { sizeText } from '../../base/text/units.js';
 import { Confirm, type Run } from './confirm.js';
 import {
   Accordion,
@@ -21,7 +22,7 @@ import {
 } from './parts.js';
 import { go, href, hrefWith, useRoute, wholeOf } from './route.js';
 import { call, type ResponseOf, useLive } from './server.js';
-import { counted, moment, number, shown, size, textOf } from './text.js';
+import { counted, moment, number, shown, textOf } from './text.js';
 import { Value } from './value-view.js';
 
 /** The size of one page: how many streams are listed, and how many records and bytes are read. */
@@ -150,7 +151,7 @@ function About(props: ResponseOf<'getStream'> & { readonly stream: string }): VN
   );
   return (
     <>
-      <Facts of={{ Records: range, Size: size(bytes) }} />
+      <Facts of={{ Records: range, Size: sizeText(bytes) }} />
       <Groups stream={stream} />
       {useMayWrite() && (
         <div class="buttons">

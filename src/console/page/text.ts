@@ -53,12 +53,6 @@ export function counted(count: number, noun: string): string {
   return `${number(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
-/** Formats a number of bytes, such as `1.5 MiB`. */
-export function size(bytes: number): string {
-  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return `${number(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
-}
-
 /** Formats a duration in a single unit that suits its length, such as `12 s`. */
 export function duration(millis: number): string {
   if (millis < 1000) return `${number(millis)} ms`;

@@ -4,6 +4,7 @@
 
 import type { VNode } from 'preact';
 import { excerpt } from '../../base/text/excerpts.js';
+import { sizeText } from '../../base/text/units.js';
 import { Confirm, type Run } from './confirm.js';
 import {
   Answer,
@@ -19,7 +20,7 @@ import {
 } from './parts.js';
 import { go, useRoute } from './route.js';
 import { call, type ResponseOf, useLive } from './server.js';
-import { counted, duration, number, shown, size } from './text.js';
+import { counted, duration, number, shown } from './text.js';
 
 type Top = ResponseOf<'top'>;
 type Client = Top['clients'][number];
@@ -80,7 +81,7 @@ function Clients({ clients, connections, requestsPerSecond }: Top): VNode {
             </th>
             <td class="number">{number(one.requestsPerSecond)}</td>
             <td class="number">{number(one.errorsPerSecond)}</td>
-            <td class="number">{size(one.bytesPerSecond)}</td>
+            <td class="number">{sizeText(one.bytesPerSecond)}</td>
             <td class="number">{number(one.watches)}</td>
             <td>{one.protocol}</td>
             <td>{one.server}</td>
@@ -123,7 +124,7 @@ function Busiest({ busiest }: Top): VNode {
           <tr key={`${space} ${prefix}`}>
             <Prefix space={space} prefix={prefix} />
             <td class="number">{number(requestsPerSecond)}</td>
-            <td class="number">{size(bytesPerSecond)}</td>
+            <td class="number">{sizeText(bytesPerSecond)}</td>
             <td>{client && <Who {...client} />}</td>
           </tr>
         ))}
@@ -141,7 +142,7 @@ function Largest({ largest, isMeasuring }: Top): VNode {
           <tr key={`${space} ${prefix}`}>
             <Prefix space={space} prefix={prefix} />
             <td class="number">{number(count)}</td>
-            <td class="number">{size(bytes)}</td>
+            <td class="number">{sizeText(bytes)}</td>
           </tr>
         ))}
       </Table>

@@ -5,8 +5,9 @@
 import { diffLines } from 'diff';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
+import { sizeText } from '../../base/text/units.js';
 import { Choice } from './parts.js';
-import { hexOf, isPlainText, shown, size } from './text.js';
+import { hexOf, isPlainText, shown } from './text.js';
 
 /** Longer values are shown without syntax colours, and hex dumps are cut off at `hexBytesMax`,
  * because the page would freeze. */
@@ -73,7 +74,7 @@ function hexDump(bytes: string): string {
     const offset = at.toString(16).padStart(4, '0');
     lines.push(`${offset}  ${hexOf(part).padEnd(47)}  ${part.replace(/[^ -~]/g, '.')}`);
   }
-  if (bytes.length > hexBytesMax) lines.push(`… and ${size(bytes.length - hexBytesMax)} more`);
+  if (bytes.length > hexBytesMax) lines.push(`… and ${sizeText(bytes.length - hexBytesMax)} more`);
   return lines.join('\n');
 }
 
