@@ -27,7 +27,6 @@ const rejections: readonly string[] = ['UNAUTHENTICATED', 'LOGIN_EXPIRED', 'PERM
 
 export const forceNewCluster = command({
   description: 'rebuild a cluster that has permanently lost its majority',
-  alias: 'rescue',
   parameters: {
     '--data <dir>': kind.name('data directory of a stopped voter', { required: true }),
     '--yes': kind.flag('do not ask for confirmation'),

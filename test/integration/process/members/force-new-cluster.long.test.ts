@@ -161,7 +161,7 @@ soak('of two that are left the one that is behind is rejected, before and after'
     await Promise.all(servers.all.slice(0, 3).map((server) => server.kill()));
     await servers.until('no leader', ({ leader }) => leader === null);
     const forceNewCluster = ({ data }: ServerProcess) => {
-      return quorate(['members', 'rescue', '--data', data, '--timeout', '1s', '--yes']);
+      return quorate(['members', 'force-new-cluster', '--data', data, '--timeout', '1s', '--yes']);
     };
     const early = await forceNewCluster(behind);
     assert.is(early.code, 1, early.out);
