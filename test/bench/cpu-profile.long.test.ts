@@ -17,7 +17,7 @@ const rows: readonly (readonly [url: string, name: string, part: string])[] = [
   ['file:///a/node_modules/@libp2p/yamux/dist/src/stream.js', 'x', 'Yamux: streams'],
   ['file:///a/node_modules/libp2p/dist/src/x.js', 'x', 'libp2p, other'],
   ['wasm://wasm/0123', 'wasm-function[3]', 'Noise: encryption'],
-  ['file:///a/dist/transport/cork.js', 'x', 'transport'],
+  ['file:///a/dist/transport/transport.js', 'x', 'transport'],
   ['node:internal/crypto/cipher', 'x', 'Noise: encryption'],
   ['node:net', 'x', 'Node: sockets'],
   ['node:internal/timers', 'x', 'Node: timers, events, other'],

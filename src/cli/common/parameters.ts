@@ -144,12 +144,20 @@ function argumentOf(key: string, parameter: Parameter, command: Command): Argume
   ]);
 }
 
+/** The arguments that each program parses now. Commander drops `--` from what it passes on. */
+const lines = new WeakMap<Command, readonly string[]>();
+
+/** Parses arguments, so that parameters know which are after `--`, and runs their command. */
+export async function parseLine(program: Command, args: readonly string[]): Promise<void> {
+  lines.set(program, args);
+  await program.parseAsync(args, { from: 'user' });
+}
+
 /** Whether the argument at a position, from 0, is after `--`. */
 function isBehindDashes(command: Command, position: number): boolean {
   let root = command;
   while (root.parent !== null) root = root.parent;
-  // Commander has the field `rawArgs`, but its types do not declare it.
-  const { rawArgs: line } = root as Command & { readonly rawArgs: readonly string[] };
+  const line = lines.get(root) ?? [];
   const dashes = line.indexOf('--');
   return dashes !== -1 && command.args.length - position < line.length - dashes;
 }

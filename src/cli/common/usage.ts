@@ -5,6 +5,7 @@
 
 import { type Argument, type Command, CommanderError, type Option } from 'commander';
 import { UsageError } from './error-text.js';
+import { parseLine } from './parameters.js';
 
 /**
  * Runs the command that the arguments name.
@@ -14,7 +15,7 @@ import { UsageError } from './error-text.js';
 export async function runCommandLine(program: Command, args: readonly string[]): Promise<boolean> {
   validateChildCommand(program, args);
   try {
-    await program.parseAsync(args, { from: 'user' });
+    await parseLine(program, args);
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     // Help or the version was requested and shown.

@@ -2,6 +2,7 @@
  * The view of the cluster's load in the past hours, as plots.
  */
 
+import { sizeText } from '../../base/text/units.js';
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import Plotter from 'uplot';
@@ -9,7 +10,7 @@ import type { LoadSample } from '../../proto/generated/json/quorate/console/v1/c
 import { Answer, Card, Choice, Empty, Headline, MissingServers } from './parts.js';
 import { go, useRoute } from './route.js';
 import { useLive, useShown } from './server.js';
-import { duration, moment, number, size } from './text.js';
+import { duration, moment, number } from './text.js';
 import { isDark } from './theme.js';
 
 type Measure = Exclude<keyof LoadSample, 'isPartial'>;
@@ -37,7 +38,7 @@ const plots: readonly PlotKind[] = [
     lines: { latency50: 'p50', latency99: 'p99' },
   },
   { title: 'Sync of the log', format: duration, lines: { sync50: 'p50', sync99: 'p99' } },
-  { title: 'Stored data', format: size, lines: { dataBytes: 'Size' } },
+  { title: 'Stored data', format: sizeText, lines: { dataBytes: 'Size' } },
 ];
 
 /** The CSS variables with the colours of the first, second and third line of a plot. */
@@ -184,7 +185,7 @@ function optionsOf({ lines, format }: PlotKind, element: HTMLElement): Plotter.O
         size: 68,
         space: 40,
         values: (_, all) => all.map(format),
-        ...(format === size && { incrs: powers }),
+        ...(format === sizeText && { incrs: powers }),
       },
     ],
     series: [

@@ -1,6 +1,7 @@
 /**
  * Reads certificate revocation lists (CRLs), as PEM or DER. As in etcd, their signatures and dates
- * are not checked. Source: RFC 5280, sections 4.1 and 5.1; X.690, section 8.1; docs/adr/0027.
+ * are not checked. Source: RFC 5280, sections 4.1 and 5.1; X.690, section 8.1; docs/adr/0027, which
+ * also says why no library reads them.
  *
  * Invariant: a file is read completely, or rejected.
  */

@@ -140,7 +140,6 @@ interface GossipPeer {
 /** The parts of @libp2p/gossipsub 17.1 that its types lack (docs/dev/internals.md). */
 interface Inside {
   handleReceivedRpc(from: LibP2pPeerId, rpc: RPC): Promise<void>;
-  readonly status: { readonly heartbeatTimeout?: NodeJS.Timeout };
 }
 
 /** The gossipsub topic of the cluster with this name. */
@@ -206,16 +205,9 @@ export class GossipTopic implements Startable {
   async afterStart(): Promise<void> {
     const { handler, options } = this.#registrar.getHandler(gossipProtocol);
     this.#handler = handler;
-    assert(this.#pubsub.status.heartbeatTimeout !== undefined, 'gossipsub hides its timer');
     this.#pubsub.subscribe(this.#topic);
     const accept: StreamHandler = (stream, connection) => this.#accept(stream, connection);
     await this.#registrar.handle(gossipProtocol, accept, { ...options, force: true });
-  }
-
-  /** Clears gossipsub's heartbeat timer. Gossipsub forgets to do so when it stops, and the timer
-   * would keep the process alive for a second. */
-  beforeStop(): void {
-    clearTimeout(this.#pubsub.status.heartbeatTimeout);
   }
 
   stop(): void {

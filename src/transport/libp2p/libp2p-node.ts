@@ -60,13 +60,6 @@ export interface ServerNodeParts {
   readonly discovery: LocalDiscovery | null;
 }
 
-/** Internals of libp2p 3 (docs/dev/internals.md). */
-interface Inside {
-  readonly components: {
-    readonly addressManager: { readonly _updatePeerStoreAddresses: { stop(): void } };
-  };
-}
-
 /**
  * Makes the libp2p node of a server, without starting it.
  * @param host a numeric address to listen on
@@ -135,14 +128,4 @@ export async function createServerNode(
     },
     logger: quietLogger,
   });
-}
-
-/**
- * Stops a node and a timer of libp2p. The timer starts when the listeners close, to store addresses
- * that are no longer needed, and would keep the process alive for a second.
- */
-export async function stopServerNode(node: Libp2p): Promise<void> {
-  await node.stop();
-  const { components } = node as unknown as Inside;
-  components.addressManager._updatePeerStoreAddresses.stop();
 }

@@ -12,6 +12,7 @@ import {
 } from '../../base/encoding/text-limits.js';
 import { diskFitnesses, problems } from '../../proto/client/problems.js';
 import { type Tags, whyNoTags } from '../../proto/client/tags.js';
+import type { MemberRecord as WireRecord } from '../../proto/generated/quorate/peer/v1/peer.js';
 import { addresses, hexId, name, peerId, version } from '../../proto/peer/rare-messages.js';
 
 /** The values of the setting `role`. A `follower` votes, but gives the leadership away at once. A
@@ -49,7 +50,8 @@ const sequenceMax = Number.MAX_SAFE_INTEGER - 2 ** 32;
 
 const cappedAt = (max: number) => v.pipe(counter, v.toMaxValue(max));
 
-/** The fields of a member record, with the limits that a received record must keep. */
+/** The limits that a received member record must keep. The compiler checks that each field of
+ * peer.proto has one. */
 export const memberRecord = v.object({
   peerId,
   incarnation: hexId,
@@ -124,7 +126,7 @@ export const memberRecord = v.object({
   tags: v.optional(v.custom<Tags>((tags) => whyNoTags(tags as Tags) === null, 'are not valid')),
   /** True in the last record before a normal exit. */
   leaving: v.boolean(),
-});
+} satisfies Record<keyof WireRecord, unknown>);
 
 /** What a server reports about itself to all others, by gossip. */
 export type MemberRecord = Readonly<v.InferOutput<typeof memberRecord>>;

@@ -47,9 +47,9 @@ import {
 import { Broadcaster } from '../broadcaster.js';
 import type { GossipTopic, GossipTopicInit } from '../gossip-topic.js';
 import { InboundGate } from '../guards/inbound-gate.js';
-import { createServerNode, stopServerNode } from '../libp2p-node.js';
+import { createServerNode } from '../libp2p-node.js';
 import type { LocalDiscovery } from '../mdns.js';
-import { corkConnection, socketOf } from '../patches/cork.js';
+import { socketOf } from '../patches/socket-below.js';
 import { peerIdOfKey } from '../peer-key.js';
 import {
   type CompleteOptions,
@@ -358,7 +358,7 @@ class LibP2pTransport implements Transport, UsageSource {
         return connection.close({ signal }).catch((error: Error) => connection.abort(error));
       }),
     );
-    await stopServerNode(node);
+    await node.stop();
     late.cancel();
     // Connections to the additional client ports do not delay libp2p's listener, so they may still
     // be open here.
@@ -571,7 +571,6 @@ class LibP2pTransport implements Transport, UsageSource {
       return this.#onClose(connection);
     }
     this.#gate.opened(connection);
-    corkConnection(connection);
   }
 
   #onClose(connection: Connection): void {

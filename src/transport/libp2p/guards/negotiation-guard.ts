@@ -31,8 +31,8 @@ import { fromMultiaddr } from '../../network/addresses.js';
 import { accountErrors, secretErrors } from '../../network/dial-error.js';
 import type { NetworkSecret } from '../../network/network-secret.js';
 import { type Admission, admitsDialled } from '../../port/admission.js';
-import { socketBelow } from '../patches/cork.js';
 import { boundMuxer, streamCounter } from '../patches/muxer-bounds.js';
+import { socketBelow } from '../patches/socket-below.js';
 import { holdWindowUpdates } from '../patches/window-updates.js';
 import { NegotiationReader, startsNegotiation } from './negotiation-reader.js';
 import {

@@ -15,8 +15,8 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
-import { corkConnection, socketOf } from '../../../../../src/transport/libp2p/patches/cork.js';
 import { quietLogger } from '../../../../../src/transport/libp2p/patches/quiet-logger.js';
+import { socketOf } from '../../../../../src/transport/libp2p/patches/socket-below.js';
 import { socketBytesMax } from '../../../../../src/transport/libp2p/transport-options.js';
 import { startServer } from '../../../../support/transport/hostile-world.js';
 import { within } from '../../../../support/transport/transport-world.js';
@@ -52,7 +52,7 @@ test('the workarounds for Node 20 are still needed', () => {
   assert.match(readJson('package.json').engines.node, /^>=20\./);
 });
 
-test('the cork finds the socket below a connection, and joins the writes of a turn', async () => {
+test('the socket below a connection is found', async () => {
   const { transport } = await startServer('one');
   const node = await createLibp2p({
     transports: [tcp()],
@@ -63,12 +63,7 @@ test('the cork finds the socket below a connection, and joins the writes of a tu
   try {
     const [, port] = transport.addresses()[0]?.split(':') ?? [];
     const connection = await node.dial(multiaddr(`/ip4/127.0.0.1/tcp/${port}`));
-    corkConnection(connection);
-    const socket = socketOf(connection);
-    socket.write(new Uint8Array(0));
-    assert.is(socket.writableCorked, 1);
-    await Promise.resolve();
-    assert.is(socket.writableCorked, 0);
+    assert.is(socketOf(connection).remotePort, Number(port));
   } finally {
     await node.stop();
     await transport.stop();
