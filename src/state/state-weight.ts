@@ -5,6 +5,7 @@
 import type { HasStream } from './command-format.js';
 import { type Command, operationsOf } from './commands/commands.js';
 import type { KeyOp } from './commands/key-commands.js';
+import { addsKey, addsRecords } from './commands/op-traits.js';
 import { shortBoundBytesMax } from './keys/key-span.js';
 import { borderCopies } from './rows/sections.js';
 
@@ -17,10 +18,11 @@ const smallBytes = 512;
 export function heapGrowthOf(command: Command | KeyOp, hasStream: HasStream): number {
   const sum = (ops: readonly (Command | KeyOp)[]): number =>
     ops.reduce((bytes, op) => bytes + heapGrowthOf(op, hasStream), 0);
+  if (addsKey(command)) return command.ttlMillis === undefined ? 0 : smallBytes;
+  if (addsRecords(command) || command.op === 'changeStream') {
+    return hasStream(command.stream) ? 0 : largeBytes;
+  }
   switch (command.op) {
-    case 'put':
-    case 'add':
-      return command.ttlMillis === undefined ? 0 : smallBytes;
     case 'putEach':
       return sum(command.puts);
     case 'txn':
@@ -30,9 +32,6 @@ export function heapGrowthOf(command: Command | KeyOp, hasStream: HasStream): nu
       return smallBytes;
     case 'changeAuth':
       return largeBytes;
-    case 'changeStream':
-    case 'append':
-      return hasStream(command.stream) ? 0 : largeBytes;
     default:
       return 0;
   }

@@ -11,6 +11,7 @@ import { utf8Text } from '../../base/text/byte-text.js';
 import { type AuthState, type Permission, root, type User } from '../commands/auth-commands.js';
 import { type Command, operationsOf } from '../commands/commands.js';
 import type { WriteOp } from '../commands/key-commands.js';
+import { addsData } from '../commands/op-traits.js';
 import { weightOf } from '../formats.js';
 import type { Idempotency } from '../idempotency/idempotency.js';
 import { storedBytesOf } from '../keys/key-sections.js';
@@ -147,7 +148,7 @@ function storesData(command: Command | WriteOp): boolean {
   // Every idempotent write stores its reply. Even a deletion's reply can be large, because it may
   // contain the deleted values.
   if (command.op === 'writeOnce') return true;
-  return operationsOf(command).some(({ op }) => op === 'put' || op === 'add' || op === 'append');
+  return operationsOf(command).some(addsData);
 }
 
 function writable({ roles }: AuthState, user: User): readonly (readonly [Space, KeySpan])[] {

@@ -12,6 +12,7 @@ import { decode, encode, record, u64 } from '../../base/encoding/format.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import { utf8Text } from '../../base/text/byte-text.js';
 import { type Command, operationsOf } from '../commands/commands.js';
+import { addsKey } from '../commands/op-traits.js';
 import { table } from '../rows/tables.js';
 import type { LimitParts } from './lease-holders.js';
 
@@ -77,7 +78,7 @@ export class WriteRates {
 }
 
 function putsKeys(command: Command): boolean {
-  return operationsOf(command).some(({ op }) => op === 'put' || op === 'putEach' || op === 'add');
+  return operationsOf(command).some(addsKey);
 }
 
 function keyOf(user: string): string {

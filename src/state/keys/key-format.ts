@@ -47,6 +47,7 @@ import type {
   WriteOp,
 } from '../commands/key-commands.js';
 import { leavesOf, putsTogetherMax } from '../commands/key-commands.js';
+import { addsData } from '../commands/op-traits.js';
 
 const key = bytes(commandBytesMax, 'key');
 const value = bytes(commandBytesMax, 'value');
@@ -214,7 +215,7 @@ export const keyCommands: CommandFormats<KeyCommand | PutEach> = {
 
 /** Whether an operation adds no key and no record, whichever branch is chosen. */
 function writesNothing(whole: KeyOp): boolean {
-  return leavesOf(whole).every(({ op }) => op !== 'put' && op !== 'add' && op !== 'append');
+  return !leavesOf(whole).some(addsData);
 }
 
 // ---- results ----

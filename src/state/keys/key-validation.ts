@@ -11,6 +11,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { commandBytesMax, keyBytesMax, leaseTtlMillisMax, txnOpsMax } from '../../base/limits.js';
 import { type ByteText, byteText } from '../../base/text/byte-text.js';
 import type { KeyOp, TxnOp } from '../commands/key-commands.js';
+import { addsKey } from '../commands/op-traits.js';
 import { SpanSet, spanOf } from './key-span.js';
 
 /** Returns why an operation is invalid whatever the store contains, or null. */
@@ -21,14 +22,14 @@ export function validateKeyOp(op: KeyOp): ErrorInfo | null {
 function validateSimpleOp(op: Exclude<KeyOp, TxnOp>): ErrorInfo | null {
   // Appends and acknowledgements have no key to check. Streams and groups validate them.
   if (op.op === 'append' || op.op === 'acknowledge') return null;
-  if (op.op !== 'put' && op.op !== 'add') return validateRange(op);
+  if (!addsKey(op)) return validateRange(op);
   const error = validateRange({ key: op.key, end: null });
   if (error !== null) return error;
   const { ttlMillis = 1 } = op;
   if (ttlMillis < 1 || ttlMillis > leaseTtlMillisMax) {
     return { code: 'BAD_REQUEST', message: `a time to live is 1 to ${leaseTtlMillisMax} ms` };
   }
-  if (op.op === 'add') return null;
+  if (op.op !== 'put') return null;
   if (op.ttlMillis !== undefined && op.lease !== 0) {
     return { code: 'BAD_REQUEST', message: 'give a key a lease or a time to live, not both' };
   }
@@ -116,7 +117,7 @@ function writesOf(ops: readonly KeyOp[]): Writes | null {
       deletions.add(span);
   }
   for (const op of ops) {
-    if ((op.op === 'put' || op.op === 'add') && !mayPut(byteText(op.key))) return null;
+    if (addsKey(op) && !mayPut(byteText(op.key))) return null;
   }
   return { puts, deletions };
 }

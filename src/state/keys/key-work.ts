@@ -10,6 +10,7 @@ import type { ErrorInfo } from '../../base/errors.js';
 import { keyBytesMax, scannedKeysMax } from '../../base/limits.js';
 import { byteText } from '../../base/text/byte-text.js';
 import type { Compare, RangeOp, TxnOp } from '../commands/key-commands.js';
+import { addsKey } from '../commands/op-traits.js';
 import { keyKibOf } from './key-sections.js';
 import { spanOf } from './key-span.js';
 import type { KeyValues } from './key-values.js';
@@ -67,10 +68,10 @@ function subtract(keys: KeyValues, { compares, success, failure }: TxnOp, work: 
     if (op.op === 'txn') subtract(keys, op, work);
     else if (op.op === 'deleteRange') work.left -= endsWork(keys, op, { ...work, writes: 0 });
     else if (op.op === 'range') work.left -= rangeWork(keys, op, work);
-    else if (op.op === 'put' || op.op === 'add') {
+    else if (addsKey(op)) {
       work.writes += 1;
       work.writtenKib += keyKibOf(op.key);
-      if (op.op === 'put') work.valueBytes += op.value?.length ?? 0;
+      if ('value' in op) work.valueBytes += op.value?.length ?? 0;
     }
   }
 }
