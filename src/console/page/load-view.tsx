@@ -2,10 +2,10 @@
  * The view of the cluster's load in the past hours, as plots.
  */
 
-import { sizeText } from '../../base/text/units.js';
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import Plotter from 'uplot';
+import { sizeText } from '../../base/text/units.js';
 import type { LoadSample } from '../../proto/generated/json/quorate/console/v1/console.js';
 import { Answer, Card, Choice, Empty, Headline, MissingServers } from './parts.js';
 import { go, useRoute } from './route.js';
