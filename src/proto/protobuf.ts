@@ -67,12 +67,15 @@ function isUint32(value: unknown): value is number {
 /** The property under which a message has its fields that are encoded already. */
 const encodedFields = Symbol('encoded fields');
 
-type WithEncoded = { readonly [encodedFields]?: readonly Uint8Array[] };
-
 /** Adds fields that are encoded already to a message, and returns it. `encode` appends their bytes,
  * but only for the outermost message: see `embedded`. */
 export function withEncoded<T extends object>(message: T, parts?: readonly Uint8Array[]): T {
   return parts === undefined ? message : Object.assign(message, { [encodedFields]: parts });
+}
+
+/** The fields that `withEncoded` has added to a message; undefined: there are none. */
+export function encodedPartsOf(message: object): readonly Uint8Array[] | undefined {
+  return (message as { readonly [encodedFields]?: readonly Uint8Array[] })[encodedFields];
 }
 
 /** Encodes the field with this number, whose value is an encoded message. */
@@ -93,6 +96,17 @@ export function encode<T>(
   message: NoInfer<Writable<T>>,
   head?: Uint8Array,
 ): Uint8Array {
+  const bytes = encodeOwnFields(type, message, head);
+  const parts = encodedPartsOf(message as object);
+  return parts === undefined ? bytes : joinBytes([bytes, ...parts]);
+}
+
+/** Like `encode`, but leaves out the fields that `withEncoded` has added. */
+export function encodeOwnFields<T>(
+  type: MessageType<T>,
+  message: NoInfer<Writable<T>>,
+  head?: Uint8Array,
+): Uint8Array {
   const shared = sharedWriter?.deref() ? sharedWriter : new WeakRef(new Writer());
   const writer = shared.deref() as Writer;
   // The writer is shared again only after a success. After an error, it would still hold a part of
@@ -102,8 +116,7 @@ export function encode<T>(
   try {
     const bytes = type.encode(type.fromPartial(message as never), writer).finish();
     if (bytes.length <= sharedBytesMax) sharedWriter = shared;
-    const parts = (message as WithEncoded)[encodedFields];
-    return parts === undefined ? bytes : joinBytes([bytes, ...parts]);
+    return bytes;
   } catch (cause) {
     throw new EncodeError((cause as Error).message, { cause });
   }

@@ -7,8 +7,9 @@
  */
 
 import type { Clock, Timer } from '../../base/clock.js';
+import { lengthOf } from '../../base/encoding/join-bytes.js';
 import { queuedTooLong } from '../../base/errors.js';
-import { queueShareMax } from '../../base/limits.js';
+import { clientWriteBytesMax, queueShareMax } from '../../base/limits.js';
 import type { Begun, RequestMeter } from '../../base/metrics/meters.js';
 import {
   errorName,
@@ -19,7 +20,7 @@ import {
 } from '../../proto/grpc/grpc-status.js';
 import type { Headers, Http2Stream, StreamListener } from '../../proto/grpc/http2-stream.js';
 import { prefixBytes } from '../../proto/grpc/message-splitter.js';
-import { encode, type MessageType } from '../../proto/protobuf.js';
+import { encode, encodedPartsOf, encodeOwnFields, type MessageType } from '../../proto/protobuf.js';
 import { type Account, smallMessageBytes } from '../admission/client-memory.js';
 import { MessageReader, type MessageReaderDeps } from './message-reader.js';
 import {
@@ -98,6 +99,7 @@ function isLasting(method: Method, { headers }: Http2Stream): boolean {
 const stopping: GrpcError = { code: statusCode.unavailable, message: 'this server is stopping' };
 
 const emptyPrefix = new Uint8Array(prefixBytes);
+const noParts: readonly Uint8Array[] = [];
 
 const responseHeaders: Headers = { ':status': '200', 'content-type': 'application/grpc' };
 const succeeded: Headers = { 'grpc-status': '0' };
@@ -407,14 +409,19 @@ class GrpcCall implements Call<never>, StreamListener {
 
   reply(message: never): void {
     if (this.isClosed) return;
-    const framed = this.#framed(message);
-    const canWait = framed.length > smallMessageBytes && this.#room.repeat !== null;
+    // A long range is sent as its parts, because a copy would double the garbage of its buffers.
+    const all = encodedPartsOf(message) ?? noParts;
+    const parts = lengthOf(all) > clientWriteBytesMax ? all : noParts;
+    const framed = this.#framed(message, lengthOf(parts));
+    const bytes = framed.length + lengthOf(parts);
+    const canWait = bytes > smallMessageBytes && this.#room.repeat !== null;
     if (canWait) this.#reader?.keepRequest();
     else this.#reader?.close();
     if (this.isClosed) return;
     if (canWait && this.#stream.waitsForTurn?.(() => this.#room.retry())) return;
-    if (!this.#room.admits(framed.length)) return;
+    if (!this.#room.admits(bytes)) return;
     this.#sendBytes(framed);
+    for (const part of parts) this.#sendBytes(part);
     this.end();
   }
 
@@ -433,9 +440,11 @@ class GrpcCall implements Call<never>, StreamListener {
   }
 
   /** Encodes a message with gRPC's length prefix.
-   * @param laterBytes the length of the parts that `sendPart` will add to the message */
+   * @param laterBytes the length of the parts that are sent after these bytes; 0: these bytes are
+   *   the whole message */
   #framed(message: never, laterBytes = 0): Uint8Array {
-    const bytes = encode(this.#response, message, emptyPrefix);
+    const write = laterBytes === 0 ? encode : encodeOwnFields;
+    const bytes = write(this.#response, message, emptyPrefix);
     const length = bytes.length - prefixBytes + laterBytes;
     for (let i = 1; i < prefixBytes; i++) bytes[i] = (length >>> (8 * (4 - i))) & 0xff;
     return bytes;

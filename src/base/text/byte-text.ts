@@ -35,12 +35,10 @@ function charsOf(bytes: Uint8Array): ByteText {
   return String.fromCharCode.apply(null, bytes as unknown as number[]);
 }
 
-const { charCodeAt } = String.prototype;
-
 /** The byte at an offset of a string. In V8, keys are flat, sliced or joined strings. With so many
  * shapes, a loop over `text.charCodeAt(at)` would look up that method again for each character. */
 export function byteAt(text: ByteText, at: number): number {
-  return charCodeAt.call(text, at);
+  return String.prototype.charCodeAt.call(text, at);
 }
 
 /** Converts a string with one character per byte back to bytes. */

@@ -7,13 +7,15 @@
  */
 
 import type { EncodedKeys } from '../../base/data.js';
+import { clientWriteBytesMax } from '../../base/limits.js';
 import { type ByteText, byteAt, textBytes } from '../../base/text/byte-text.js';
 import type { KeyFields } from '../commands/key-commands.js';
 import { type KeyVersion, noBytes } from './key-version.js';
 
 /** The lengths of an encoder's buffers, bytes. The first is short, because most ranges are. Each
- * further buffer is `bufferGrowth` times as long as the buffer before. */
-const bufferBytes = { first: 1024, most: 64 * 1024 };
+ * further buffer is `bufferGrowth` times as long as the buffer before, up to what a client gets
+ * in one write. */
+const bufferBytes = { first: 1024, most: clientWriteBytesMax };
 const bufferGrowth = 4;
 
 /** Protobuf's wire types, which are the low three bits of a field's tag. */
@@ -130,7 +132,10 @@ export class KeyEncoder {
   }
 
   #endPart(): void {
-    if (this.#at > 0) this.#parts.push(this.#buffer.subarray(0, this.#at));
+    const part = this.#buffer.subarray(0, this.#at);
+    // The memory budget for clients counts only the part, so a long buffer must not be much longer.
+    const isWasteful = this.#buffer.length - part.length > bufferBytes.most / 8;
+    if (part.length > 0) this.#parts.push(isWasteful ? part.slice() : part);
   }
 }
 
