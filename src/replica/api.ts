@@ -156,7 +156,7 @@ export interface WatchListener {
     },
   ): void;
   /** The watch has ended with COMPACTED: its next revision was compacted. */
-  ended(id: number, error: ErrorInfo): void;
+  lost(id: number, error: ErrorInfo): void;
 }
 
 /** The watches of one client, by the client's ids. */

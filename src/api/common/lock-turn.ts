@@ -197,7 +197,7 @@ export class LockTurn {
       left -= rows.length;
       if (keys[id] !== ahead || left <= 0) wake();
     };
-    const listener = { mayReport: () => true, reported, ended: wake };
+    const listener = { mayReport: () => true, reported, lost: wake };
     const watches = this.#backend.replica.watches(listener);
     this.#watches = watches;
     const request = { revision, only: 'delete', previous: false } as const;

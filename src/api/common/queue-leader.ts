@@ -75,7 +75,7 @@ export function observeLeader<R>(
       );
       if (matters) readAt(revision);
     },
-    ended: () => readAt(0),
+    lost: () => readAt(0),
   });
   const readAt = (revision: number): void => {
     watches.stop();

@@ -40,8 +40,9 @@ function bytesOf(events: Events): number {
 /** Joins and sends the responses of one call of Watch, in order. */
 export class WatchResponses {
   readonly #call: Call<WatchResponse>;
-  /** The past revisions that wait to be joined. */
-  readonly #past: TurnBatcher<PastEvents>;
+  readonly #clock: Clock;
+  /** The past revisions that wait to be joined; null: there are none. */
+  #past: TurnBatcher<PastEvents> | null = null;
   /** The id of the watch that is in the middle of a fragmented revision; undefined if there is
    * none. Responses of other watches wait in `#deferred` until the last fragment is sent. */
   #fragmentedId: number | undefined;
@@ -52,7 +53,7 @@ export class WatchResponses {
    * again */
   constructor(call: Call<WatchResponse>, clock: Clock, onLastFragment: () => void) {
     this.#call = call;
-    this.#past = new TurnBatcher(clock, joinedBytesMax, (all) => this.#sendJoined(all));
+    this.#clock = clock;
     this.#onLastFragment = onLastFragment;
   }
 
@@ -69,7 +70,8 @@ export class WatchResponses {
   send(response: Response): void {
     const { watch_id: id, fragment = false } = response;
     if (this.mustDefer(id)) return void this.#deferred.push(response);
-    this.#past.flush();
+    this.#past?.flush();
+    this.#past = null;
     const endsFragments = this.#fragmentedId !== undefined && !fragment;
     this.#fragmentedId = fragment ? id : undefined;
     this.#call.send(response);
@@ -81,8 +83,9 @@ export class WatchResponses {
   /** Queues the events of a past revision. All events that are queued for a watch until the end of
    * this turn of the event loop are sent as one response. */
   join(response: PastEvents): void {
-    if (this.#fragmentedId !== undefined) this.send(response);
-    else this.#past.add(response, bytesOf(response.events));
+    if (this.#fragmentedId !== undefined) return this.send(response);
+    this.#past ??= new TurnBatcher(this.#clock, joinedBytesMax, (all) => this.#sendJoined(all));
+    this.#past.add(response, bytesOf(response.events));
   }
 
   /** Sends one response for each watch, with the header of its last revision. */

@@ -13,15 +13,15 @@ import type { KeyRange } from '../../base/data.js';
 import type { ErrorInfo } from '../../base/errors.js';
 import type { WatchRow } from '../../proto/client/client-messages.js';
 import { watchedBytes } from '../../proto/client/client-messages.js';
-import type {
-  Event,
-  WatchCreateRequest,
-  WatchDefinition,
-  WatchRequest,
+import {
+  type Event,
+  type WatchCreateRequest,
+  type WatchDefinition,
+  type WatchRequest,
   WatchResponse,
 } from '../../proto/generated/etcdserverpb/kv.js';
 import type { GrpcError } from '../../proto/grpc/grpc-status.js';
-import type { Writable } from '../../proto/protobuf.js';
+import { encode, type Writable, withEncoded } from '../../proto/protobuf.js';
 import type { ClientWatches, WatchListener } from '../../replica/api.js';
 import { type Need, toRead } from '../../state/commands/auth-commands.js';
 import { denialOf, type Handlers, principalOf } from '../auth/guarded-calls.js';
@@ -71,8 +71,9 @@ interface Watch {
   /** True if the client has filtered out both puts and deletes. The store can filter only one kind,
    * so the remaining events are dropped here. */
   readonly filtersAll: boolean;
-  /** The events collected so far for a revision that the store has not reported completely yet. */
-  changes: Change[];
+  /** The events collected so far for a revision that the store has not reported completely yet;
+   * null: there are none. */
+  changes: Change[] | null;
   /** True while the current revision is being sent in fragments, because it is too large for one
    * response. */
   isSplit: boolean;
@@ -91,11 +92,21 @@ export function watchService(context: EtcdContext): Handlers<WatchDefinition> {
   };
 }
 
-/** The last response for each change, keyed by the change's array of rows. All watches of a change
- * get the same array, so its events are built only once. */
-const lastResponses = new WeakMap<readonly WatchRow[], Writable<WatchResponse>>();
+/** The response that all watches of a change share. */
+interface SharedResponse {
+  /** The response to the first watch. */
+  readonly first: Writable<WatchResponse>;
+  /** The response to the last watch. The next watch, on another stream, often has the same id. */
+  last: Writable<WatchResponse>;
+  /** The encoded fields other than the id, once a watch with another id needs them. */
+  parts: readonly Uint8Array[] | null;
+}
 
-class WatchCall implements MessageReceiver<WatchRequest> {
+/** The response for each change, keyed by the change's array of rows. All watches of a change get
+ * the same array, so its events are built and encoded only once. */
+const sharedResponses = new WeakMap<readonly WatchRow[], SharedResponse>();
+
+class WatchCall implements MessageReceiver<WatchRequest>, WatchListener {
   readonly #context: EtcdContext;
   readonly #call: Call<WatchResponse>;
   /** The streams of this server that are collecting the events of a large revision in memory, to
@@ -123,11 +134,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#call = call;
     this.#collectors = collectors;
     this.#responses = new WatchResponses(call, context.clock, () => this.#watches.drained());
-    this.#watches = context.replica.watches({
-      mayReport: (id) => (this.#collecting ? this.#collecting.id === id : this.#mayReport(id)),
-      reported: (id, changes) => this.#changed(id, changes),
-      ended: (id, error) => this.#compacted(id, error),
-    });
+    this.#watches = context.replica.watches(this);
     call.onDrained(() => this.#watches.drained());
     this.#stopChecks = context.replica.onAuthChanged(() => this.#recheckPermissions());
   }
@@ -185,21 +192,26 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     }
   }
 
-  #mayReport(id: number): boolean {
+  mayReport(id: number): boolean {
+    return this.#collecting ? this.#collecting.id === id : this.#hasRoom(id);
+  }
+
+  #hasRoom(id: number): boolean {
     if (this.#responses.mustDefer(id)) return false;
     return !isFull(this.#call, this.#context.options.watchBytesMax ?? watchBytesDefault);
   }
 
-  #changed(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
+  reported(id: number, { revision, rows, more }: Parameters<WatchListener['reported']>[1]): void {
     const watch = this.#byId.get(id);
     if (watch === undefined || watch.filtersAll) return;
     watch.isQuiet = false;
     watch.progressMin = Math.max(watch.progressMin, revision);
     const isFirst = revision === watch.compactedAt;
-    if (!more && watch.changes.length === 0 && !isFirst && revision > watch.createdAt) {
+    if (!more && watch.changes === null && !isFirst && revision > watch.createdAt) {
       watch.isSplit = false;
       return this.#responses.send(this.#sharedResponse(id, revision, rows));
     }
+    watch.changes ??= [];
     const known = watch.changes.length;
     addChanges(watch.changes, isFirst ? rows.filter(({ kind }) => kind !== 'previous') : rows);
     // A revision that is too large is sent in fragments even if the client has not asked for them.
@@ -209,7 +221,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     if (more && !watch.isSplit) return this.#collect(id, rows, watch.changes.length - known);
     this.#collected(id);
     const events = watch.changes;
-    watch.changes = [];
+    watch.changes = null;
     const header = this.#context.header(revision);
     if (revision <= watch.createdAt && !more)
       this.#responses.join({ header, watch_id: id, events });
@@ -219,13 +231,17 @@ class WatchCall implements MessageReceiver<WatchRequest> {
   /** Builds the response for a whole revision. Watches of different streams share its events, and
    * share the whole response if their ids are equal. */
   #sharedResponse(watch_id: number, revision: number, rows: readonly WatchRow[]) {
-    const last = lastResponses.get(rows);
-    if (last?.watch_id === watch_id) return last;
-    const header = last?.header ?? this.#context.header(revision);
-    const events = last?.events ?? addChanges([], rows);
-    const response = { header, watch_id, events, fragment: false };
-    lastResponses.set(rows, response);
-    return response;
+    const shared = sharedResponses.get(rows);
+    if (shared === undefined) {
+      const header = this.#context.header(revision);
+      const first = { header, watch_id, events: addChanges([], rows), fragment: false };
+      sharedResponses.set(rows, { first, last: first, parts: null });
+      return first;
+    }
+    if (shared.last.watch_id === watch_id) return shared.last;
+    shared.parts ??= [encode(WatchResponse, { ...shared.first, watch_id: 0 })];
+    shared.last = withEncoded({ watch_id }, shared.parts);
+    return shared.last;
   }
 
   /** Reserves memory for the rows and events that wait for the rest of their revision. If the
@@ -253,7 +269,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
 
   /** Cancels a watch because the revisions that it still needs were compacted, and tells the
    * client. */
-  #compacted(id: number, error: ErrorInfo): void {
+  lost(id: number, error: ErrorInfo): void {
     const cost = this.#byId.get(id)?.cost ?? watchCost;
     this.#call.account?.releaseKept(cost - watchCost);
     if (this.#byId.delete(id)) this.#countWatches(-1);
@@ -344,7 +360,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
       createdAt: revision,
       compactedAt,
       filtersAll: noPuts && noDeletes,
-      changes: [],
+      changes: null,
       isSplit: false,
       isQuiet: true,
     });
@@ -399,7 +415,7 @@ class WatchCall implements MessageReceiver<WatchRequest> {
     this.#progressTimer = clock.after(options.progressMillis, () => {
       const { revision, isUpToDate } = this.#position();
       const header = this.#context.header(revision);
-      const mayReport = this.#mayReport(noWatch);
+      const mayReport = this.#hasRoom(noWatch);
       for (const [id, watch] of this.#byId) {
         const isDue = watch.request.progress_notify && watch.isQuiet && mayReport;
         if (isDue && isUpToDate([id, watch])) this.#responses.send({ header, watch_id: id });

@@ -26,7 +26,8 @@ export abstract class BodyStream<Stream extends Duplex> {
   protected readonly guard: EventGuard;
   /** The gRPC call that gets the stream's events; null: the call is not open yet. */
   protected listener: StreamListener | null = null;
-  readonly #unsent = new Queue<Uint8Array>();
+  /** The pieces that wait for the write in progress; null: there are none. */
+  #unsent: Queue<Uint8Array> | null = null;
   #isWriting = false;
   /** The callback that ends the response after its last piece; null: more of the body may come. */
   #finish: (() => void) | null = null;
@@ -44,12 +45,20 @@ export abstract class BodyStream<Stream extends Duplex> {
   /** Called before a piece of the response with this many bytes is written. */
   protected sending(_bytes: number): void {}
 
+  /** Hands a piece of the response to Node. No other write is in progress. */
+  protected write(piece: Uint8Array, done: () => void): void {
+    this.stream.write(piece, done);
+  }
+
   send(bytes: Uint8Array): void {
+    if (bytes.length === 0 || this.isClosed) return;
+    if (!this.#isWriting && bytes.length <= clientWriteBytesMax) return this.#writePiece(bytes);
+    this.#unsent ??= new Queue();
     for (let at = 0; at < bytes.length; at += clientWriteBytesMax) {
       const isWhole = bytes.length <= clientWriteBytesMax;
       this.#unsent.push(isWhole ? bytes : bytes.subarray(at, at + clientWriteBytesMax));
     }
-    if (!this.#isWriting) this.#write();
+    if (!this.#isWriting) this.#writeUnsent();
   }
 
   /** Pauses or resumes the request. With Node's own `pause`, Node would buffer the bytes that still
@@ -75,12 +84,13 @@ export abstract class BodyStream<Stream extends Duplex> {
    * closes first. */
   protected afterBody(finish: () => void): void {
     this.#finish = finish;
-    if (this.#unsent.length === 0 && !this.isClosed) finish();
+    if (this.#unsent === null && !this.isClosed) finish();
   }
 
-  #write(): void {
+  /** Writes as many of the waiting pieces together as one write may have. */
+  #writeUnsent(): void {
     const unsent = this.#unsent;
-    if (unsent.length === 0 || this.isClosed) return;
+    if (unsent === null || this.isClosed) return;
     const parts: Uint8Array[] = [];
     let length = 0;
     while (
@@ -90,13 +100,19 @@ export abstract class BodyStream<Stream extends Duplex> {
       length += (unsent.at(0) as Uint8Array).length;
       parts.push(unsent.shift() as Uint8Array);
     }
+    if (unsent.length === 0) this.#unsent = null;
+    this.#writePiece(joinBytes(parts));
+    if (unsent.length === 0) this.#finish?.();
+  }
+
+  #writePiece(piece: Uint8Array): void {
+    const { length } = piece;
     this.#isWriting = true;
     this.sending(length);
-    this.stream.write(joinBytes(parts), () => {
+    this.write(piece, () => {
       this.#isWriting = false;
-      this.#write();
+      this.#writeUnsent();
       if (!this.isClosed) this.guard(() => this.listener?.sent(length));
     });
-    if (unsent.length === 0) this.#finish?.();
   }
 }

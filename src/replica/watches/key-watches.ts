@@ -210,6 +210,8 @@ class WatchesOfClient implements ClientWatches, WatchOwner {
   readonly #all: KeyWatches;
   readonly #error: () => ErrorInfo | null;
   readonly #watches = new Map<number, KeyWatch>();
+  /** False while no watch waits for its client. `drained` is called after each message. */
+  #mayHaveWaiting = false;
 
   constructor(listener: WatchListener, all: KeyWatches, error: () => ErrorInfo | null) {
     this.listener = listener;
@@ -222,6 +224,7 @@ class WatchesOfClient implements ClientWatches, WatchOwner {
   }
 
   paused(watch: KeyWatch): void {
+    this.#mayHaveWaiting = true;
     this.behind.add(watch);
     this.#all.paused(watch);
   }
@@ -230,7 +233,7 @@ class WatchesOfClient implements ClientWatches, WatchOwner {
     watch.state = 'over';
     this.behind.delete(watch);
     if (this.#watches.delete(watch.id)) this.#all.count -= 1;
-    this.listener.ended(watch.id, why);
+    this.listener.lost(watch.id, why);
   }
 
   watch(id: number, request: WatchRequest): ErrorInfo | null {
@@ -259,7 +262,9 @@ class WatchesOfClient implements ClientWatches, WatchOwner {
   }
 
   drained(): void {
+    if (!this.#mayHaveWaiting) return;
     for (const { id } of this.behind) this.resume(id);
+    this.#mayHaveWaiting = this.behind.size > 0;
   }
 
   progress(): { readonly revision: number; readonly behind: readonly number[] } {

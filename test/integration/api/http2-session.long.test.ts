@@ -3,10 +3,12 @@
  * console.
  */
 
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants, type OutgoingHttpHeaders } from 'node:http2';
 import { createConnection } from 'node:net';
-import { text } from 'node:stream/consumers';
+import { Duplex } from 'node:stream';
+import { buffer, text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import { test } from 'uvu';
@@ -232,6 +234,43 @@ test('a reset without an error ends a call whose response is blocked', async () 
     stream.destroy();
     await until('its memory is free', () => memory.usage().used === 0);
   } finally {
+    front.leave();
+  }
+});
+
+test('direct writes stay counted while they are blocked, and the status follows them', async () => {
+  const { front, memory, stream, call } = await streamCall();
+  const { write } = Duplex.prototype;
+  let ordinaryWrites = 0;
+  try {
+    const [message, idleBytes] = [{ value: randomBytes(10_000) }, memory.usage().used];
+    const sendAlone = async (): Promise<void> => {
+      call.send(message);
+      await until('the message has left', () => call.queuedBytes === 0);
+    };
+    // The server may need this write to learn how Node writes.
+    await sendAlone();
+    Duplex.prototype.write = function (this: Duplex, ...given: Parameters<typeof write>) {
+      if ('pushAllowed' in this) ordinaryWrites += 1;
+      return write.apply(this, given);
+    } as typeof write;
+    for (let n = 0; n < 4; n++) await sendAlone();
+    // The client has read nothing, so its window ends in this message.
+    const last = { value: randomBytes(100_000) };
+    call.send(last);
+    await until('the window is full', () => stream.readableLength > 60_000);
+    assert.ok(call.queuedBytes > 100_000 && memory.usage().used > idleBytes + 50_000);
+    call.end();
+    const trailers = once(stream, 'trailers');
+    const framed = [{}, ...Array(5).fill(message), last].flatMap((each) => {
+      const bytes = encode(PutRequest, each);
+      return [Buffer.from([0, ...u32(bytes.length)]), bytes];
+    });
+    assert.ok((await buffer(stream)).equals(Buffer.concat(framed)), 'all messages, in order');
+    assert.is((await trailers)[0]['grpc-status'], '0');
+    assert.is(ordinaryWrites, 0, 'Node has changed what direct-writes.ts relies on');
+  } finally {
+    Duplex.prototype.write = write;
     front.leave();
   }
 });

@@ -104,6 +104,28 @@ test('a range of any size comes whole, and shows one revision', async ({ client,
   );
 });
 
+test('a range that is sent in parts is one message, in both APIs', async ({ client, address }) => {
+  const names = Array.from({ length: 400 }, (_, n) => `parts/${1000 + n}`);
+  const valueOfKey = (key: string): string => key.repeat(key.endsWith('77') ? 9000 : 90);
+  const success = names.map((key) => ({
+    request_put: { key: bytes(key), value: bytes(valueOfKey(key)) },
+  }));
+  await client.call('KV/Txn', [kvProto.TxnRequest, kvProto.TxnResponse], { success });
+  const expected = names.map((key) => [key, valueOfKey(key)]);
+  const all = { key: bytes('parts/'), range_end: bytes('parts0') };
+  const { messages } = await client.call('KV/Range', range, all);
+  const pairs = messages.map(({ kvs }) => kvs.map((kv) => [textOf(kv.key), textOf(kv.value)]));
+  assert.equal(pairs, [expected]);
+  for (const [path, request, list] of [
+    ['/v3/kv/range?text', { key: 'parts/', range_end: 'parts0' }, 'kvs'],
+    ['/v1/get?text', { key: 'parts/', prefix: true }, 'keys'],
+  ] as const) {
+    const answer = JSON.parse((await json(address, path, request)).body);
+    const found = answer[list].map(({ key, value }: Record<string, string>) => [key, value]);
+    assert.equal([found, answer.count], [expected, '400']);
+  }
+});
+
 test('the messages of RangeStream together are the response of Range', async ({ client }) => {
   const stream = [kvProto.RangeRequest, kvProto.RangeStreamResponse] as const;
   const write = async (key: string, length: number) => {
@@ -293,6 +315,22 @@ test('a watch sends each revision as a whole, and ends when its start was compac
   assert.is(ended?.header?.revision, 0);
   call.send({ cancel_request: { watch_id: 0 } });
   assert.equal((await call.next())?.canceled, true);
+  call.close();
+});
+
+test('watches of one stream get the same event, each with its own id', async ({ client }) => {
+  const call = client.open('Watch/Watch', watch);
+  const ids = [5, 300, 0, 1];
+  for (const id of [5, 300, 0, 0])
+    call.send({ create_request: { key: bytes('many'), watch_id: id } });
+  for (const id of ids) assert.is((await call.next())?.watch_id, id);
+  const written = await client.call('KV/Put', put, { key: bytes('many'), value: bytes('v') });
+  const responses = new Map<unknown, unknown>();
+  for (const _ of ids) {
+    const { watch_id, header, events = [] } = (await call.next()) ?? {};
+    responses.set(watch_id, [header, events.map(({ kv }) => textOf(kv?.value))]);
+  }
+  for (const id of ids) assert.equal(responses.get(id), [written.messages[0]?.header, ['v']]);
   call.close();
 });
 

@@ -117,7 +117,7 @@ export class WatchingClient implements WatchListener {
     this.onNotified();
   }
 
-  ended(id: number, error: ErrorInfo): void {
+  lost(id: number, error: ErrorInfo): void {
     const note = this.#noteOf(id);
     assert.is(note.error, null);
     note.error = error;

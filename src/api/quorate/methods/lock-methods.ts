@@ -367,7 +367,7 @@ function awaitRelease(backend: Backend, claim: Claim, call: Call<v1.Empty>): voi
     const consistency = replica.revision < token ? 'linearizable' : 'stale';
     replica.readKeys({ ...wholeRange(own), keysOnly: true }, consistency, onRead);
   };
-  const watches = replica.watches({ mayReport: () => true, reported: readKey, ended: readKey });
+  const watches = replica.watches({ mayReport: () => true, reported: readKey, lost: readKey });
   const firstRead = backend.clock.after(firstReadMillis, () => call.isClosed || readKey());
   whileServing(backend, call, () => {
     firstRead.cancel();

@@ -121,7 +121,7 @@ class ConnectionWatches implements WatchListener {
     watch.call.send(sharedResponse(changes));
   }
 
-  ended(id: number, error: ErrorInfo): void {
+  lost(id: number, error: ErrorInfo): void {
     this.#byId.get(id)?.call.fail(grpcError(error));
     this.#forget(id);
   }

@@ -10,12 +10,9 @@ import type { EtcdContext } from '../../../../src/api/etcd/etcd-context.js';
 import { watchService } from '../../../../src/api/etcd/watch-service.js';
 import type { Call, StreamMethod } from '../../../../src/api/grpc/methods.js';
 import { mebibyte } from '../../../../src/base/text/units.js';
-import {
-  WatchDefinition,
-  type WatchResponse,
-} from '../../../../src/proto/generated/etcdserverpb/kv.js';
+import { WatchDefinition, WatchResponse } from '../../../../src/proto/generated/etcdserverpb/kv.js';
 import type { GrpcError } from '../../../../src/proto/grpc/grpc-status.js';
-import type { Writable } from '../../../../src/proto/protobuf.js';
+import { decode, encode, encodedPartsOf, type Writable } from '../../../../src/proto/protobuf.js';
 import type { WatchListener } from '../../../../src/replica/api.js';
 import { WatchStage } from '../../../support/replica/watch-stage.js';
 import { put, txn } from '../../../support/state/key-ops.js';
@@ -44,6 +41,7 @@ function server(memoryBytes: number, responseBytesMax = 64 * mebibyte, createdAt
   const authorizer = {
     ...context,
     knowsPermissions: true,
+    admit: (_request: object, begin: (rejection: null) => void) => begin(null),
     decide: () => null,
     limits: { validateWatch: () => null },
   };
@@ -69,7 +67,8 @@ function open(method: StreamMethod, account: Account, isSlow: boolean) {
       drained = then;
     },
     send: (response: Response) => {
-      sent.push(response);
+      const isEncoded = encodedPartsOf(response) !== undefined;
+      sent.push(isEncoded ? decode(WatchResponse, encode(WatchResponse, response)) : response);
       if (response.fragment === true && isSlow) call.queuedBytes = mebibyte;
     },
     fail: ({ code }: GrpcError) => failures.push(code),
