@@ -60,6 +60,7 @@ import { RetentionAlarm } from './health/retention-alarm.js';
 import { StateCheck, strangeState } from './health/state-check.js';
 import { type StateBounds, StateQuota, type StateQuotaDeps } from './health/state-quota.js';
 import { Keepalives, LeaseManager } from './leases/lease-manager.js';
+import { ForwardedQueue } from './links/forwarded-queue.js';
 import { MemberLinks } from './links/member-links.js';
 import type { Peers } from './links/peers.js';
 import { ReadHolds } from './reads/read-holds.js';
@@ -234,7 +235,8 @@ export class Replica<Changes extends MembershipChanges = MembershipChanges> {
       timeMillis: machine.timeMillis,
     });
     const { core } = this;
-    this.links = new MemberLinks(identity, { core, peers, transport, log });
+    const queue = new ForwardedQueue(deps.clock, () => this.isApplying);
+    this.links = new MemberLinks(identity, { core, peers, transport, log, queue });
     this.#driver = new Driver(options.tickMillis, {
       core,
       store,

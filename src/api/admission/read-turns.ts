@@ -36,8 +36,8 @@ const staleMillis = 1500;
 const modestCallsMax = 2;
 
 /** Stale sockets get this many calls read for each call of the other sockets. Rejecting them takes
- * about a twentieth of the time. */
-const staleShare = 1 / 8;
+ * about a tenth of the time. */
+const staleShare = 1 / 4;
 
 /** A read of this many bytes has probably left more in the socket: Node reads 64 KiB at once. */
 const fullReadBytes = 48 * 1024;
@@ -75,6 +75,11 @@ export class Reader {
   }
 }
 
+/** A socket is expected to bring as much as at its last read. */
+function expectedReads({ calls }: Reader): number {
+  return Math.max(1, calls);
+}
+
 /** The sockets of all clients of one server. */
 export class ReadTurns {
   readonly #clock: Clock;
@@ -86,14 +91,19 @@ export class ReadTurns {
   readonly #started: Reader[] = [];
   /** The stopped sockets to which something was written in this turn. */
   readonly #written = new Set<Reader>();
+  /** The sockets that were started, and stopped again before they were read. */
+  readonly #interrupted = new Queue<Reader>();
   readonly #urgent = new Queue<Reader>();
   readonly #fresh = new Queue<Reader>();
   readonly #stale = new Queue<Reader>();
-  #isUrgentNext = true;
+  /** How many more reads urgent sockets have had lately than deferrable ones. */
+  #urgentLead = 0;
   /** How many calls stale sockets may bring before they wait for the others. */
   #staleCredit = 0;
-  /** How many sockets are started in a turn; null: sockets take no turns now. */
+  /** How many reads are planned for a turn; null: sockets take no turns now. */
   #perTurn: number | null = null;
+  /** The expected reads of the sockets that were started for this turn. */
+  #planned = 0;
   /** When the first read of this turn came, monotonic milliseconds; null: there was none. */
   #beganAt: number | null = null;
   /** The reads of this turn: all, and those within the lane's budget. */
@@ -160,11 +170,10 @@ export class ReadTurns {
     this.#willEndTurn = true;
     this.#clock.afterTurn(() => {
       const nowMillis = this.#clock.monotonicMillis();
-      const started = this.#started.splice(0);
       this.#willEndTurn = false;
-      for (const reader of started) this.#measure(reader, nowMillis);
+      for (const reader of this.#started.splice(0)) this.#measure(reader, nowMillis);
       for (const reader of this.#stopped.splice(0)) this.#enqueue(reader);
-      if (this.#perTurn !== null) this.#startSome(this.#fitted(this.#perTurn, started), nowMillis);
+      if (this.#perTurn !== null) this.#startSome(this.#fitted(this.#perTurn), nowMillis);
       [this.#beganAt, this.#reads, this.#fitting] = [null, 0, 0];
     });
   }
@@ -182,43 +191,57 @@ export class ReadTurns {
   }
 
   #enqueue(reader: Reader): void {
-    if (!reader.isDeferrable) this.#urgent.push(reader);
+    if (reader.isUnread) this.#interrupted.push(reader);
+    else if (!reader.isDeferrable) this.#urgent.push(reader);
     else (reader.isStale ? this.#stale : this.#fresh).push(reader);
   }
 
-  /** How many sockets to start next. The cost of a read is known only afterwards, so the number
-   * shrinks by the part of this turn's reads that did not fit, and grows while all of it fits. */
-  #fitted(perTurn: number, { length }: readonly Reader[]): number {
-    if (this.#fitting === this.#reads) return Math.max(perTurn, 1.5 * length + 1);
-    return Math.max(1, ((length || perTurn) * this.#fitting) / this.#reads);
+  /** How many reads to plan next. Their cost is known only afterwards, so the number shrinks by the
+   * part of this turn's reads that did not fit, and grows while all of them fit. */
+  #fitted(perTurn: number): number {
+    if (this.#fitting === this.#reads) return Math.max(perTurn, 1.5 * this.#planned + 1);
+    return Math.max(1, ((this.#planned || perTurn) * this.#fitting) / this.#reads);
   }
 
   #startSome(perTurn: number, nowMillis: number): void {
     const mayDefer = this.#isQueueFull();
+    this.#planned = 0;
     // Each turn adds to the credit, so that stale sockets move even if no other socket is read.
     this.#staleCredit = this.#stale.length === 0 ? 0 : Math.min(this.#staleCredit + staleShare, 1);
-    if (this.#staleCredit > 0) this.#start(this.#stale.shift(), nowMillis);
-    while (this.#started.length + 1 <= perTurn) {
-      const reader = mayDefer ? this.#urgent.shift() : this.#next(nowMillis);
+    // Interrupted sockets get a turn of their own, or one costly socket could interrupt them always.
+    const only = this.#interrupted.length > 0 ? this.#interrupted : mayDefer ? this.#urgent : null;
+    if (only !== this.#interrupted && this.#staleCredit > 0)
+      this.#start(this.#stale.shift(), nowMillis);
+    do {
+      const reader = only === null ? this.#next(nowMillis) : only.shift();
       if (reader === undefined) break;
       this.#start(reader, nowMillis);
-    }
-    const isWaiting = this.#urgent.length + this.#fresh.length + this.#stale.length > 0;
+    } while (this.#planned < perTurn);
+    const queues = [this.#interrupted, this.#urgent, this.#fresh, this.#stale];
+    const isWaiting = queues.some(({ length }) => length > 0);
     this.#perTurn = isWaiting || this.#started.length > 0 ? perTurn : null;
     if (this.#perTurn !== null) this.#endTurnLater();
   }
 
-  /** The next socket to start. Urgent and deferrable sockets alternate. */
+  /** The next socket to start. While both kinds wait, urgent and deferrable sockets get equally many
+   * reads. */
   #next(nowMillis: number): Reader | undefined {
-    this.#isUrgentNext = !this.#isUrgentNext;
-    if (this.#isUrgentNext && this.#urgent.length > 0) return this.#urgent.shift();
+    const urgent = this.#urgentLead <= 0 ? this.#urgent.shift() : undefined;
+    const reader = urgent ?? this.#nextDeferrable(nowMillis);
+    if (reader === undefined || (urgent === undefined && this.#urgentLead <= 0))
+      this.#urgentLead = 0;
+    else this.#urgentLead += (urgent === undefined ? -1 : 1) * expectedReads(reader);
+    return reader ?? this.#urgent.shift();
+  }
+
+  #nextDeferrable(nowMillis: number): Reader | undefined {
     for (let reader = this.#fresh.shift(); reader !== undefined; reader = this.#fresh.shift()) {
       const isLate = nowMillis - reader.sinceMillis > staleMillis;
-      if (!isLate || reader.calls <= modestCallsMax || reader.isUrgent) return reader;
+      if (!isLate || reader.calls <= modestCallsMax) return reader;
       reader.isStale = true;
       this.#stale.push(reader);
     }
-    return this.#stale.shift() ?? this.#urgent.shift();
+    return this.#stale.shift();
   }
 
   #start(reader: Reader | undefined, nowMillis: number): void {
@@ -228,6 +251,7 @@ export class ReadTurns {
     reader.bytesBefore = reader.valve.bytesRead();
     this.#open.add(reader);
     this.#started.push(reader);
+    this.#planned += expectedReads(reader);
     reader.valve.start();
   }
 }

@@ -35,7 +35,7 @@ import type { ClientPath, Method } from '../grpc/methods.js';
 import { holdHandshake } from './held-handshake.js';
 import { admit, type Exchange, isForConsole } from './http-exchange.js';
 import { Http2Session } from './http2-session.js';
-import { answerJson, type JsonGatewayDeps } from './json-gateway.js';
+import { answerJson, hasPriority, type JsonGatewayDeps } from './json-gateway.js';
 import { SocketCall } from './socket-call.js';
 import { joinReads, readInTurns, sessionValve, streamValve } from './socket-reads.js';
 
@@ -327,7 +327,7 @@ export class GrpcFront implements Front {
     if (!account.isAuthenticated && new Principal(authorizer, 'quorate.v1', sender).isLoggedIn) {
       account.authenticate();
     }
-    admit(exchange, readAheadBytes, () => {
+    admit(exchange, { readAheadBytes, hasPriority: hasPriority(request, this.#options) }, () => {
       if (pages?.(exchange, this.#options)) return;
       answerJson(exchange, this.#options).catch((error: Error) => {
         // A client may leave before it has sent its whole request, which is no error worth logging.

@@ -7,7 +7,7 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { type Account, Reservation } from '../admission/client-memory.js';
+import { type Account, Reservation, smallMessageBytes } from '../admission/client-memory.js';
 import { type ClientPath, noMemory } from '../grpc/methods.js';
 
 /** Estimated memory of a request and its response, without their bodies, bytes. */
@@ -27,10 +27,21 @@ export function isForConsole({ url = '' }: IncomingMessage): boolean {
   return /^\/(?:$|\?|console\/)/.test(url);
 }
 
+interface Admission {
+  /** How much of the body Node may read before we ask for it, bytes. */
+  readonly readAheadBytes: number;
+  /** Whether the request is for a method that skips the queue of an overloaded server. As in gRPC,
+   * only a small request of a client with a login does. @default false */
+  readonly hasPriority?: boolean;
+}
+
 /** Calls `serve` when there is memory for the client's request. Rejects the request if the client
- * is not allowed in, or has too many open requests.
- * @param readAheadBytes how much of the body Node may read before we ask for it */
-export function admit(exchange: Exchange, readAheadBytes: number, serve: () => void): void {
+ * is not allowed in, or has too many open requests. */
+export function admit(
+  exchange: Exchange,
+  { readAheadBytes, hasPriority = false }: Admission,
+  serve: () => void,
+): void {
   const { request, response, client, account } = exchange;
   const announced = Number(request.headers['content-length'] ?? readAheadBytes);
   const cost = requestCost + Math.min(announced, readAheadBytes);
@@ -40,14 +51,16 @@ export function admit(exchange: Exchange, readAheadBytes: number, serve: () => v
   request.once('end', () => kept.resize(Math.min(kept.bytes, requestCost)));
   const releaseWrites = countWrites(response, account);
   let stopWaiting: (() => void) | undefined;
-  // One read from a socket may bring thousands of requests. Without the queue, serving them would
-  // block the event loop.
-  const cancel = account.pace(() => {
+  const begin = (): void => {
     if (account.hasRoom(0)) serve();
     else stopWaiting = account.wait(0, serve);
-  });
+  };
+  // One read from a socket may bring thousands of requests. Without the queue, serving them would
+  // block the event loop.
+  const overtakes = hasPriority && announced <= smallMessageBytes && account.isAuthenticated;
+  const cancel = overtakes ? void begin() : account.pace(begin);
   whenOver(exchange, () => {
-    cancel();
+    cancel?.();
     stopWaiting?.();
     releaseWrites();
     kept.resize(0);

@@ -5,7 +5,7 @@
  * of base64. Each request is translated to a call of gRPC, so it has the same checks and limits.
  */
 
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { DescMessage, DescMethod } from '@bufbuild/protobuf';
 import { joinBytes } from '../../base/encoding/join-bytes.js';
 import { printable } from '../../base/text/one-line.js';
@@ -49,6 +49,13 @@ const httpStatus: Readonly<Record<number, number>> = {
 /** What the JSON gateway needs from the front end for gRPC and JSON. */
 export interface JsonGatewayDeps extends HostRules, GrpcOptions {
   readonly apis: () => readonly Api[];
+}
+
+/** Whether a request is for a JSON method that skips the queue of an overloaded server. */
+export function hasPriority({ url = '' }: IncomingMessage, deps: JsonGatewayDeps): boolean {
+  const [path = ''] = url.split('?');
+  const methodOf = ({ jsonPaths }: Api) => deps.methodAt(`/${jsonPaths[path] ?? ''}`);
+  return deps.apis().some((api) => methodOf(api)?.hasPriority);
 }
 
 /** Answers one HTTP request for a JSON method or for a page of an API. */
@@ -102,7 +109,7 @@ export async function answerJson(exchange: Exchange, deps: JsonGatewayDeps): Pro
   }
   const options = { ...deps, methodAt: () => ({ ...method, malformed, requestBytesMax }) };
   const calls = new GrpcCalls(options, exchange.client, exchange.account);
-  new JsonStream(exchange, output, style, isStream(method)).serve(calls, messages);
+  new JsonStream(exchange, { name, output }, style, isStream(method)).serve(calls, messages);
 }
 
 function malformed(message: string): GrpcError {
@@ -194,8 +201,13 @@ class JsonStream implements Http2Stream {
   #closing: '' | '}\n' | ']}\n' = '';
   #onTurn = (): void => undefined;
 
-  constructor(exchange: Exchange, output: DescMessage, style: JsonStyle, sendsMany: boolean) {
-    this.headers = { authorization: exchange.request.headers.authorization };
+  constructor(
+    exchange: Exchange,
+    { name, output }: { readonly name: string; readonly output: DescMessage },
+    style: JsonStyle,
+    sendsMany: boolean,
+  ) {
+    this.headers = { ':path': `/${name}`, authorization: exchange.request.headers.authorization };
     this.rawHeaders = exchange.request.rawHeaders;
     this.#exchange = exchange;
     // Bytes as text are meant for people, who read them on a terminal.

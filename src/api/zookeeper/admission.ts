@@ -42,6 +42,11 @@ export class Admission {
     this.#wake = wake;
   }
 
+  /** True while requests of the connection wait for those of other clients. */
+  get awaitsTurn(): boolean {
+    return this.#awaitsTurn;
+  }
+
   /** Calls `work` now, with whether the connection may read requests. If other clients come first,
    * `work` is called again with true when it is this connection's turn. A ping never waits.
    * Source: docs/adr/0039. */

@@ -209,6 +209,12 @@ export class Connection implements Reader, Renewed {
     this.work();
   }
 
+  /** Called regularly. Keeps the session alive while its requests wait in the queue of an
+   * overloaded server, because the client's pings are then behind them, unread. */
+  renewIfQueued(now: number): void {
+    if (this.#admission.awaitsTurn && this.#isPaused && !this.output.isBusy) this.#received(now);
+  }
+
   /** Closes the connection at once. The client's session stays alive. */
   close(reason: string): void {
     if (this.#end(reason)) this.#socket.destroy();

@@ -251,6 +251,7 @@ export class Connections implements ConnectionHost, ZnodeListener {
     const now = clock.monotonicMillis();
     const [hasLeader, { isCutOff }] = [replica.leaderless() === null, this];
     for (const connection of this.all.values()) {
+      connection.renewIfQueued(now);
       if (now >= connection.aliveUntil) connection.close('its session may have expired');
       else if (connection.isReadOnly && hasLeader) connection.close('there is a leader again');
       else if (!connection.isReadOnly && isCutOff) connection.close('this server has no leader');

@@ -22,6 +22,7 @@ import type { CommandOutcome } from '../api.js';
 import type { ForwardPort, Requests } from '../consensus/requests.js';
 import { type NoLeader, whyNoLeader } from '../leader-tracker.js';
 import type { PartDeps } from '../part-deps.js';
+import type { ForwardedQueue } from './forwarded-queue.js';
 import type { Peers } from './peers.js';
 
 /** When a client may retry after NO_LEADER, milliseconds. */
@@ -36,6 +37,7 @@ const replyNotSent: ErrorInfo = {
 
 export interface MemberLinksDeps extends PartDeps<'core' | 'log'> {
   readonly peers: Peers;
+  readonly queue: ForwardedQueue;
   readonly transport: Pick<Transport, 'self' | 'send'>;
 }
 
@@ -96,7 +98,10 @@ export class MemberLinks implements ForwardPort {
       const notice = encodeForward({ type: 'notExecuted', ref, error: replyNotSent });
       transport.send(peer, 'forward', [notice]);
     };
-    requests.executeHere(message.command, answer, peerHandshake.memberId ?? noMember);
+    this.#deps.queue.add(message.command, (error) => {
+      if (error !== null) answer({ ok: false, error });
+      else requests.executeHere(message.command, answer, peerHandshake.memberId ?? noMember);
+    });
   }
 
   leaderHint(): ErrorInfo['leader'] {

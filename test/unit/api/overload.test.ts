@@ -6,6 +6,7 @@
 import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { ClientMemory } from '../../../src/api/admission/client-memory.js';
+import { Reader } from '../../../src/api/admission/read-turns.js';
 import { GrpcCalls, type GrpcOptions } from '../../../src/api/grpc/grpc-calls.js';
 import type { Headers, Http2Stream } from '../../../src/proto/grpc/http2-stream.js';
 import { prefixOf } from '../../../src/proto/grpc/message-splitter.js';
@@ -46,7 +47,8 @@ test('a write that has waited too long is not begun, nor are those that follow i
   assert.equal(talker.cluster.texts(), ['late', 'next']);
 });
 
-test('calls of gRPC wait in the queue, except renewals, and only while it is of use', async () => {
+/** A connection of gRPC, which notes the method and the status of each call that ends. */
+function grpcLine() {
   const { clock, front } = new Talker();
   const service = front.apis[0]?.services['quorate.v1.Quorate'];
   const options = { clock, methodAt: (name: string) => service?.[name], messageBytesMax: 1000 };
@@ -61,6 +63,34 @@ test('calls of gRPC wait in the queue, except renewals, and only while it is of 
     listener.data(Buffer.concat([prefixOf(request.length), request]));
     listener.ended();
   };
+  return { clock, front, account, begin, ends };
+}
+
+test('a call that would wait for half of its time is rejected on arrival', async () => {
+  const { clock, front, begin, ends } = grpcLine();
+  fillQueue(front.memory, clock);
+  for (let turn = 0; turn < 4; turn++) clock.endTurn();
+  begin(call(1, 'put', { key }), '500m');
+  begin(call(2, 'get', { key }), '5S');
+  begin(call(3, 'renewLeases', { leases: ['7'] }), '500m');
+  assert.equal(ends, ['Put 8']);
+  await clock.elapse(2000);
+  assert.equal(ends.sort(), ['Get 0', 'Put 8', 'RenewLeases 0']);
+});
+
+test('a connection that renews a lease is never left unread for its other calls', () => {
+  const { account, begin } = grpcLine();
+  const reader = new Reader({ stop: () => {}, start: () => {}, bytesRead: () => 0 }, false);
+  account.reader = reader;
+  begin(call(1, 'put', { key }), '5S');
+  assert.ok(reader.isDeferrable);
+  begin(call(2, 'renewLeases', { leases: ['7'] }), '5S');
+  begin(call(3, 'put', { key }), '5S');
+  assert.not(reader.isDeferrable);
+});
+
+test('calls of gRPC wait in the queue, except renewals, and only while it is of use', async () => {
+  const { clock, front, begin, ends } = grpcLine();
   fillQueue(front.memory, clock);
   begin(call(1, 'put', { key }), '1100m');
   begin(call(2, 'get', { key }), '5S');
@@ -78,6 +108,19 @@ test('requests of ZooKeeper wait in the queue, except pings', () => {
   pinger.send({ op: 'ping' }, () => answered.push('ping'));
   clock.settle();
   assert.equal(answered, ['ping', 'read']);
+});
+
+test('a session of ZooKeeper stays while its pings are unread behind queued requests', () => {
+  const { one, clock } = new FrontStage();
+  const client = one.connect({ timeoutMillis: 4000 });
+  const other = one.memory.open(() => undefined);
+  for (let turn = 0; turn < 200; turn++) other.pace(() => clock.block(50));
+  let answers = 0;
+  const read = { op: 'exists', path: `/${'x'.repeat(100)}`, watch: false } as const;
+  for (let count = 0; count < 100; count++)
+    client.send(read, ({ error }) => error === -101 && answers++);
+  while (clock.endTurn() > 0) clock.runTimers();
+  assert.is(answers, 100);
 });
 
 test('a client that reads nothing holds little, however large the budget is', () => {

@@ -7,14 +7,17 @@ import * as assert from 'uvu/assert';
 import type { Append } from '../../../../src/raft/messages.js';
 import type { Entry, Membership } from '../../../../src/raft/types.js';
 import type { Requests } from '../../../../src/replica/consensus/requests.js';
+import { ForwardedQueue } from '../../../../src/replica/links/forwarded-queue.js';
 import { MemberLinks, type MemberLinksDeps } from '../../../../src/replica/links/member-links.js';
 import { decodeForward, encodeForward } from '../../../../src/transport/messages/forward-codec.js';
 import { encodeMessage } from '../../../../src/transport/messages/message-codec.js';
+import { FakeClock } from '../../../support/fake-clock.js';
 
 function linksWith(transport: Partial<MemberLinksDeps['transport']>): MemberLinks {
   const self = { memberId: 1, clusterId: 'c' } as Membership;
   const peers = { maySpeakFor: () => true, isOnThisHost: () => true, peerHandshake: () => self };
-  return new MemberLinks(self, { peers, transport } as unknown as MemberLinksDeps);
+  const queue = new ForwardedQueue(new FakeClock(), () => false);
+  return new MemberLinks(self, { peers, transport, queue } as unknown as MemberLinksDeps);
 }
 
 test('an entry does not keep all that was read from the socket with it', () => {
