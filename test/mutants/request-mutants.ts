@@ -338,4 +338,12 @@ export const requestMutants: readonly Mutant[] = [
     killer: { file: 'sim/scenarios/overload.long.test.ts', test: 'write at once' },
     why: 'clients of an overloaded server lose their locks',
   },
+  {
+    name: 'renewal-left-unread',
+    file: 'src/api/admission/read-turns.ts',
+    from: 'return !this.isUrgent && (',
+    to: 'return (',
+    killer: { file: 'unit/api/admission/read-turns.test.ts', test: 'renewals are read' },
+    why: 'clients of etcd lose their locks, because renewals wait in sockets that are not read',
+  },
 ];
