@@ -29,7 +29,7 @@ for (const [kind, { occurs }] of Object.entries(rowFormats)) {
 export class MachineRestoring {
   readonly #base: LogBase;
   readonly #parts: MachineParts;
-  readonly #keepRun: (run: Uint8Array) => void;
+  readonly #keepRun: (run: Uint8Array, table: number) => void;
   /** The kinds of rows that must occur exactly once, and have been received. */
   readonly #once = new Set<string>();
   #rank = 0;
@@ -43,7 +43,7 @@ export class MachineRestoring {
   constructor(
     { base, timeMillis, version }: Omit<FrozenState, 'rows' | 'done'>,
     rows = new Rows(),
-    keepRun = (run: Uint8Array): void => putRun(rows, run),
+    keepRun: (run: Uint8Array, table: number) => void = (run) => putRun(rows, run),
   ) {
     this.#keepRun = keepRun;
     this.#parts = new MachineParts(rows);
@@ -64,7 +64,7 @@ export class MachineRestoring {
     if (onlyOnce.has(row.kind)) this.#once.add(row.kind);
     const part: StatePart = this.#parts[kindOf.row[row.kind]];
     part.restore?.(row as never, this.#base);
-    if (row.kind === 'stored') this.#keepRun(row.run);
+    if (row.kind === 'stored') this.#keepRun(row.run, row.table);
   }
 
   /** Completes the restore. @returns the machine. @throws StateRowError when rows are missing. */

@@ -81,14 +81,19 @@ export function restoreMachine(input: RestoreInput, done: RestoreDone): void {
 
 /** Builds a state machine from a snapshot's chunks.
  * @param restored called after the last chunk
- * @param store an empty store, which receives the rows. @default the rows stay in memory */
+ * @param store an empty store, which receives the rows. @default the rows stay in memory
+ * @param leftOut tables whose rows are checked, but not written to `store`. @default none */
 export function machineSink(
   header: SnapshotHeader,
   restored: (machine: Machine) => void,
   store?: Store,
+  leftOut: readonly string[] = [],
 ): Required<SnapshotSink> {
   const writer = store === undefined ? undefined : new RunWriter(store);
-  const restoring = new MachineRestoring(header, new Rows(store), writer?.add);
+  const keepRun = (run: Uint8Array, table: number): void => {
+    if (!leftOut.includes(String.fromCharCode(table))) writer?.add(run);
+  };
+  const restoring = new MachineRestoring(header, new Rows(store), writer && keepRun);
   return {
     drain: writer?.drain ?? ((done) => done(null)),
     chunk: (bytes) => asWireError(() => decodeRows(bytes, (row) => restoring.take(row))),
@@ -109,7 +114,9 @@ class RunWriter {
     this.#store = store;
   }
 
-  readonly add = (run: Uint8Array): void => void this.#runs.push(run);
+  add(run: Uint8Array): void {
+    this.#runs.push(run);
+  }
 
   /**
    * Writes the collected rows once they fill a batch, or all of them if `isLast`. Calls `done` when

@@ -57,6 +57,10 @@ const localTables: readonly string[] = [
   table.values,
 ];
 
+/** The tables from which `MachineRestoring` reads nothing. They have most of the data, so a machine
+ * that is restored only to verify a backup does not store them. */
+export const bulkTables: readonly string[] = [table.keys, table.values];
+
 /** The range of all row keys that begin with `prefix`. The prefix must begin with a table's
  * letter. */
 export function withPrefix(prefix: string): RowSpan {

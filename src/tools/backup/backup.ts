@@ -18,6 +18,7 @@ import { machineSink } from '../../replica/consensus/restore.js';
 import { directoryAt } from '../../server/data-directory/directory-access.js';
 import { migrateBackup, needsMigration } from '../../server/migrations/migrate-backup.js';
 import type { Machine } from '../../state/machine.js';
+import { bulkTables } from '../../state/rows/tables.js';
 import { machineVersions } from '../../state/versions.js';
 import { type BackupAbout, encodeBackup } from '../../storage/backup/backup-format.js';
 import { type ReadBackup, readBackup } from '../../storage/backup/backup-reader.js';
@@ -111,7 +112,8 @@ export function verifyBackup(
 ): Promise<BackupSummary> {
   return withMigratedBackup(file, parent, reported, (present, original) =>
     withTemporaryStore(present, parent, async (store) => {
-      return { ...(await readWhole(present, reported, store)).summary, ...original };
+      const { summary } = await readWhole(present, reported, store, bulkTables);
+      return { ...summary, ...original };
     }),
   );
 }
@@ -136,11 +138,13 @@ export async function withMigratedBackup<T>(
 
 /** Reads a backup into a state machine, and checks that no record of a stream is missing.
  * @param store an empty store for the data of the state machine @default the data stays in memory
+ * @param leftOut tables that the machine will not have in `store`. @default none
  * @throws QuorateError when the file is damaged or incomplete; StoreDamageError. */
 export async function readWhole(
   file: string,
   progress: Reported,
   store?: Store,
+  leftOut: readonly string[] = [],
 ): Promise<{ readonly summary: BackupSummary; readonly machine: Machine }> {
   if (statSync(file, { throwIfNoEntry: false })?.isDirectory()) {
     const todo = 'name a file from quorate snapshot save, or from etcdctl snapshot save';
@@ -161,7 +165,7 @@ export async function readWhole(
       const keep = (restored: Machine): void => {
         machine = restored;
       };
-      return machineSink(header, keep, store);
+      return machineSink(header, keep, store, leftOut);
     },
     progress,
   };

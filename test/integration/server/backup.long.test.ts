@@ -13,6 +13,7 @@ import { Rng } from '../../../src/base/rng.js';
 import type { Store } from '../../../src/base/store.js';
 import { type Client, connect } from '../../../src/client/connect.js';
 import type { Server } from '../../../src/server/server.js';
+import { bulkTables } from '../../../src/state/rows/tables.js';
 import {
   type BackupSummary,
   readWhole,
@@ -293,6 +294,33 @@ test('damage at any read or write of the temporary store is blamed on that store
     assert.match(found, /^DISK_FAILED: a page is unreadable; check the disk/, found);
     assert.equal(fs.readdirSync(data), []);
   }
+});
+
+test('the checks of a backup read no table that a verification leaves out', async () => {
+  const bulky = path.join(directory, 'bulky.backup');
+  const server = await start('a', 'bulky');
+  const client = await connect({ server });
+  const lease = await client.grantLease();
+  for (let i = 0; i < 40; i++) await client.put(`key ${i % 30}`, 'x'.repeat(100 * i), { lease });
+  await client.compact((await client.delete({ prefix: 'key 1' })).revision - 5);
+  await client.append('record');
+  const saved = await save(client, bulky);
+  await client.close();
+  await server.stop();
+  const [store, whole] = [new MemoryStore(), new MemoryStore()];
+  const [get, scan, read] = [store.get.bind(store), store.scan.bind(store), new Set<string>()];
+  store.get = (key) => {
+    read.add(key.charAt(0));
+    return get(key);
+  };
+  store.scan = (span, ...rest) => {
+    read.add(span.from.charAt(0));
+    scan(span, ...rest);
+  };
+  assert.equal((await readWhole(bulky, reported, store, bulkTables)).summary, saved);
+  assert.equal((await readWhole(bulky, reported, whole)).summary, saved);
+  assert.ok(read.size > 0 && bulkTables.every((table) => !read.has(table)), [...read].join());
+  assert.ok(store.size + 30 < whole.size, 'keys and values are left out');
 });
 
 test('a restore whose store on disk is damaged after the load leaves nothing behind', async () => {
