@@ -230,7 +230,8 @@ export class SnapshotReceiver {
     const pages = isPacked ? { ...sent, bytes: unpackPages(sent.bytes) } : null;
     const [part, bytes] = pages === null ? [sent, sentBytes] : [pages, pages.bytes.length];
     const end = positionAfter(part, receiving.expected, receiving.offer.header.base.index);
-    if (end === null) return;
+    // The length of a store's file is exact, and the disk has room for no more than that.
+    if (end === null || (isPacked && end.fileOffset > receiving.offer.estimatedBytes)) return;
     if (receiving.waitingBytes + bytes > waitingBytesMax) {
       this.#overflows += 1;
       return;

@@ -15,12 +15,13 @@ import type { Machine } from '../../state/machine.js';
 import type { FileWish } from '../../transport/messages/transfer-codec.js';
 import { checkpointHeader } from '../checkpoints/checkpoint.js';
 import type { GuardedStore } from '../checkpoints/guarded-store.js';
-import { deletionStepBytes } from '../checkpoints/store-reserve.js';
 import type { PartDeps } from '../part-deps.js';
 import type { StoreFile } from './page-bytes.js';
 
-/** A follower needs this many times the file and the records, for its reserves and its log. */
-const roomFactor = 5 / 4;
+/** A follower needs this many times the file and the records, and `roomBytesMin` more. The rest is
+ * for its log and its reserves, which a new member has not taken yet. */
+const roomFactor = 3 / 2;
+const roomBytesMin = 16 * mebibyte;
 
 /** A file is sent only while it is at most this many times as long as its used pages, and
  * `freeBytesMin` more. A store shrinks at twice that length, so a longer file soon goes anyway. */
@@ -74,7 +75,7 @@ export class StoreFileSource {
     if (image === null) return 'rows';
     const { usedBytes } = rows.room;
     const recordBytes = machine.streams.weight.total;
-    const fits = roomFactor * (image.bytes + recordBytes) + deletionStepBytes <= wish.freeBytes;
+    const fits = roomFactor * (image.bytes + recordBytes) + roomBytesMin <= wish.freeBytes;
     if (fits && image.bytes <= lengthFactorMax * usedBytes + freeBytesMin) {
       return { header, format, image, packedBytes: Math.min(usedBytes, machine.weight.total) };
     }

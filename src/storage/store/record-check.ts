@@ -11,16 +11,16 @@ import type { RowVisitor } from './lmdb-pages.js';
 import {
   checksumOf,
   headerBytes,
+  keyBytesHash,
   keyHash,
   payloadBytesMax,
   pieceBytes,
+  pieceNumberBytes,
   recordKind,
   totalsKey,
+  wordAt,
 } from './record-cursor.js';
 import { addTo, decodeTotals, isSameTally, type Tally, type Totals } from './record-totals.js';
-
-/** The key of a piece ends in its number, of this many bytes (`pieceKey`). */
-const pieceNumberBytes = 3;
 
 /** A long value, as far as its pieces have been seen. */
 interface LongValue {
@@ -58,7 +58,7 @@ export class RecordCheck implements RowVisitor {
       return 'a record has a wrong length';
     }
     const hash = keyBytesHash(page, from, end);
-    const [checksum, link, kind] = [intAt(value, 0), intAt(value, 4), value[8] as number];
+    const [checksum, link, kind] = [wordAt(value, 0), wordAt(value, 4), value[8] as number];
     const payload = value.subarray(headerBytes);
     if (checksumOf(hash, kind, payload) !== checksum) return 'a record has a wrong checksum';
     if (this.#totals === null) {
@@ -68,7 +68,7 @@ export class RecordCheck implements RowVisitor {
       if (link !== this.#hash) return 'records are missing';
       addTo(this.#tally, 1, checksum);
       if (kind !== recordKind.value)
-        addTo(this.#longValues, -intAt(payload, 4), -intAt(payload, 0));
+        addTo(this.#longValues, -wordAt(payload, 4), -wordAt(payload, 0));
     }
     this.#hash = hash;
     return null;
@@ -119,16 +119,4 @@ export class RecordCheck implements RowVisitor {
     this.#mayEqual = false;
     return isInOrder;
   }
-}
-
-/** `keyHash` for a key that is bytes of a page. */
-function keyBytesHash(page: Uint8Array, from: number, end: number): number {
-  let hash = 0x811c_9dc5 | 0;
-  for (let at = from; at < end; at++) hash = Math.imul(hash ^ (page[at] as number), 0x0100_0193);
-  return hash;
-}
-
-function intAt(bytes: Uint8Array, at: number): number {
-  const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
-  return low | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
 }

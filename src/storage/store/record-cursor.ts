@@ -23,6 +23,9 @@ import type { RawCursor } from './lmdb-file.js';
 /** The length of each piece of a long value but the last, bytes: a page without its header. */
 export const pieceBytes = 4072;
 
+/** The key of a piece ends in the piece's number, in this many bytes. */
+export const pieceNumberBytes = 3;
+
 /** The key of the piece that begins at `offset` of a record's long value. It sorts before all
  * records, so that a copy of the file can add records with LMDB's append, which fills pages
  * completely. */
@@ -49,11 +52,20 @@ export const payloadBytesMax = 4000;
  * value, each in 4 bytes. */
 export const recordKind = { value: 0, longValue: 1 } as const;
 
+const [fnvBasis, fnvPrime] = [0x811c_9dc5 | 0, 0x0100_0193];
+
 /** The 32-bit FNV-1a hash of a key. Keys that differ in one byte never have the same hash. */
 export function keyHash(key: string): number {
-  let hash = 0x811c_9dc5 | 0;
+  let hash = fnvBasis;
   const { length } = key;
-  for (let i = 0; i < length; i++) hash = Math.imul(hash ^ byteAt(key, i), 0x0100_0193);
+  for (let i = 0; i < length; i++) hash = Math.imul(hash ^ byteAt(key, i), fnvPrime);
+  return hash;
+}
+
+/** `keyHash` for a key that is the bytes from `from` to `end`. It saves making a string. */
+export function keyBytesHash(bytes: Uint8Array, from: number, end: number): number {
+  let hash = fnvBasis;
+  for (let at = from; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), fnvPrime);
   return hash;
 }
 
@@ -64,7 +76,8 @@ export function checksumOf(hash: number, kind: number, bytes: Uint8Array): numbe
   return bytes.length === 0 ? seed : crc32(bytes, seed >>> 0) | 0;
 }
 
-function wordAt(bytes: Uint8Array, offset: number): number {
+/** The signed little-endian number of 32 bits at an offset. */
+export function wordAt(bytes: Uint8Array, offset: number): number {
   const low = (bytes[offset] ?? 0) | ((bytes[offset + 1] ?? 0) << 8);
   return low | ((bytes[offset + 2] ?? 0) << 16) | ((bytes[offset + 3] ?? 0) << 24);
 }

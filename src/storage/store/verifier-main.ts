@@ -37,6 +37,10 @@ export interface Slice {
 /** The verifier's response: an intact slice, or the damage or other error that it found. */
 export type SliceResponse = Slice | { readonly error: StoreError };
 
+/** A slice of the walk ends after this time, so that a slow disk does not look like a hanging one,
+ * milliseconds. */
+const walkMillisMax = 200;
+
 let pages: Generator<void> | null = null;
 
 process.title = 'quorate verifier';
@@ -61,7 +65,8 @@ function nextPages({ path, bytesMax, headers }: SliceRequest): Slice {
     headers ? Buffer.from(headers, 'base64') : undefined,
   );
   let bytes = 0;
-  for (; pages !== null && bytes < bytesMax; bytes += pageBytes) {
+  const endsAt = Date.now() + walkMillisMax;
+  for (; pages !== null && bytes < bytesMax && Date.now() < endsAt; bytes += pageBytes) {
     if (pages.next().done) pages = null;
   }
   return { bytes, isLast: pages === null };

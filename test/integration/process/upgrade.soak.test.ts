@@ -169,6 +169,32 @@ test('an open cluster of the older version is upgraded under load, and loses not
 
 test('so is a cluster with a secret', () => upgradeUnderLoad(newSecretText()));
 
+test('old and new servers send each other snapshots, as rows', async () => {
+  const compacting = ['--snapshot-entries', '10', '--segment-bytes-max', '4MiB'];
+  const servers = new Servers([...flags, ...compacting, '--log-level', 'debug']);
+  const program = join(buildOlderVersion(), 'bin/quorate.js');
+  try {
+    const old = await servers.add('old', { program });
+    const client = await servers.client();
+    for (let at = 0; at < 60; at++) await client.put(`key ${at}`, Buffer.alloc(2e5, at));
+    await old.says('log compacted');
+    const young = [await servers.add('young1'), await servers.add('young2')];
+    for (const server of young) await server.says('snapshot installed');
+    await young[0]?.says('receiving a snapshot', { where: ({ as }) => as === 'rows' });
+    await servers.untilVoters(3);
+    // Without the old server, only new ones can send.
+    await old.stop();
+    const added = await servers.add('old2', { program });
+    await added.says('snapshot installed');
+    for (const server of [...young, added]) {
+      const found = await (await servers.client({ only: server })).get('key 7');
+      assert.ok(Buffer.alloc(2e5, 7).equals(found?.value ?? Buffer.alloc(0)), server.name);
+    }
+  } finally {
+    await servers.stopAll();
+  }
+});
+
 test('shards and machines are refused until no member has the older version', async () => {
   const servers = new Servers(flags);
   try {

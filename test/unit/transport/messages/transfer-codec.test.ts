@@ -58,6 +58,11 @@ const message: fc.Arbitrary<TransferMessage> = fc.oneof(
   }),
   entries,
   fc.record({
+    type: fc.constant('wanted' as const),
+    index: counter,
+    file: fc.record({ format: line, freeBytes: counter }),
+  }),
+  fc.record({
     type: fc.constant('piece' as const),
     transfer: counter,
     offset: counter,
