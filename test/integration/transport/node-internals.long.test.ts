@@ -14,7 +14,7 @@ import { test } from 'uvu';
 import * as assert from 'uvu/assert';
 import { Reader, ReadTurns } from '../../../src/api/admission/read-turns.js';
 import { Http2Session } from '../../../src/api/http/http2-session.js';
-import { sessionValve } from '../../../src/api/http/socket-reads.js';
+import { sessionValve, streamValve } from '../../../src/api/http/socket-reads.js';
 import { terminal, testWith } from '../../requirements.js';
 import { realClock, within } from '../../support/transport/transport-world.js';
 
@@ -66,6 +66,28 @@ test('Node ends a session of HTTP/2 through the method that we replace', () =>
     client.write('This is not the preface of HTTP/2.');
     await within(reported, 'the report');
   }));
+
+/** Waits until Node has polled its sockets several times. */
+async function someTurns(): Promise<void> {
+  for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);
+}
+
+for (const isHttp2 of [false, true]) {
+  test(`the valve of ${isHttp2 ? 'a session' : 'a stream'} stops and starts its reading`, () =>
+    withSockets(async (client, server) => {
+      const valve = isHttp2 ? sessionValve(server, realClock) : streamValve(server);
+      if (isHttp2) serveHttp2(server);
+      else server.on('data', () => {});
+      await someTurns();
+      valve.stop();
+      await new Promise((written) => client.write('PRI * HTTP/2.0', written));
+      await someTurns();
+      assert.is(valve.bytesRead(), 0);
+      valve.start();
+      await someTurns();
+      assert.is(valve.bytesRead(), 14);
+    }));
+}
 
 test('a socket tells the length of its write queue, also below TLS', () =>
   withSockets((_client, server) => {
