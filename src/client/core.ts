@@ -4,7 +4,7 @@
  * needs a timer of its own.
  */
 
-import { afterEvents, type Clock, type Timer } from '../base/clock.js';
+import type { Clock, Timer } from '../base/clock.js';
 import { hasCode, QuorateError } from '../base/errors.js';
 import { progressBytes } from '../base/limits.js';
 import type { Rng } from '../base/rng.js';
@@ -23,8 +23,7 @@ import { Watches } from './readers/watch.js';
 import { AbortWatch } from './support/abort.js';
 import { Refusals } from './support/refusals.js';
 import { RunningClock } from './support/running-clock.js';
-
-const tickMillis = 50;
+import { atNextTick, tickMillis } from './support/ticker.js';
 
 /** If a tick takes longer than this, the event loop is blocked. */
 const blockedMillis = 2 * tickMillis;
@@ -357,7 +356,7 @@ export class ClientCore {
   #tickSoon(): void {
     if (this.#ticking !== null) return;
     this.runningClock.runFor(blockedMillis);
-    this.#ticking = afterEvents(this.clock, tickMillis, () => this.#tick());
+    this.#ticking = atNextTick(this.clock, () => this.#tick());
   }
 }
 

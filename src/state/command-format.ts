@@ -7,7 +7,6 @@
 import {
   type Format,
   optional,
-  record,
   u64,
   type Variant,
   type Variants,
@@ -68,9 +67,19 @@ export type RowTable = Readonly<Record<string, RowFormat>>;
 
 /** The format of a command's session tag: the client session and sequence number by which a
  * repeated command is detected. Null: the command belongs to no session. */
-export const sessionTag: Format<SessionTag | null> = optional(
-  record<SessionTag>({ session: u64, sequence: u64, acknowledgedBelow: u64 }),
-);
+export const sessionTag: Format<SessionTag | null> = optional<SessionTag>({
+  // Every server decodes the tag of every write, and `record` takes several times as long.
+  write: (writer, { session, sequence, acknowledgedBelow }) => {
+    writer.u64(session);
+    writer.u64(sequence);
+    writer.u64(acknowledgedBelow);
+  },
+  read: (reader) => ({
+    session: reader.u64(),
+    sequence: reader.u64(),
+    acknowledgedBelow: reader.u64(),
+  }),
+});
 
 /** Index and term of the log entry that a reply belongs to. */
 export const logPosition = { index: u64, term: u64 };

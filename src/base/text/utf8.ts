@@ -16,6 +16,10 @@ const encoder = new TextEncoder();
 // With `ignoreBOM`, a leading U+FEFF stays a part of the text.
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
+/** ASCII up to this length is converted by a loop, which is faster than a call of the platform. V8
+ * would keep a longer text as a chain of its pieces. */
+const shortMax = 12;
+
 /** The length of `text` in UTF-8, bytes. TextEncoder cannot count without encoding. */
 export function utf8Length(text: string): number {
   let bytes = text.length;
@@ -34,6 +38,13 @@ export function utf8Length(text: string): number {
  * @returns the position after the last byte written.
  */
 export function encodeUtf8(text: string, into: Uint8Array, position: number): number {
+  if (text.length <= shortMax) {
+    let at = 0;
+    for (; at < text.length && text.charCodeAt(at) < 0x80; at++) {
+      into[position + at] = text.charCodeAt(at);
+    }
+    if (at === text.length) return position + at;
+  }
   return position + encoder.encodeInto(text, into.subarray(position)).written;
 }
 
@@ -58,6 +69,13 @@ export function decodeUtf8(
   start = 0,
   end: number = bytes.length,
 ): string | null {
+  if (end - start <= shortMax && end <= bytes.length) {
+    let [text, at] = ['', start];
+    for (; at < end && (bytes[at] as number) < 0x80; at++) {
+      text += String.fromCharCode(bytes[at] as number);
+    }
+    if (at === end) return text;
+  }
   try {
     return decoder.decode(bytes.subarray(start, end));
   } catch {

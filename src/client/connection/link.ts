@@ -295,6 +295,18 @@ export class Link {
     });
   }
 
+  /** Sends the requests that `work` posts at once, which saves `post` from scheduling that. */
+  postNow(work: () => void): void {
+    const wasFlushing = this.#flushing;
+    this.#flushing = true;
+    try {
+      work();
+    } finally {
+      this.#flushing = wasFlushing;
+    }
+    this.flush();
+  }
+
   /** Sends the queued requests now, without waiting for the end of this turn of the event loop. */
   flush(): void {
     this.#endMessage();

@@ -206,9 +206,10 @@ export class Session implements CommandOwner {
   /** Sends what may be sent now. Opens the session first, if there is none. */
   pump(): void {
     if (this.#retryTimer || !this.#link.isWritable || !this.isBusy) return;
-    if (this.id !== 0) this.#sender.pump();
-    else if (!this.#isRegistering) this.#register();
-    this.#link.flush();
+    this.#link.postNow(() => {
+      if (this.id !== 0) this.#sender.pump();
+      else if (!this.#isRegistering) this.#register();
+    });
   }
 
   #next(): SessionCommand | undefined {

@@ -26,10 +26,14 @@ import type { PartDeps } from '../part-deps.js';
  * entry. */
 const entryBytesMax = 64 * 1024;
 
-/** With writes of at least this many sessions in progress, new writes wait for each other, but at
- * most `gatherMillis`. Fewer sessions would lose more by waiting than they gain by sharing. */
+/** With writes of at least this many sessions in progress, new writes wait for each other. Fewer
+ * sessions would lose more by waiting than they gain by sharing. */
 const crowdMin = 8;
-const gatherMillis = 2;
+
+/** How long new writes wait at most for the answer to earlier writes, and how long for the next
+ * writes of the sessions that were just answered; milliseconds. */
+const answerMillisMax = 20;
+const returnMillisMax = 2;
 
 /** The errors with which a leader refuses a whole entry although it might accept some of its
  * writes alone: it lacks space, or has not yet applied the version that has shared entries. */
@@ -54,6 +58,8 @@ class Batch {
 export interface CombinerDeps extends PartDeps<'clock'> {
   /** Whether the active version of the state machine has shared entries. */
   readonly isActive: () => boolean;
+  /** Whether the voters are near. If not, waiting for an answer would add a long round trip. */
+  readonly isNear: () => boolean;
   /** Brings a command into the log, here or through the leader. */
   readonly send: (command: Uint8Array, answer: Answer) => void;
 }
@@ -114,8 +120,7 @@ export class Combiner {
     const { commands, sessions } = batch;
     if (commands.length === 0) return;
     this.#batch = new Batch();
-    this.#deadline?.cancel();
-    this.#deadline = null;
+    this.#cancelDeadline();
     this.#sessionsExpected = 0;
     this.#wasLone = commands.length === 1;
     this.#sessionsInFlight += sessions.size;
@@ -128,12 +133,19 @@ export class Combiner {
   #schedule(): void {
     const { size } = this.#batch.sessions;
     if (this.#isScheduled || size === 0) return;
-    if (this.#sessionsInFlight >= crowdMin || size < this.#sessionsExpected) {
-      this.#deadline ??= this.#deps.clock.after(gatherMillis, this.flush);
+    const { clock, isNear } = this.#deps;
+    const awaitsAnswer = this.#sessionsInFlight >= crowdMin;
+    if ((awaitsAnswer || size < this.#sessionsExpected) && isNear()) {
+      this.#deadline ??= clock.after(awaitsAnswer ? answerMillisMax : returnMillisMax, this.flush);
       return;
     }
     this.#isScheduled = true;
-    this.#deps.clock.afterTurn(this.#turnEnded);
+    clock.afterTurn(this.#turnEnded);
+  }
+
+  #cancelDeadline(): void {
+    this.#deadline?.cancel();
+    this.#deadline = null;
   }
 
   readonly #turnEnded = (): void => {
@@ -142,10 +154,12 @@ export class Combiner {
   };
 
   #answered({ commands, answers, sessions }: Batch, outcome: CommandOutcome): void {
+    const wasCrowded = this.#sessionsInFlight >= crowdMin;
     this.#sessionsInFlight -= sessions.size;
     this.#passengers -= commands.length - 1;
     if (sessions.size >= crowdMin)
       this.#sessionsExpected = this.#batch.sessions.size + sessions.size;
+    if (wasCrowded && this.#sessionsInFlight < crowdMin) this.#cancelDeadline();
     this.#schedule();
     if (commands.length === 1) return (answers[0] as Answer)(outcome);
     if (outcome.ok) {

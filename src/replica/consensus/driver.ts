@@ -87,6 +87,8 @@ export class Driver {
    * first go only to a quorum. More proposals then share a message and a write to the disk
    * (docs/adr/0006). */
   isThrifty = false;
+  /** Whether a majority of the voters is so near that waiting for a commit costs little. */
+  isNear = false;
   readonly #deps: DriverDeps;
   readonly #tickMillis: number;
   #inputs: Input[] = [];

@@ -24,7 +24,7 @@ const otherVotersMin = 3;
 const checkMillis = 250;
 
 export interface RoundTripTrackerDeps extends PartDeps<'clock'> {
-  readonly driver: Pick<Driver, 'input' | 'isThrifty'>;
+  readonly driver: Pick<Driver, 'input' | 'isNear' | 'isThrifty'>;
   readonly transport: Pick<Transport, 'self' | 'isLinked' | 'roundTripMillis'>;
 }
 
@@ -93,7 +93,7 @@ export class RoundTripTracker {
     this.#checkedAt = now;
     const { majorityMillis } = this.links();
     if (majorityMillis !== null && majorityMillis <= nearMillisMax) this.#nearAt = now;
-    const hasManyVoters = this.#voters.length >= otherVotersMin;
-    driver.isThrifty = hasManyVoters && now - this.#nearAt < nearMemoryMillis;
+    driver.isNear = now - this.#nearAt < nearMemoryMillis;
+    driver.isThrifty = driver.isNear && this.#voters.length >= otherVotersMin;
   }
 }

@@ -85,6 +85,10 @@ export class StreamWork {
         return this.#read(stream);
       case 10:
         return this.#list();
+      case 11:
+        // These appends share a log entry, and some of their conditions fail.
+        for (let count = 0; count < 4; count++) this.#append(stream);
+        return;
       default:
         return this.#append(stream);
     }

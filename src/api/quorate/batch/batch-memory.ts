@@ -64,7 +64,8 @@ export class WaitingCalls {
     // The request is a view of a whole Batch message. Untrimmed, a small waiting call would keep
     // that message in memory, where no limit counts it.
     const request = trimBuffer(call.request);
-    this.#calls.push({ ...call, request, beginByMillis: nowMillis + queueMillis });
+    // The call is changed in place, because a spread with further fields takes V8's slow path.
+    this.#calls.push(Object.assign(call, { request, beginByMillis: nowMillis + queueMillis }));
     this.bytes += waitingCostOf(call);
   }
 

@@ -172,7 +172,7 @@ export class Multiplexer
     this.#seenIndex = Math.max(this.#seenIndex, seenIndex);
     // The id is copied, because a slice of a string would keep the client's whole long text in
     // memory.
-    this.clientId ||= [...clientId.slice(0, 64)].join('');
+    if (clientId !== '') this.clientId ||= [...clientId.slice(0, 64)].join('');
     if (login !== null) this.#logIn(login);
     if (this.#phase === 'new') this.#phase = 'open';
     const nowMillis = this.#deps.clock.monotonicMillis();

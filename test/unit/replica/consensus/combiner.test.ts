@@ -24,6 +24,7 @@ class Stage {
   readonly sizes: number[] = [];
   readonly outcomes: string[] = [];
   isActive = true;
+  isNear = true;
   /** Why the leader refuses a command; null: it does not. */
   refusal: (command: Command) => ErrorCode | null = () => null;
   readonly #open: (() => void)[] = [];
@@ -31,6 +32,7 @@ class Stage {
   readonly combiner = new Combiner({
     clock: this.clock,
     isActive: () => this.isActive,
+    isNear: () => this.isNear,
     send: (bytes, answer) => {
       this.sizes.push(writeCountOf(bytes));
       this.#open.push(() => {
@@ -132,19 +134,41 @@ test('the writes of an entry that may be in the log are not sent again', () => {
   assert.equal(stage.outcomes, Array(3).fill('not in the log: LEADER_CHANGED'));
 });
 
-test('writes wait only for an entry of many sessions, and at most 2 ms', () => {
-  for (const [clients, waits] of [
-    [1, false],
-    [20, true],
+/** A stage whose last entry has 20 writes of so many clients, and is not answered yet. */
+function crowded(clients: number): Stage {
+  const stage = new Stage();
+  for (let count = 0; count <= 20; count++) stage.write(put, count % clients);
+  stage.clock.settle();
+  assert.equal(stage.sizes.splice(0), [1, 20]);
+  return stage;
+}
+
+test('writes wait for an answer only among many sessions and near voters, and not long', () => {
+  for (const [clients, isNear, waits] of [
+    [1, true, false],
+    [20, false, false],
+    [20, true, true],
   ] as const) {
-    const stage = new Stage();
-    for (let count = 0; count < 20; count++) stage.write(put, count % clients);
-    stage.clock.settle();
+    const stage = crowded(clients);
+    stage.isNear = isNear;
     stage.write(put);
     stage.clock.settle();
-    assert.equal(stage.sizes, waits ? [1, 19] : [1, 19, 1]);
+    assert.equal(stage.sizes, waits ? [] : [1]);
+    stage.clock.pass(20);
+    assert.equal(stage.sizes, [1]);
+  }
+});
+
+test('the next entry waits for the sessions that were just answered, at most 2 ms', () => {
+  for (const returning of [20, 5]) {
+    const stage = crowded(20);
+    stage.write(put, 99);
+    stage.commit();
+    for (let client = 0; client < returning; client++) stage.write(put, client);
+    stage.clock.settle();
+    assert.equal(stage.sizes, returning === 20 ? [21] : []);
     stage.clock.pass(2);
-    assert.equal(stage.sizes, [1, 19, 1]);
+    assert.equal(stage.sizes, [returning + 1]);
   }
 });
 

@@ -65,7 +65,7 @@ for (const [what, configuration, measured, waits] of [
   ],
 ] as const) {
   test(`${waits ? 'the' : 'no'} proposals wait for a commit with ${what}`, () => {
-    const [clock, driver] = [new FakeClock(), { input: () => {}, isThrifty: false }];
+    const [clock, driver] = [new FakeClock(), { input: () => {}, isNear: false, isThrifty: false }];
     const transport = { self: 'p1', isLinked: () => true, roundTripMillis: () => 0 };
     const tracker = new RoundTripTracker(10, { transport, clock, driver });
     tracker.configured(configuration);
